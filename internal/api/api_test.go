@@ -534,7 +534,7 @@ func TestLinkStatesAndPhasesMatch(t *testing.T) {
 	}
 }
 
-// S2: docs/codes.md has the table. It is written by this test, and read by people.
+// S2: docs/reference/codes.md has the table. It is written by this test, and read by people.
 func TestCodesAreDocumented(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString(codesIntro)
@@ -555,7 +555,7 @@ func TestCodesAreDocumented(t *testing.T) {
 		seen[c.Code] = true
 		fmt.Fprintf(&b, "| %s | %d | %s | %s |\n", c.Code, c.Exit, c.Meaning, c.Do)
 	}
-	const name = "../../docs/codes.md"
+	const name = "../../docs/reference/codes.md"
 	if *rewrite {
 		if err := os.WriteFile(name, b.Bytes(), 0o644); err != nil {
 			t.Fatal(err)

@@ -93,7 +93,7 @@ type Condition struct {
 
 // Refusal is the answer no: nothing was changed.
 type Refusal struct {
-	// Code is "HFnnnn", from the table in docs/codes.md.
+	// Code is "HFnnnn", from the table in docs/reference/codes.md.
 	Code string
 	// Message says what was refused, why, and what to do.
 	Message string

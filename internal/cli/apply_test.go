@@ -186,7 +186,7 @@ func TestCompletion(t *testing.T) {
 
 // The examples of the manual are right.
 func TestManualExamples(t *testing.T) {
-	text, err := os.ReadFile("../../docs/configuration.md")
+	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,6 +210,6 @@ func TestManualExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	if first, _, _ := strings.Cut(string(timeline), "\n\npeerinact 300ms"); !strings.Contains(string(text), first) {
-		t.Error("docs/configuration.md does not show the timeline of internal/cluster/timers")
+		t.Error("docs/reference/configuration.md does not show the timeline of internal/cluster/timers")
 	}
 }

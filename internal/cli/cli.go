@@ -1,6 +1,6 @@
 // Package cli is the command line, `holdfast NOUN VERB`. It decides nothing: it
 // turns words into calls of the API and answers into words, with an exit status
-// that programs can rely on (docs/codes.md).
+// that programs can rely on (docs/reference/codes.md).
 //
 //	C1  results go to standard output, everything else to standard error
 //	C2  with -o json or yaml the first key is "schema", whose number is raised when a field changes its meaning or goes

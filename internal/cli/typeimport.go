@@ -17,7 +17,7 @@ func (a *app) typeImportOCFCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "import-ocf PROVIDER:AGENT", Short: "Print a type for an OCF resource agent of this machine, to be applied", Args: args(1, 1),
 		Long: "Asks a resource agent of the Open Cluster Framework for its description and prints a\n" +
-			"document for apply -f. It changes nothing. docs/agents.md says how agents are called.",
+			"document for apply -f. It changes nothing. docs/reference/agents.md says how agents are called.",
 		Example: "  holdfast type import-ocf heartbeat:IPaddr2 >ipaddr2.yaml\n  holdfast apply -f ipaddr2.yaml",
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return agents.OCFAgents(), cobra.ShellCompDirectiveNoFileComp
@@ -37,7 +37,7 @@ func (a *app) typeImportScriptCommand() *cobra.Command {
 		Use: "import-script DIR [--types FILE | --attributes NAME,NAME]", Short: "Print a type for a directory of script entry points, to be applied", Args: args(1, 1),
 		Long: "Makes a type of a directory with the programs online, offline, monitor and so on, as the\n" +
 			"field's script agents have it, and of its type definition (.cf), and prints a document for\n" +
-			"apply -f. It changes nothing. docs/agents.md says how entry points are called.",
+			"apply -f. It changes nothing. docs/reference/agents.md says how entry points are called.",
 		Example: "  holdfast type import-script /opt/VRTSvcs/bin/Foo --types /etc/VRTSvcs/conf/config/FooTypes.cf\n" +
 			"  holdfast type import-script /opt/agents/foo --attributes Path,Port",
 		RunE: func(_ *cobra.Command, args []string) error {

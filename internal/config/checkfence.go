@@ -212,7 +212,7 @@ func lintFencing(cfg *v1.Configuration, types map[string]*v1.ResourceType, note 
 			continue
 		}
 		word := strings.ToLower(strings.TrimPrefix(need.String(), "TAKEOVER_"))
-		fix := "write fenceLevels for it (docs/fencing.md)"
+		fix := "write fenceLevels for it (docs/tasks/fencing.md)"
 		if r := state.SharesData(types, g); r != nil && g.GetTakeover() == v1.Takeover_TAKEOVER_UNSPECIFIED {
 			word += fmt.Sprintf(", since %s writes data that other nodes can reach", r.GetName())
 			fix += "; takeover: time, if no other node can reach that data"

@@ -16,7 +16,7 @@
 //	F5  a package is a group that was written down otherwise: it is checked as one, and exported and compared as a package
 //	F6  a configuration without faults can be applied: groups have nodes, names are names, numbers are in range
 //
-// docs/configuration.md shows all objects.
+// docs/reference/configuration.md shows all objects.
 package config
 
 import (

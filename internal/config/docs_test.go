@@ -14,7 +14,7 @@ var sample = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```")
 
 // What the documentation shows can be applied as it is, to a cluster of three nodes that has what the page speaks of.
 func TestSamplesOfTheDocumentation(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal(pages, err)
 	}

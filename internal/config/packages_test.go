@@ -116,9 +116,9 @@ func TestPackagesStayFrozen(t *testing.T) {
 	}
 }
 
-// The examples of docs/packages.md are right, and show what they are said to show.
+// The examples of docs/reference/packages.md are right, and show what they are said to show.
 func TestPackageExamples(t *testing.T) {
-	text, err := os.ReadFile("../../docs/packages.md")
+	text, err := os.ReadFile("../../docs/reference/packages.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // Bounds after a fault within which the losing side's processes are gone, with
-// the default peerinact of a second (docs/lease.md).
+// the default peerinact of a second (docs/design/lease.md).
 const (
 	// Power is gone.
 	goneAtOnce = 100 * time.Millisecond

@@ -537,7 +537,7 @@ func TestPausedActiveNode(t *testing.T) {
 	s.must(s.Resume(active))
 	gone := s.awaitGone(active, woke)
 	t.Logf("stopped %v after it woke", gone-woke)
-	// Until then two awake nodes had it: the wake-up bound that docs/lease.md states.
+	// Until then two awake nodes had it: the wake-up bound that docs/design/lease.md states.
 	s.watcher.forgive(woke, gone)
 	if now := s.settle(); now != o.Node {
 		t.Errorf("the service went back to %s", now)

@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli"
 )
 
-// The commands of labs end with the statuses of all others (docs/codes.md).
+// The commands of labs end with the statuses of all others (docs/reference/codes.md).
 
 // bad: a word of the command line, or a value in a file, is wrong. Nothing was begun.
 func bad(format string, args ...any) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli"
 )
 
-// Commands of labs end with the statuses of docs/codes.md.
+// Commands of labs end with the statuses of docs/reference/codes.md.
 func TestExitStatuses(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty.yaml")
 	if err := os.WriteFile(empty, nil, 0o600); err != nil {

@@ -61,7 +61,7 @@ func apply(files map[string][]byte, check bool) error {
 	return errors.Join(stale...)
 }
 
-// attributes writes docs/attributes.md. It is a program of its own because it is
+// attributes writes docs/reference/attributes.md. It is a program of its own because it is
 // built from the code that was just written.
 func attributes(ctx context.Context, check bool) error {
 	args := []string{"run", "./internal/schema/attributes"}

@@ -1,7 +1,7 @@
 // Package schema reads what the options of rules.proto say about the fields of
 // the configuration: what an unset field stands for, what it may hold, what it
 // names. It is the only reader of these options: checks, defaults, completion
-// and docs/attributes.md all come from here.
+// and docs/reference/attributes.md all come from here.
 //
 // It is pure, and knows single fields only: what two fields mean together is
 // the business of internal/config.

@@ -32,7 +32,7 @@ tokens-into: /root/holdfast-tokens
 # join: {token-file: /root/n2.token}
 
 # Coordination points: none, one or three. Two nodes need one, see
-# docs/quorum.md. They are added when all nodes are members.
+# docs/tasks/quorum.md. They are added when all nodes are members.
 points:
 - name: arb1
   arbiter-token-file: /root/arb1.token   # what holdfast arbiter token has printed
@@ -45,7 +45,7 @@ users:
 - {name: alice, role: operator}
 # - {name: bob, role: administrator, groups: [web]}
 
-# Documents to apply: groups, timers and the like (docs/configuration.md).
+# Documents to apply: groups, timers and the like (docs/reference/configuration.md).
 # configuration: groups.yaml
 
 # state-dir: /var/lib/holdfast

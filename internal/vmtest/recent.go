@@ -64,5 +64,5 @@ func fetchRecent(ctx context.Context, cache, root string) error {
 			return err
 		}
 	}
-	return fmt.Errorf("Debian's backports have no package %s", kernelPackage)
+	return fmt.Errorf("the backports of Debian have no package %s", kernelPackage)
 }

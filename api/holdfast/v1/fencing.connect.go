@@ -3,7 +3,7 @@
 // Source: api/holdfast/v1/fencing.proto
 
 // Power fencing: which devices can switch nodes off, whether they work, and
-// what was done with them (docs/fencing.md).
+// what was done with them (docs/tasks/fencing.md).
 package holdfastv1
 
 import (

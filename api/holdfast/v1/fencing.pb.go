@@ -5,7 +5,7 @@
 // source: api/holdfast/v1/fencing.proto
 
 // Power fencing: which devices can switch nodes off, whether they work, and
-// what was done with them (docs/fencing.md).
+// what was done with them (docs/tasks/fencing.md).
 
 package holdfastv1
 

@@ -5,7 +5,7 @@
 // source: api/holdfast/v1/groups.proto
 
 // Service groups, their resources and types, and packages: what administrators
-// write about what shall run. docs/attributes.md lists every field.
+// write about what shall run. docs/reference/attributes.md lists every field.
 
 package holdfastv1
 
@@ -1941,7 +1941,7 @@ type Group struct {
 	Failback          Failback             `protobuf:"varint,33,opt,name=failback,proto3,enum=holdfast.v1.Failback" json:"failback,omitempty"`
 	// Higher numbers may displace lower ones: drag groups that they depend on along and take the capacity of others. 0: none, displaces nobody.
 	DragPriority uint32 `protobuf:"varint,34,opt,name=drag_priority,json=dragPriority,proto3" json:"drag_priority,omitempty"`
-	// Triggers that are run, see docs/triggers.md.
+	// Triggers that are run, see docs/reference/triggers.md.
 	TriggersEnabled []string `protobuf:"bytes,35,rep,name=triggers_enabled,json=triggersEnabled,proto3" json:"triggers_enabled,omitempty"`
 	// Directory of its trigger programs. Unset: the cluster's.
 	TriggerPath string `protobuf:"bytes,36,opt,name=trigger_path,json=triggerPath,proto3" json:"trigger_path,omitempty"`

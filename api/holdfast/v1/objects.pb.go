@@ -5,7 +5,7 @@
 // source: api/holdfast/v1/objects.proto
 
 // Objects that administrators write and read: the configuration of a cluster
-// and the states of what runs in it. docs/configuration.md shows each as YAML.
+// and the states of what runs in it. docs/reference/configuration.md shows each as YAML.
 
 package holdfastv1
 

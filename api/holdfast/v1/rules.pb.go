@@ -5,7 +5,7 @@
 // source: api/holdfast/v1/rules.proto
 
 // What a field of the configuration may hold, beside its type: the one source
-// of defaults, ranges, completion and of docs/attributes.md.
+// of defaults, ranges, completion and of docs/reference/attributes.md.
 
 package holdfastv1
 

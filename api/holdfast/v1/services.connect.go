@@ -7,7 +7,7 @@
 //
 // Every answer to a read has a Source: reads are answered from what the asked
 // node has applied, with or without a quorum. Changes are committed by a quorum
-// before they are answered. A refused call has an ErrorDetail; docs/codes.md
+// before they are answered. A refused call has an ErrorDetail; docs/reference/codes.md
 // lists its codes.
 package holdfastv1
 

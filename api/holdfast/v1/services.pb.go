@@ -9,7 +9,7 @@
 //
 // Every answer to a read has a Source: reads are answered from what the asked
 // node has applied, with or without a quorum. Changes are committed by a quorum
-// before they are answered. A refused call has an ErrorDetail; docs/codes.md
+// before they are answered. A refused call has an ErrorDetail; docs/reference/codes.md
 // lists its codes.
 
 package holdfastv1
@@ -710,7 +710,7 @@ func (Rotatable) EnumDescriptor() ([]byte, []int) {
 // ErrorDetail goes with every refused call.
 type ErrorDetail struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable: "HF2002"; listed in docs/codes.md.
+	// Stable: "HF2002"; listed in docs/reference/codes.md.
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	// What to do about it, one sentence; may be empty.
 	NextStep string `protobuf:"bytes,2,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`

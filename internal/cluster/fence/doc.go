@@ -4,7 +4,7 @@
 // programs that switch machines off ([Runner]), reservations at disks
 // ([Reserver]), and the watchdog of the own machine ([Watchdog]). It decides
 // nothing: who is to be fenced, when, and whether that suffices, is the
-// caller's to know (docs/fencing.md).
+// caller's to know (docs/tasks/fencing.md).
 //
 // What holds:
 //

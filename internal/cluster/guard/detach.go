@@ -11,7 +11,7 @@ import (
 )
 
 // Two ends that are not like a leave: a node that is detached goes on without a
-// lease, and one that is to be reset leaves nothing behind (docs/lease.md).
+// lease, and one that is to be reset leaves nothing behind (docs/design/lease.md).
 
 // detach gives the lease up and stops nothing: the cluster has committed that
 // what runs here is nobody else's. No goodbye is said, which would be a proof of the contrary (L11).

@@ -104,7 +104,7 @@ func (c *Core) forgetProcessGroups() {
 }
 
 // Harmless says whether this node may go on as it is: it holds its lease, or what it
-// ran is confirmed to have stopped. A watchdog is fed only while it is (docs/fencing.md).
+// ran is confirmed to have stopped. A watchdog is fed only while it is (docs/tasks/fencing.md).
 func (c *Core) Harmless(now time.Duration) bool {
 	if c.lease.state == leaseHeld {
 		return now < c.lease.until

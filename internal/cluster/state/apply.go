@@ -12,7 +12,7 @@ import (
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// Codes of refusals. They are stable; docs/codes.md lists them.
+// Codes of refusals. They are stable; docs/reference/codes.md lists them.
 const (
 	CodeStale    = "HF2001" // made from a state that is no longer current: look again and repeat
 	CodeNotFound = "HF2002" // names something that does not exist

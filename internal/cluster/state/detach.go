@@ -9,7 +9,7 @@ import (
 )
 
 // Live application detach: a node leaves, and what it runs goes on without the
-// cluster (docs/lifecycle.md). Its places are kept, marked as detached, behind a fence that no time lifts:
+// cluster (docs/tasks/lifecycle.md). Its places are kept, marked as detached, behind a fence that no time lifts:
 // nobody else starts these groups before that incarnation is known to run nothing, because the node
 // says so when it joins anew, or an administrator does. When the node comes back with what it left running, the places stay
 // detached until it has reported on them under a lease: from then on its guard stops them

@@ -21,7 +21,7 @@ type Verdict struct {
 }
 
 // CheckEvict decides whether the statements in c allow to evict, and when the
-// evicted are proven to have stopped. docs/lease.md has the argument; in short:
+// evicted are proven to have stopped. docs/design/lease.md has the argument; in short:
 //
 //   - A member renews its lease with a majority of the voters of the view that
 //     it has applied. Statements of a majority of that view's voters, each

@@ -10,7 +10,7 @@ import (
 )
 
 // Power fencing: what groups require of a lost node before they are started
-// elsewhere, and the attempts to switch such a node off (docs/fencing.md).
+// elsewhere, and the attempts to switch such a node off (docs/tasks/fencing.md).
 
 // keepFences is how many attempts the state keeps.
 const keepFences = 256

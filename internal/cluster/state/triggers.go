@@ -12,7 +12,7 @@ import (
 )
 
 // Trigger programs: a plan adds runs, a node carries them out and says how they
-// ended (docs/triggers.md).
+// ended (docs/reference/triggers.md).
 
 // MostTriggers are kept; of more, the oldest ones that nobody waits for are dropped. (Who waits for one is an
 // instance of a group, and waits for one at a time.)

@@ -15,7 +15,7 @@
 //   - messages come without payloads, and epochs as [Step] says;
 //   - Tick is called when Wake is reached. Time may stand still, it never goes back.
 //
-// The labels of what holds reappear in the tests; docs/witness.md argues for them:
+// The labels of what holds reappear in the tests; docs/design/witness.md argues for them:
 //
 //	W1  the term never falls, and in a term the vote goes to one node at most
 //	W2  a position that was acknowledged is lost only to an append that contradicts it, and never once committed

@@ -10,7 +10,7 @@ import (
 // Registers that a point keeps apart from each other, two at most. While the
 // points of a cluster are changed two are in force, that of the points before and
 // that of the new ones, and each is a voter of its own. When a third begins, the lowest
-// has ended for every node that may still lead (docs/witness.md), and never begins again (W10).
+// has ended for every node that may still lead (docs/design/witness.md), and never begins again (W10).
 type Registers struct {
 	parts  []*witnesspb.Part // in the order of their numbers
 	oldest uint64            // lower ones have ended; 0: there were none

@@ -15,11 +15,11 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
-var rewrite = stdflag.Bool("rewrite", false, "write docs/types.md instead of comparing with it")
+var rewrite = stdflag.Bool("rewrite", false, "write docs/reference/types.md instead of comparing with it")
 
-const typesPage = "../../../docs/types.md"
+const typesPage = "../../../docs/reference/types.md"
 
-// docs/types.md says what the bundled types are now.
+// docs/reference/types.md says what the bundled types are now.
 func TestTypesPage(t *testing.T) {
 	want := renderTypes()
 	if *rewrite {
@@ -29,7 +29,7 @@ func TestTypesPage(t *testing.T) {
 		return
 	}
 	if got, err := os.ReadFile(typesPage); err != nil || string(got) != want {
-		t.Errorf("docs/types.md is not what the types say (%v): go test ./internal/group/agents -run TestTypesPage -rewrite", err)
+		t.Errorf("docs/reference/types.md is not what the types say (%v): go test ./internal/group/agents -run TestTypesPage -rewrite", err)
 	}
 }
 

@@ -12,7 +12,7 @@
 //	K4  a package without faults makes a group without faults: what the agents find wrong with an attribute is said of the
 //	    line of the package that it came from (Places)
 //
-// docs/packages.md says what each parameter becomes.
+// docs/reference/packages.md says what each parameter becomes.
 package packages
 
 import (

@@ -10,7 +10,7 @@ import (
 
 // Two ways out of the cluster beside leaving and being lost: a node that is
 // detached leaves its groups running, and one that is to be reset leaves nothing
-// behind (docs/lease.md, docs/lifecycle.md).
+// behind (docs/design/lease.md, docs/tasks/lifecycle.md).
 
 // apart is what is known, outside of the view, of what this node was left running.
 type apart struct {

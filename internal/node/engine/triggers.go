@@ -24,7 +24,7 @@ type TriggerCall struct {
 	Group, Resource string
 	Program         string
 	Arguments       []string
-	// Input is what the program reads (docs/triggers.md).
+	// Input is what the program reads (docs/reference/triggers.md).
 	Input   []byte
 	Timeout time.Duration
 }

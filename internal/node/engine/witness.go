@@ -20,7 +20,7 @@ import (
 
 // The coordination points as seen by one node: raft's messages to their vote,
 // renewals of this node's lease at them, and, on the leader, their statements.
-// docs/witness.md has the rules.
+// docs/design/witness.md has the rules.
 
 type points struct {
 	pointsVote

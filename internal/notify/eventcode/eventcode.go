@@ -1,5 +1,5 @@
 // Package eventcode is the table of all event codes: what each means and what
-// to do about it. docs/events.md is written from it.
+// to do about it. docs/reference/events.md is written from it.
 //
 // Codes are stable: programs and notifiers select by them. A code is never
 // given another meaning, and one that is no longer used is not used again.

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/events.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/events.md")
 
 // emitters are the trees whose packages make events.
 var emitters = []string{"internal/cluster/state", "internal/group", "internal/node", "internal/api", "internal/notify"}
@@ -201,7 +201,7 @@ const (
 	end   = "<!-- end -->\n"
 )
 
-// The table in docs/events.md is the one of the source.
+// The table in docs/reference/events.md is the one of the source.
 func TestDocument(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString(begin)
@@ -214,7 +214,7 @@ func TestDocument(t *testing.T) {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", c.Code, strings.Join(severities, ", "), c.Meaning, c.Do)
 	}
 	b.WriteString(end)
-	const name = "../../../docs/events.md"
+	const name = "../../../docs/reference/events.md"
 	have, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)

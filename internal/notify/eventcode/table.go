@@ -106,5 +106,5 @@ var Table = []Code{
 	{"user.set", one(information), "A user was added, or has other roles.", ""},
 
 	{"watchdog.armed", one(information), "A node's watchdog resets the machine if it can't stop its groups.", ""},
-	{"watchdog.disarmed", one(warning), "A node's watchdog is not armed any more.", "`holdfast status` says why; docs/fencing.md says what it is for."},
+	{"watchdog.disarmed", one(warning), "A node's watchdog is not armed any more.", "`holdfast status` says why; docs/tasks/fencing.md says what it is for."},
 }

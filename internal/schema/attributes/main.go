@@ -1,4 +1,4 @@
-// Command attributes writes docs/attributes.md: every field of every object of
+// Command attributes writes docs/reference/attributes.md: every field of every object of
 // the configuration, from the .proto files and the rules in them.
 //
 //	go run ./internal/schema/attributes          # from the module root: write
@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/schema"
 )
 
-const page = "docs/attributes.md"
+const page = "docs/reference/attributes.md"
 
 func main() {
 	check := flag.Bool("check", false, "compare instead of writing")
@@ -318,14 +318,14 @@ func one(f protoreflect.FieldDescriptor, names string) string {
 }
 
 var (
-	namedDoc = regexp.MustCompile(`\bdocs/([A-Za-z0-9_-]+\.md)\b`)
+	namedDoc = regexp.MustCompile(`\bdocs/([a-z]+/)?([A-Za-z0-9_-]+\.md)\b`)
 	snake    = regexp.MustCompile(`\b[A-Za-z0-9]+(?:_[A-Za-z0-9]+)+\b`)
 )
 
 // words turns a comment of the schema into one of the page: names as they are
 // written in YAML, links from where the page stands.
 func (g *generator) words(text string) string {
-	text = namedDoc.ReplaceAllString(text, "[$1]($1)")
+	text = namedDoc.ReplaceAllString(text, "[$2](../$1$2)")
 	return snake.ReplaceAllStringFunc(text, func(name string) string {
 		for i := 0; i+1 < len(g.written); i += 2 {
 			if g.written[i] == name {

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: internal/setup/setuppb/setup.proto
 
-// What a response file says (docs/lifecycle.md). It is read as YAML and never
+// What a response file says (docs/tasks/lifecycle.md). It is read as YAML and never
 // sent; keys are spelled as the options of the command line are.
 
 package setuppb

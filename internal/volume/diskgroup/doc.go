@@ -10,7 +10,7 @@
 //   - the machine is used by one goroutine at a time;
 //   - Expire is called when a step has lasted too long, or a disk that hangs stops everybody.
 //
-// What holds; docs/diskgroups.md has the argument, and the schedules that break simpler rules:
+// What holds; docs/design/diskgroups.md has the argument, and the schedules that break simpler rules:
 //
 //	G1  A configuration is decided when more than half of the copies that decide about it hold it. These are the copies
 //	    that the one before named. It is found by every import from then on, unless that is forced.

@@ -14,7 +14,7 @@
 //
 // A mirror keeps copies of one range, its plexes, and on each of them a map of the
 // regions that may differ. Why its rules are enough, and what breaks without each:
-// docs/volumes-data.md. What stands in the maps: docs/formats/volume-maps.md.
+// docs/design/volumes-data.md. What stands in the maps: docs/formats/volume-maps.md.
 //
 //	M1  Two reads agree. Where plexes may differ, what was read is durable on all of them before it is returned.
 //	M2  Overlapping writes are done one after the other, on all plexes; a read waits for the writes that it overlaps.

@@ -8,7 +8,7 @@ import (
 )
 
 // write is a write or a zeroing on its way to all plexes. The numbers are those of
-// docs/volumes-data.md. What spans very many regions is done in pieces.
+// docs/design/volumes-data.md. What spans very many regions is done in pieces.
 type write struct {
 	m        *mirror
 	user     *block.Request

@@ -171,7 +171,7 @@ type Register struct {
 	Leader uint64 `protobuf:"varint,6,opt,name=leader,proto3" json:"leader,omitempty"`
 	// Views that entries of the log begin: those that may still be undone, and
 	// the newest before them. A lease by an older view than the newest is
-	// acknowledged no more (docs/lease.md).
+	// acknowledged no more (docs/design/lease.md).
 	Views         []*ViewAt `protobuf:"bytes,7,rep,name=views,proto3" json:"views,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

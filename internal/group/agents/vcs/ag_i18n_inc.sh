@@ -1,6 +1,6 @@
 # Functions of the field's agent framework that entry points in shell source
 # from ${VCS_HOME}/bin/ag_i18n_inc.sh. What they say goes to standard error,
-# which Holdfast keeps: docs/agents.md.
+# which Holdfast keeps: docs/reference/agents.md.
 
 VCSAG_SUCCESS=0
 VCSAG_FAILURE=1
