@@ -1963,8 +1963,12 @@ type Group struct {
 	FrozenReason string `protobuf:"bytes,44,opt,name=frozen_reason,json=frozenReason,proto3" json:"frozen_reason,omitempty"`
 	// What load has after the decimal point, by the same dimensions: 500 of 1.5. YAML has both in load.
 	LoadThousandths map[string]uint32 `protobuf:"bytes,45,rep,name=load_thousandths,json=loadThousandths,proto3" json:"load_thousandths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The group starts on a node only if preonline ends there with status 0 within pre_online_timeout.
+	PreOnlineVeto *bool `protobuf:"varint,46,opt,name=pre_online_veto,json=preOnlineVeto,proto3,oneof" json:"pre_online_veto,omitempty"`
+	// Which arguments its trigger programs get: Holdfast's, or those of Veritas Cluster Server. Unset: the cluster's.
+	TriggerArguments *string `protobuf:"bytes,47,opt,name=trigger_arguments,json=triggerArguments,proto3,oneof" json:"trigger_arguments,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -2303,6 +2307,20 @@ func (x *Group) GetLoadThousandths() map[string]uint32 {
 		return x.LoadThousandths
 	}
 	return nil
+}
+
+func (x *Group) GetPreOnlineVeto() bool {
+	if x != nil && x.PreOnlineVeto != nil {
+		return *x.PreOnlineVeto
+	}
+	return false
+}
+
+func (x *Group) GetTriggerArguments() string {
+	if x != nil && x.TriggerArguments != nil {
+		return *x.TriggerArguments
+	}
+	return ""
 }
 
 // Package is a package as Serviceguard's administrators write it. When it is applied it becomes a group of the
@@ -3169,7 +3187,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x14RIGIDITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04SOFT\x10\x01\x12\b\n" +
 	"\x04FIRM\x10\x02\x12\b\n" +
-	"\x04HARD\x10\x03\"\xea\x1f\n" +
+	"\x04HARD\x10\x03\"\xac!\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\vsystem_list\x18\x02 \x03(\tB\x1b\xa2\xbb\x18\x17\n" +
@@ -3264,7 +3282,11 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\n" +
 	"GroupOwner\x12\x037.3R\x05owner\x12#\n" +
 	"\rfrozen_reason\x18, \x01(\tR\ffrozenReason\x12]\n" +
-	"\x10load_thousandths\x18- \x03(\v2'.holdfast.v1.Group.LoadThousandthsEntryB\t\xa2\xbb\x18\x05(\xe7\aX\x10R\x0floadThousandths\x1a>\n" +
+	"\x10load_thousandths\x18- \x03(\v2'.holdfast.v1.Group.LoadThousandthsEntryB\t\xa2\xbb\x18\x05(\xe7\aX\x10R\x0floadThousandths\x12I\n" +
+	"\x0fpre_online_veto\x18. \x01(\bB\x1c\xa2\xbb\x18\x18\n" +
+	"\tPreOnline\x12\x0412.3\x1a\x05falseH\n" +
+	"R\rpreOnlineVeto\x88\x01\x01\x12K\n" +
+	"\x11trigger_arguments\x18/ \x01(\tB\x19\xa2\xbb\x18\x15\x12\x0412.32\bholdfast2\x03vcsH\vR\x10triggerArguments\x88\x01\x01\x1a>\n" +
 	"\x10SystemZonesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a@\n" +
@@ -3286,7 +3308,9 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x12_fault_propagationB\v\n" +
 	"\t_evacuateB\r\n" +
 	"\v_manual_opsB\x13\n" +
-	"\x11_auto_clear_limitJ\x04\b\x04\x10\x05\"\xa6\x12\n" +
+	"\x11_auto_clear_limitB\x12\n" +
+	"\x10_pre_online_vetoB\x14\n" +
+	"\x12_trigger_argumentsJ\x04\b\x04\x10\x05\"\xa6\x12\n" +
 	"\aPackage\x12-\n" +
 	"\x04name\x18\x01 \x01(\tB\x19\xa2\xbb\x18\x15\n" +
 	"\fpackage_name\x12\x05SG-79R\x04name\x12S\n" +

@@ -953,6 +953,8 @@ type Cluster struct {
 	Notifiers []*Notifier `protobuf:"bytes,10,rep,name=notifiers,proto3" json:"notifiers,omitempty"`
 	// Directory of the trigger programs on every node, one per trigger and named like it. Unset: /etc/holdfast/triggers.
 	TriggerPath string `protobuf:"bytes,11,opt,name=trigger_path,json=triggerPath,proto3" json:"trigger_path,omitempty"`
+	// Which arguments trigger programs get: Holdfast's, or those of Veritas Cluster Server. Unset: holdfast.
+	TriggerArguments *string `protobuf:"bytes,20,opt,name=trigger_arguments,json=triggerArguments,proto3,oneof" json:"trigger_arguments,omitempty"`
 	// Triggers of nodes and of the cluster that are run.
 	TriggersEnabled []string `protobuf:"bytes,12,rep,name=triggers_enabled,json=triggersEnabled,proto3" json:"triggers_enabled,omitempty"`
 	// Weight of each dimension of capacity for the failover policy BIGGEST_AVAILABLE. Unset: 1 each.
@@ -1072,6 +1074,13 @@ func (x *Cluster) GetNotifiers() []*Notifier {
 func (x *Cluster) GetTriggerPath() string {
 	if x != nil {
 		return x.TriggerPath
+	}
+	return ""
+}
+
+func (x *Cluster) GetTriggerArguments() string {
+	if x != nil && x.TriggerArguments != nil {
+		return *x.TriggerArguments
 	}
 	return ""
 }
@@ -3116,8 +3125,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\vpeertrouble\x12\x031.6(<J\x035msR\vpeertrouble\x12Z\n" +
 	"\tpeerinact\x18\x03 \x01(\v2\x19.google.protobuf.DurationB!\xa2\xbb\x18\x1d\n" +
 	"\tpeerinact\x12\x031.6\x1a\x021s(<J\x05200msR\tpeerinact\x12%\n" +
-	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xcb\n" +
-	"\n" +
+	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xae\v\n" +
 	"\aCluster\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04uuid\x18\x02 \x01(\tR\x04uuid\x12+\n" +
@@ -3134,7 +3142,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	" \x03(\v2\x15.holdfast.v1.NotifierB\x1a\xa2\xbb\x18\x16\n" +
 	"\fNotifierMngr\x12\x0412.4X@R\tnotifiers\x12R\n" +
 	"\ftrigger_path\x18\v \x01(\tB/\xa2\xbb\x18+\n" +
-	"\vTriggerPath\x12\x0412.3\x1a\x16/etc/holdfast/triggersR\vtriggerPath\x12\x94\x01\n" +
+	"\vTriggerPath\x12\x0412.3\x1a\x16/etc/holdfast/triggersR\vtriggerPath\x12K\n" +
+	"\x11trigger_arguments\x18\x14 \x01(\tB\x19\xa2\xbb\x18\x15\x12\x0412.32\bholdfast2\x03vcsH\x00R\x10triggerArguments\x88\x01\x01\x12\x94\x01\n" +
 	"\x10triggers_enabled\x18\f \x03(\tBi\xa2\xbb\x18e\n" +
 	"\x0fTriggersEnabled\x12\x0412.32\n" +
 	"sysoffline2\x05sysup2\asysjoin2\n" +
@@ -3142,7 +3151,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\fmeter_weight\x18\r \x03(\v2%.holdfast.v1.Cluster.MeterWeightEntryB\x1b\xa2\xbb\x18\x17\n" +
 	"\vMeterWeight\x12\x039.5(\xe8\aX\x10R\vmeterWeight\x12Q\n" +
 	"\x0eresource_limit\x18\x0e \x01(\rB%\xa2\xbb\x18!\n" +
-	"\rResourceLimit\x12\x037.5\x1a\x0520000 \x01(\xa0\x8d\x06H\x00R\rresourceLimit\x88\x01\x01\x12Y\n" +
+	"\rResourceLimit\x12\x037.5\x1a\x0520000 \x01(\xa0\x8d\x06H\x01R\rresourceLimit\x88\x01\x01\x12Y\n" +
 	"\x11minimum_residence\x18\x0f \x01(\v2\x19.google.protobuf.DurationB\x11\xa2\xbb\x18\r\x12\x039.8\x1a\x025m(\x80\xf5$R\x10minimumResidence\x12Y\n" +
 	"\x10fail_fast_action\x18\x10 \x01(\x0e2\x1b.holdfast.v1.FailFastActionB\x12\xa2\xbb\x18\x0e\x12\x05SG-83\x1a\x05resetR\x0efailFastAction\x128\n" +
 	"\fmeasure_load\x18\x11 \x01(\bB\x15\xa2\xbb\x18\x11\n" +
@@ -3150,7 +3159,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"Statistics\x12\x039.5R\vmeasureLoad\x1a>\n" +
 	"\x10MeterWeightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x11\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x14\n" +
+	"\x12_trigger_argumentsB\x11\n" +
 	"\x0f_resource_limit\"\x96\x04\n" +
 	"\bNotifier\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12p\n" +

@@ -2559,7 +2559,10 @@ type Instance struct {
 	Parting   string `protobuf:"bytes,30,opt,name=parting,proto3" json:"parting,omitempty"`
 	PartingMs int64  `protobuf:"varint,31,opt,name=parting_ms,json=partingMs,proto3" json:"parting_ms,omitempty"`
 	// Some of it runs while it is offline, and is left to the people who have started that; waiting says so.
-	LeftInPart    bool `protobuf:"varint,32,opt,name=left_in_part,json=leftInPart,proto3" json:"left_in_part,omitempty"`
+	LeftInPart bool `protobuf:"varint,32,opt,name=left_in_part,json=leftInPart,proto3" json:"left_in_part,omitempty"`
+	// Nodes on which preonline has vetoed its start, and why; and the reading of clock_ms at the last veto.
+	Vetoes        map[string]string `protobuf:"bytes,33,rep,name=vetoes,proto3" json:"vetoes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	VetoedMs      int64             `protobuf:"varint,34,opt,name=vetoed_ms,json=vetoedMs,proto3" json:"vetoed_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2809,6 +2812,20 @@ func (x *Instance) GetLeftInPart() bool {
 		return x.LeftInPart
 	}
 	return false
+}
+
+func (x *Instance) GetVetoes() map[string]string {
+	if x != nil {
+		return x.Vetoes
+	}
+	return nil
+}
+
+func (x *Instance) GetVetoedMs() int64 {
+	if x != nil {
+		return x.VetoedMs
+	}
+	return 0
 }
 
 // GroupOnNode is a group on one node.
@@ -8229,7 +8246,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.state.v1.InstanceR\x05value:\x028\x01\x1a;\n" +
 	"\rDisabledEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xaf\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xc8\b\n" +
 	"\bInstance\x12\x14\n" +
 	"\x05tried\x18\x02 \x03(\tR\x05tried\x12\x1f\n" +
 	"\vlast_online\x18\x03 \x01(\tR\n" +
@@ -8270,7 +8287,12 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
 	"parting_ms\x18\x1f \x01(\x03R\tpartingMs\x12 \n" +
 	"\fleft_in_part\x18  \x01(\bR\n" +
-	"leftInPart\"\xaa\x06\n" +
+	"leftInPart\x12?\n" +
+	"\x06vetoes\x18! \x03(\v2'.holdfast.state.v1.Instance.VetoesEntryR\x06vetoes\x12\x1b\n" +
+	"\tvetoed_ms\x18\" \x01(\x03R\bvetoedMs\x1a9\n" +
+	"\vVetoesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x06\n" +
 	"\vGroupOnNode\x12%\n" +
 	"\x04want\x18\x01 \x01(\x0e2\x11.holdfast.v1.WantR\x04want\x12\x16\n" +
 	"\x06intent\x18\x02 \x01(\x04R\x06intent\x12'\n" +
@@ -8720,7 +8742,7 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 119)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(RotationPhase)(0),           // 0: holdfast.state.v1.RotationPhase
 	(NodePhase)(0),               // 1: holdfast.state.v1.NodePhase
@@ -8838,34 +8860,35 @@ var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	nil,                          // 113: holdfast.state.v1.GroupStatus.NodesEntry
 	nil,                          // 114: holdfast.state.v1.GroupStatus.InstancesEntry
 	nil,                          // 115: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                          // 116: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                          // 117: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                          // 118: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                          // 119: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                          // 120: holdfast.state.v1.Plan.ResetsEntry
-	nil,                          // 121: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                          // 122: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                          // 123: holdfast.state.v1.SetLoad.LoadEntry
-	(*v1.Cluster)(nil),           // 124: holdfast.v1.Cluster
-	(*v1.Operation)(nil),         // 125: holdfast.v1.Operation
-	(*v1.Event)(nil),             // 126: holdfast.v1.Event
-	(*v1.Decision)(nil),          // 127: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),  // 128: google.protobuf.Duration
-	(*v1.FenceOperation)(nil),    // 129: holdfast.v1.FenceOperation
-	(v1.SignalState)(0),          // 130: holdfast.v1.SignalState
-	(*v1.CoordinationPoint)(nil), // 131: holdfast.v1.CoordinationPoint
-	(*v1.Node)(nil),              // 132: holdfast.v1.Node
-	(v1.Want)(0),                 // 133: holdfast.v1.Want
-	(*v1.Configuration)(nil),     // 134: holdfast.v1.Configuration
-	(v1.OperationState)(0),       // 135: holdfast.v1.OperationState
-	(*v1.User)(nil),              // 136: holdfast.v1.User
-	(v1.FenceResult)(0),          // 137: holdfast.v1.FenceResult
-	(*v1.ResourceType)(nil),      // 138: holdfast.v1.ResourceType
-	(*v1.Group)(nil),             // 139: holdfast.v1.Group
-	(*v1.ResourceStatus)(nil),    // 140: holdfast.v1.ResourceStatus
+	nil,                          // 116: holdfast.state.v1.Instance.VetoesEntry
+	nil,                          // 117: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                          // 118: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                          // 119: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                          // 120: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                          // 121: holdfast.state.v1.Plan.ResetsEntry
+	nil,                          // 122: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                          // 123: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                          // 124: holdfast.state.v1.SetLoad.LoadEntry
+	(*v1.Cluster)(nil),           // 125: holdfast.v1.Cluster
+	(*v1.Operation)(nil),         // 126: holdfast.v1.Operation
+	(*v1.Event)(nil),             // 127: holdfast.v1.Event
+	(*v1.Decision)(nil),          // 128: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),  // 129: google.protobuf.Duration
+	(*v1.FenceOperation)(nil),    // 130: holdfast.v1.FenceOperation
+	(v1.SignalState)(0),          // 131: holdfast.v1.SignalState
+	(*v1.CoordinationPoint)(nil), // 132: holdfast.v1.CoordinationPoint
+	(*v1.Node)(nil),              // 133: holdfast.v1.Node
+	(v1.Want)(0),                 // 134: holdfast.v1.Want
+	(*v1.Configuration)(nil),     // 135: holdfast.v1.Configuration
+	(v1.OperationState)(0),       // 136: holdfast.v1.OperationState
+	(*v1.User)(nil),              // 137: holdfast.v1.User
+	(v1.FenceResult)(0),          // 138: holdfast.v1.FenceResult
+	(*v1.ResourceType)(nil),      // 139: holdfast.v1.ResourceType
+	(*v1.Group)(nil),             // 140: holdfast.v1.Group
+	(*v1.ResourceStatus)(nil),    // 141: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	124, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	125, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
 	94,  // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
 	95,  // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
 	96,  // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
@@ -8873,10 +8896,10 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	97,  // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
 	98,  // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
 	99,  // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	125, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	126, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	127, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	128, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	126, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	127, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	128, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	129, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
 	22,  // 12: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
 	100, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
 	12,  // 14: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
@@ -8886,24 +8909,24 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	17,  // 18: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
 	17,  // 19: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
 	104, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	129, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	130, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
 	10,  // 22: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
 	105, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
 	106, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
 	107, // 25: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
 	108, // 26: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
 	109, // 27: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	130, // 28: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	128, // 29: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	131, // 28: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	129, // 29: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
 	110, // 30: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	128, // 31: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	131, // 32: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	129, // 31: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	132, // 32: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
 	14,  // 33: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
 	13,  // 34: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
 	111, // 35: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	131, // 36: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	131, // 37: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	132, // 38: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	132, // 36: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	132, // 37: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	133, // 38: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
 	0,   // 39: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
 	16,  // 40: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
 	16,  // 41: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
@@ -8911,146 +8934,147 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	19,  // 43: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
 	4,   // 44: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
 	22,  // 45: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	128, // 46: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	129, // 46: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
 	1,   // 47: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
 	25,  // 48: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
 	26,  // 49: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
 	112, // 50: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
 	11,  // 51: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
 	24,  // 52: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	128, // 53: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	128, // 54: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	129, // 53: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	129, // 54: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
 	2,   // 55: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	128, // 56: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	129, // 56: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
 	113, // 57: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
 	114, // 58: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
 	11,  // 59: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
 	115, // 60: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	133, // 61: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	116, // 62: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	117, // 63: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	51,  // 64: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	36,  // 65: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	37,  // 66: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	39,  // 67: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	41,  // 68: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	42,  // 69: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	43,  // 70: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	44,  // 71: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	45,  // 72: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	46,  // 73: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	48,  // 74: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	56,  // 75: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	57,  // 76: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	68,  // 77: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	71,  // 78: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	72,  // 79: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	73,  // 80: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	77,  // 81: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	69,  // 82: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	70,  // 83: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	76,  // 84: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	35,  // 85: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	33,  // 86: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	34,  // 87: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	74,  // 88: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	75,  // 89: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	31,  // 90: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	32,  // 91: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	79,  // 92: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	80,  // 93: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	81,  // 94: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	82,  // 95: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	83,  // 96: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	84,  // 97: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	85,  // 98: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	86,  // 99: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	87,  // 100: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	88,  // 101: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	89,  // 102: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	91,  // 103: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	90,  // 104: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	58,  // 105: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	59,  // 106: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	60,  // 107: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	62,  // 108: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	63,  // 109: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	64,  // 110: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	65,  // 111: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	66,  // 112: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	67,  // 113: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	61,  // 114: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	78,  // 115: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	131, // 116: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	118, // 117: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	134, // 118: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	128, // 119: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	128, // 120: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	40,  // 121: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	38,  // 122: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	128, // 123: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	128, // 124: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 125: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	47,  // 126: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	119, // 127: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	50,  // 128: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	52,  // 129: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	127, // 130: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	55,  // 131: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	126, // 132: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	10,  // 133: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	53,  // 134: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	54,  // 135: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	120, // 136: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	68,  // 137: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	49,  // 138: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	133, // 139: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	121, // 140: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	51,  // 141: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 142: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	28,  // 143: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	135, // 144: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	125, // 145: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	11,  // 146: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	9,   // 147: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	122, // 148: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	123, // 149: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	128, // 150: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	24,  // 151: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	128, // 152: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	126, // 153: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	15,  // 154: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	136, // 155: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	18,  // 156: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	5,   // 157: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	16,  // 158: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	137, // 159: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	93,  // 160: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	132, // 161: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	138, // 162: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	139, // 163: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	22,  // 164: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	23,  // 165: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	27,  // 166: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	20,  // 167: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	15,  // 168: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	136, // 169: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	18,  // 170: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	8,   // 171: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	7,   // 172: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	9,   // 173: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	4,   // 174: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	29,  // 175: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	28,  // 176: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	140, // 177: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	133, // 178: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	140, // 179: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	133, // 180: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	181, // [181:181] is the sub-list for method output_type
-	181, // [181:181] is the sub-list for method input_type
-	181, // [181:181] is the sub-list for extension type_name
-	181, // [181:181] is the sub-list for extension extendee
-	0,   // [0:181] is the sub-list for field type_name
+	116, // 61: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	134, // 62: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	117, // 63: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	118, // 64: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	51,  // 65: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	36,  // 66: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	37,  // 67: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	39,  // 68: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	41,  // 69: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	42,  // 70: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	43,  // 71: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	44,  // 72: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	45,  // 73: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	46,  // 74: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	48,  // 75: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	56,  // 76: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	57,  // 77: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	68,  // 78: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	71,  // 79: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	72,  // 80: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	73,  // 81: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	77,  // 82: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	69,  // 83: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	70,  // 84: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	76,  // 85: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	35,  // 86: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	33,  // 87: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	34,  // 88: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	74,  // 89: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	75,  // 90: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	31,  // 91: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	32,  // 92: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	79,  // 93: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	80,  // 94: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	81,  // 95: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	82,  // 96: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	83,  // 97: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	84,  // 98: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	85,  // 99: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	86,  // 100: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	87,  // 101: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	88,  // 102: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	89,  // 103: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	91,  // 104: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	90,  // 105: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	58,  // 106: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	59,  // 107: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	60,  // 108: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	62,  // 109: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	63,  // 110: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	64,  // 111: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	65,  // 112: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	66,  // 113: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	67,  // 114: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	61,  // 115: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	78,  // 116: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	132, // 117: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	119, // 118: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	135, // 119: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	129, // 120: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	129, // 121: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	40,  // 122: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	38,  // 123: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	129, // 124: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	129, // 125: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 126: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	47,  // 127: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	120, // 128: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	50,  // 129: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	52,  // 130: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	128, // 131: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	55,  // 132: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	127, // 133: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	10,  // 134: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	53,  // 135: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	54,  // 136: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	121, // 137: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	68,  // 138: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	49,  // 139: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	134, // 140: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	122, // 141: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	51,  // 142: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 143: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	28,  // 144: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	136, // 145: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	126, // 146: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	11,  // 147: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	9,   // 148: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	123, // 149: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	124, // 150: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	129, // 151: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	24,  // 152: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	129, // 153: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	127, // 154: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	15,  // 155: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	137, // 156: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	18,  // 157: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	5,   // 158: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	16,  // 159: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	138, // 160: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	93,  // 161: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	133, // 162: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	139, // 163: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	140, // 164: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	22,  // 165: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	23,  // 166: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	27,  // 167: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	20,  // 168: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	15,  // 169: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	137, // 170: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	18,  // 171: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	8,   // 172: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	7,   // 173: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	9,   // 174: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	4,   // 175: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	29,  // 176: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	28,  // 177: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	141, // 178: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	134, // 179: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	141, // 180: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	134, // 181: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	182, // [182:182] is the sub-list for method output_type
+	182, // [182:182] is the sub-list for method input_type
+	182, // [182:182] is the sub-list for extension type_name
+	182, // [182:182] is the sub-list for extension extendee
+	0,   // [0:182] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -9116,7 +9140,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   118,
+			NumMessages:   119,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
