@@ -1,17 +1,11 @@
 package api_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -27,10 +21,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write golden files instead of comparing with them")
 
 func testConfig() *v1.Configuration {
 	cfg := &v1.Configuration{
@@ -113,7 +106,7 @@ func codeOf(t *testing.T, err error) string {
 			t.Fatal(err)
 		}
 		if d, ok := v.(*v1.ErrorDetail); ok {
-			if api.CodeOf(d.GetCode()).Meaning == "" {
+			if errcode.Of(d.GetCode()).Meaning == "" {
 				t.Errorf("code %s is not in the table", d.GetCode())
 			}
 			return d.GetCode()
@@ -252,7 +245,7 @@ func TestNoQuorum(t *testing.T) {
 		t.Errorf("source %v", src)
 	}
 	_, err = v1.NewGroupServiceClient(client, url).Offline(t.Context(), connect.NewRequest(&v1.OfflineGroupRequest{Group: "web"}))
-	if code := codeOf(t, err); code != api.CodeNoQuorum {
+	if code := codeOf(t, err); code != errcode.NoQuorum {
 		t.Errorf("refused with %s", code)
 	}
 }
@@ -269,43 +262,43 @@ func TestRefusals(t *testing.T) {
 		"group": {func() error {
 			_, err := groups.Show(ctx, connect.NewRequest(&v1.ShowGroupRequest{Group: "wep"}))
 			return err
-		}, api.CodeNotFound},
+		}, errcode.NotFound},
 		"outside its list": {func() error {
 			_, err := groups.Switch(ctx, connect.NewRequest(&v1.SwitchGroupRequest{Group: "web", Node: "n3"}))
 			return err
-		}, api.CodeConflict},
+		}, errcode.Conflict},
 		"node": {func() error {
 			_, err := nodes.Stop(ctx, connect.NewRequest(&v1.StopNodeRequest{Node: ""}))
 			return err
-		}, api.CodeNotFound},
+		}, errcode.NotFound},
 		"silence": {func() error {
 			_, err := nodes.Silence(ctx, connect.NewRequest(&v1.SilenceNodeRequest{Node: "n2", Length: durationpb.New(time.Hour)}))
 			return err
-		}, api.CodeBadRequest},
+		}, errcode.BadRequest},
 		"no silence": {func() error {
 			_, err := nodes.Silence(ctx, connect.NewRequest(&v1.SilenceNodeRequest{Node: "n2"}))
 			return err
-		}, api.CodeConflict},
+		}, errcode.Conflict},
 		"persistent": {func() error {
 			_, err := resources.Offline(ctx, connect.NewRequest(&v1.OfflineResourceRequest{Resource: "nic"}))
 			return err
-		}, api.CodeConflict},
+		}, errcode.Conflict},
 		"nothing to set": {func() error {
 			_, err := clusters.Set(ctx, connect.NewRequest(&v1.SetClusterRequest{}))
 			return err
-		}, api.CodeBadRequest},
+		}, errcode.BadRequest},
 		"bad timers": {func() error {
 			_, err := clusters.Set(ctx, connect.NewRequest(&v1.SetClusterRequest{Heartbeat: durationpb.New(time.Second)}))
 			return err
-		}, api.CodeBadConfig},
+		}, errcode.BadConfig},
 		"stale": {func() error {
 			_, err := configs.Apply(ctx, connect.NewRequest(&v1.ApplyRequest{BaseRevision: 99, Documents: &v1.Configuration{}}))
 			return err
-		}, api.CodeStale},
+		}, errcode.Stale},
 		"in use": {func() error {
 			_, err := configs.Apply(ctx, connect.NewRequest(&v1.ApplyRequest{Prune: true, Documents: &v1.Configuration{Nodes: testConfig().Nodes}}))
 			return err
-		}, api.CodeConflict},
+		}, errcode.Conflict},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := c.call()
@@ -346,14 +339,14 @@ func TestAutomaticPeerinact(t *testing.T) {
 		return err
 	}
 	auto := &v1.SetClusterRequest{PeerinactAuto: true}
-	if err := set(auto); codeOf(t, err) != api.CodeBadConfig || !strings.Contains(fmt.Sprint(err), "1 fault") {
+	if err := set(auto); codeOf(t, err) != errcode.BadConfig || !strings.Contains(fmt.Sprint(err), "1 fault") {
 		t.Errorf("with members that do not know it: %v", err)
 	}
 	n.Change(func(s *statepb.State, _ *api.Local) { s.Protocol = state.AutoProtocol })
 	if err := set(auto); err != nil {
 		t.Fatal(err)
 	}
-	if err := set(&v1.SetClusterRequest{Heartbeat: durationpb.New(50 * time.Millisecond)}); codeOf(t, err) != api.CodeBadConfig {
+	if err := set(&v1.SetClusterRequest{Heartbeat: durationpb.New(50 * time.Millisecond)}); codeOf(t, err) != errcode.BadConfig {
 		t.Errorf("heartbeat beside it: %v", err)
 	}
 	show, err := clusters.Show(t.Context(), connect.NewRequest(&v1.ShowClusterRequest{}))
@@ -447,7 +440,7 @@ func TestWatchOperation(t *testing.T) {
 		t.Errorf("watched\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	_, err = v1.NewOperationServiceClient(client, url).Get(t.Context(), connect.NewRequest(&v1.GetOperationRequest{Id: 77}))
-	if code := codeOf(t, err); code != api.CodeNotFound {
+	if code := codeOf(t, err); code != errcode.NotFound {
 		t.Errorf("unknown operation: %s", code)
 	}
 }
@@ -515,7 +508,7 @@ func TestExplainAndSimulate(t *testing.T) {
 		{}, {Steps: []*v1.SimulateStep{{}}}, {Steps: []*v1.SimulateStep{{Step: &v1.SimulateStep_FailNodes{}}}},
 	} {
 		_, err := sim.Simulate(t.Context(), connect.NewRequest(bad))
-		if code := codeOf(t, err); code != api.CodeBadRequest {
+		if code := codeOf(t, err); code != errcode.BadRequest {
 			t.Errorf("%v: %s", bad, code)
 		}
 	}
@@ -533,82 +526,3 @@ func TestLinkStatesAndPhasesMatch(t *testing.T) {
 		}
 	}
 }
-
-// S2: docs/reference/codes.md has the table. It is written by this test, and read by people.
-func TestCodesAreDocumented(t *testing.T) {
-	var b bytes.Buffer
-	b.WriteString(codesIntro)
-	b.WriteString("| status | meaning |\n|---|---|\n")
-	for i, s := range api.ExitStatuses {
-		if i > 0 && s.Status <= api.ExitStatuses[i-1].Status {
-			t.Errorf("exit status %d stands behind %d", s.Status, api.ExitStatuses[i-1].Status)
-		}
-		fmt.Fprintf(&b, "| %d | %s |\n", s.Status, s.Meaning)
-	}
-	b.WriteString(codesErrors)
-	b.WriteString("| code | exit | meaning | what to do |\n|---|---|---|---|\n")
-	seen := map[string]bool{}
-	for _, c := range api.Codes {
-		if seen[c.Code] {
-			t.Errorf("%s stands twice in the table", c.Code)
-		}
-		seen[c.Code] = true
-		fmt.Fprintf(&b, "| %s | %d | %s | %s |\n", c.Code, c.Exit, c.Meaning, c.Do)
-	}
-	const name = "../../docs/reference/codes.md"
-	if *rewrite {
-		if err := os.WriteFile(name, b.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	have, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(have, b.Bytes()) {
-		t.Errorf("%s is not current: go test ./internal/api -rewrite", name)
-	}
-}
-
-// S2: a code that is used anywhere stands in the table.
-func TestCodesAreInTheTable(t *testing.T) {
-	code := regexp.MustCompile(`"(HF[0-9]{4})"`)
-	found := 0
-	err := filepath.WalkDir("../..", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
-			return err
-		}
-		raw, err := os.ReadFile(name)
-		for _, m := range code.FindAllSubmatch(raw, -1) {
-			found++
-			if api.CodeOf(string(m[1])).Meaning == "" {
-				t.Errorf("%s uses %s, which is not in the table in codes.go", name, m[1])
-			}
-		}
-		return err
-	})
-	if err != nil || found < 10 {
-		t.Errorf("%d codes found: %v", found, err)
-	}
-}
-
-const codesIntro = `# Exit statuses and error codes
-
-Written by a test from the tables in ` + "`internal/api/codes.go`" + `. Both are stable: programs may
-rely on them. A number is never given another meaning, and never used again.
-
-## Exit statuses of ` + "`holdfast`" + `
-
-`
-
-const codesErrors = `
-` + "`holdfast status --check`" + ` is for monitoring systems and ends as their plugins do: 0 healthy, 1 degraded,
-2 failed, 3 not known, since no daemon answers. It prints one line.
-
-## Error codes
-
-Commands print the code in brackets at the end of an error; over the API it is in the
-` + "`ErrorDetail`" + ` that goes with each refused call. HF1xxx: the request is wrong. HF2xxx: the
-replicated state refuses it. HF3xxx: quorum and time. HF4xxx: connection. HF9xxx: a fault of Holdfast.
-
-`

@@ -10,7 +10,7 @@
 // the cluster's authority. What they may do stands in access.go, one row per procedure.
 //
 //	S1  a request that is refused has changed nothing
-//	S2  every error has a code of the table in codes.go, and docs/reference/codes.md lists it
+//	S2  every error has a code of package errcode, and docs/reference/codes.md lists it
 //	S3  a read never waits for a quorum, and says when there is none
 //	S4  a change that was committed, and a call that was refused, have an event that says who asked for it
 package api

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/api/apifake"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // past makes events first to last, a second apart, of alternating kinds.
@@ -292,12 +293,12 @@ func TestNotifiers(t *testing.T) {
 		t.Errorf("%v, %v", test, err)
 	}
 	_, err = c.Test(t.Context(), connect.NewRequest(&v1.TestNotifierRequest{Name: "mial"}))
-	if code := codeOf(t, err); code != api.CodeNotFound {
+	if code := codeOf(t, err); code != errcode.NotFound {
 		t.Errorf("%v", err)
 	}
 	n.Change(func(_ *statepb.State, l *api.Local) { l.Leader = "" })
 	_, err = c.Test(t.Context(), connect.NewRequest(&v1.TestNotifierRequest{Name: "mail"}))
-	if code := codeOf(t, err); code != api.CodeNoQuorum {
+	if code := codeOf(t, err); code != errcode.NoQuorum {
 		t.Errorf("%v", err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/api/apifake"
 	"github.com/holdfast-ha/holdfast/internal/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // token of the arbiter with a number.
@@ -90,7 +91,7 @@ func TestChangePoints(t *testing.T) {
 		t.Errorf("repeated: %v", again)
 	}
 	_, err := q.Change(t.Context(), connect.NewRequest(&v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("arb2", 2)}}))
-	if code := codeOf(t, err); code != api.CodeConflict {
+	if code := codeOf(t, err); code != errcode.Conflict {
 		t.Errorf("another change meanwhile: %s", code)
 	}
 	if err := n.SetPoints(); err != nil {
@@ -173,26 +174,26 @@ func TestBadChangesOfPoints(t *testing.T) {
 		faults []string
 		says   string
 	}{
-		"nothing": {ask: &v1.ChangeQuorumRequest{}, code: api.CodeBadRequest},
-		"two": {ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 1), arbiterSpec("b", 2)}}, code: api.CodeConflict,
+		"nothing": {ask: &v1.ChangeQuorumRequest{}, code: errcode.BadRequest},
+		"two": {ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 1), arbiterSpec("b", 2)}}, code: errcode.Conflict,
 			says: "this would make 2 coordination points (a, b)"},
-		"a second one": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("b", 2)}}, code: api.CodeConflict,
+		"a second one": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("b", 2)}}, code: errcode.Conflict,
 			says: "this would make 2 coordination points (a, b)"},
-		"the same name": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 2)}}, code: api.CodeConflict,
+		"the same name": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 2)}}, code: errcode.Conflict,
 			says: "there is a coordination point a already"},
-		"removing none": {have: []*v1.PointSpec{arbiterSpec("arb1", 1)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"arb2"}}, code: api.CodeNotFound,
+		"removing none": {have: []*v1.PointSpec{arbiterSpec("arb1", 1)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"arb2"}}, code: errcode.NotFound,
 			says: "there is no coordination point arb2"},
-		"replacing none": {have: []*v1.PointSpec{arbiterSpec("arb1", 1)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"arb2"}, Add: []*v1.PointSpec{arbiterSpec("b", 2)}}, code: api.CodeNotFound},
-		"two of three": {have: []*v1.PointSpec{arbiterSpec("a", 1), arbiterSpec("b", 2), arbiterSpec("c", 3)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"a"}}, code: api.CodeConflict,
+		"replacing none": {have: []*v1.PointSpec{arbiterSpec("arb1", 1)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"arb2"}, Add: []*v1.PointSpec{arbiterSpec("b", 2)}}, code: errcode.NotFound},
+		"two of three": {have: []*v1.PointSpec{arbiterSpec("a", 1), arbiterSpec("b", 2), arbiterSpec("c", 3)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"a"}}, code: errcode.Conflict,
 			says: "this would make 2 coordination points (b, c)"},
-		"the same arbiter": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("b", 1), arbiterSpec("c", 3)}}, code: api.CodePoint,
+		"the same arbiter": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("b", 1), arbiterSpec("c", 3)}}, code: errcode.Point,
 			faults: []string{"points: a and b are the same arbiter 01000000000000000000000000000000: points must fail independently"}},
-		"the same disk": {have: []*v1.PointSpec{diskSpec("a", "/dev/sdb")}, ask: &v1.ChangeQuorumRequest{Remove: []string{"a"}, Add: []*v1.PointSpec{diskSpec("b", "/dev/sdb")}}, code: api.CodePoint,
+		"the same disk": {have: []*v1.PointSpec{diskSpec("a", "/dev/sdb")}, ask: &v1.ChangeQuorumRequest{Remove: []string{"a"}, Add: []*v1.PointSpec{diskSpec("b", "/dev/sdb")}}, code: errcode.Point,
 			faults: []string{"point b: it is the disk of a, which is in use; if it shall be used anew, take it out and format it first"}},
-		"a cut token": {ask: cut, code: api.CodeBadRequest},
+		"a cut token": {ask: cut, code: errcode.BadRequest},
 		"everything": {ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{
 			{Name: "a b", Kind: &v1.PointSpec_LockDisk{LockDisk: &v1.LockDiskSpec{Path: "lock", Paths: map[string]string{"n9": "/dev/sdb", "n2": "sdc"}}}}, {Name: "x"}, diskSpec("x", "/dev/sdd")}},
-			code: api.CodeBadRequest, faults: []string{
+			code: errcode.BadRequest, faults: []string{
 				`point a b, name: "a b" is no name; use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them`,
 				`point a b, lock disk: the path, "lock", is not absolute; write it from / on; names that stay the same after a restart are under /dev/disk/by-id`,
 				`point a b, lock disk: the path on n2, "sdc", is not absolute; write it from / on; names that stay the same after a restart are under /dev/disk/by-id`,
@@ -238,7 +239,7 @@ func TestPointsThatNotAllReach(t *testing.T) {
 	}
 	n.Unprepared = map[string]error{"arb1": errors.New("token is not accepted: it was used")}
 	_, err := ask(true, arbiterSpec("arb1", 1))
-	if codeOf(t, err) != api.CodePoint || faultsOf(t, err) != "point arb1: token is not accepted: it was used" {
+	if codeOf(t, err) != errcode.Point || faultsOf(t, err) != "point arb1: token is not accepted: it was used" {
 		t.Errorf("%v\n%s", err, faultsOf(t, err))
 	}
 	n.Unprepared = nil
@@ -256,7 +257,7 @@ func TestPointsThatNotAllReach(t *testing.T) {
 			want = append(want, "node n3, point arb1: the node can't be asked whether it reaches the point: n3 does not answer; start it, or go on without its word with --force")
 		}
 		_, err = ask(force, arbiterSpec("arb1", 1), diskSpec("disk1", "/dev/sdb"), arbiterSpec("arb2", 2))
-		if got := faultsOf(t, err); codeOf(t, err) != api.CodePoint || got != strings.Join(want, "\n") {
+		if got := faultsOf(t, err); codeOf(t, err) != errcode.Point || got != strings.Join(want, "\n") {
 			t.Errorf("force %v: %v\n%s\nwant\n%s", force, err, got, strings.Join(want, "\n"))
 		}
 	}
@@ -281,7 +282,7 @@ func TestPointsWithoutQuorum(t *testing.T) {
 	n, client, url := serve(t)
 	n.Change(func(_ *statepb.State, l *api.Local) { l.Lease = api.Lease{} })
 	_, err := v1.NewQuorumServiceClient(client, url).Change(t.Context(), connect.NewRequest(&v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 1)}}))
-	if code := codeOf(t, err); code != api.CodeNoQuorum || len(n.Tried) > 0 {
+	if code := codeOf(t, err); code != errcode.NoQuorum || len(n.Tried) > 0 {
 		t.Errorf("%s, tried %v", code, n.Tried)
 	}
 }
@@ -419,7 +420,7 @@ func TestSetPreferredFencing(t *testing.T) {
 	}
 	site := "north"
 	err := set(&v1.SetClusterRequest{PreferredFencing: v1.PreferredFencing_PREFERRED_FENCING_SITE, PreferredSite: &site, PreferredFencingDelay: durationpb.New(2 * time.Minute)})
-	if got := faultsOf(t, err); codeOf(t, err) != api.CodeBadConfig || strings.Count(got, "\n") != 1 || !strings.Contains(got, `no node is at site "north"`) || !strings.Contains(got, "preferredFencingDelay: is 2m") {
+	if got := faultsOf(t, err); codeOf(t, err) != errcode.BadConfig || strings.Count(got, "\n") != 1 || !strings.Contains(got, `no node is at site "north"`) || !strings.Contains(got, "preferredFencingDelay: is 2m") {
 		t.Errorf("%v\n%s", err, got)
 	}
 	check := func(q *v1.SetClusterRequest, want string) {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
+
+var rewrite = flag.Bool("rewrite", false, "write golden files instead of comparing with them")
 
 // cluster of so many members with points: "arb1" is an arbiter, "disk1" a lock disk.
 func clusterOf(members int, points ...string) *statepb.State {
@@ -75,7 +78,7 @@ func TestSurvives(t *testing.T) {
 	tell("no view", clusterOf(0), nil)
 
 	const name = "testdata/survives.txt"
-	if slices.Contains(os.Args, "-rewrite") {
+	if *rewrite {
 		if err := os.WriteFile(name, b.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}

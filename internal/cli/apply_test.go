@@ -18,6 +18,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // TestApply runs the files of testdata/apply one after another against one
@@ -61,7 +63,7 @@ func TestExportApplies(t *testing.T) {
 		t.Errorf("%s\n%s", text, got)
 	}
 	s.Change(func(st *statepb.State, _ *api.Local) { st.ConfigRevision++ })
-	if got := s.run(t, "apply", "-f", name, "--base-revision", "1"); !strings.HasSuffix(got, "exit 4\n") || !strings.Contains(got, api.CodeStale) {
+	if got := s.run(t, "apply", "-f", name, "--base-revision", "1"); !strings.HasSuffix(got, "exit 4\n") || !strings.Contains(got, errcode.Stale) {
 		t.Error(got)
 	}
 }

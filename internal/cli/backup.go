@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 func (a *app) backupCommand() *cobra.Command {
@@ -39,7 +39,7 @@ not beside the backups: who has both can make certificates for this cluster.`,
 				}
 				s, err := identity.NewSealing(passphrase)
 				if err != nil {
-					return &failure{code: api.CodeUsage, message: err.Error(), next: "holdfast cluster backup --help shows how to make a good one"}
+					return &failure{code: errcode.Usage, message: err.Error(), next: "holdfast cluster backup --help shows how to make a good one"}
 				}
 				req.Authority = &v1.Sealing{Key: s.Key, Salt: s.Salt, Iterations: uint32(s.Iterations)}
 			}
@@ -64,7 +64,7 @@ not beside the backups: who has both can make certificates for this cluster.`,
 func (a *app) passphrase(file string) (string, error) {
 	raw, err := a.readToken(file)
 	if err != nil {
-		return "", &failure{code: api.CodeUsage, message: err.Error()}
+		return "", &failure{code: errcode.Usage, message: err.Error()}
 	}
 	line, _, _ := strings.Cut(string(raw), "\n")
 	return strings.TrimRight(line, "\r"), nil
@@ -94,11 +94,11 @@ lately, or when no majority of them can tell (--despite-points goes on all the s
 			}
 			raw, err := readFile(args[0])
 			if err != nil {
-				return &failure{code: api.CodeUsage, message: err.Error()}
+				return &failure{code: errcode.Usage, message: err.Error()}
 			}
 			s, sealed, err := state.FromBackup(raw)
 			if err != nil {
-				return &failure{code: api.CodeUsage, message: args[0] + ": " + err.Error()}
+				return &failure{code: errcode.Usage, message: args[0] + ": " + err.Error()}
 			}
 			authority, err := a.sealedAuthority(args[0], s, sealed, passphraseFile)
 			if err != nil {
@@ -106,7 +106,7 @@ lately, or when no majority of them can tell (--despite-points goes on all the s
 			}
 			plan, err := identity.Restore(s, node, authority, nil)
 			if err != nil {
-				return &failure{code: api.CodeNotFound, message: err.Error()}
+				return &failure{code: errcode.NotFound, message: err.Error()}
 			}
 			dir := filepath.Join(out, node)
 			if err := plan.WriteNodeDir(node, dir); err != nil {
@@ -151,7 +151,7 @@ func (a *app) sealedAuthority(file string, s *statepb.State, sealed *statepb.Sea
 	case passphraseFile == "":
 		return nil, nil
 	case sealed == nil:
-		return nil, &failure{code: api.CodeUsage, message: file + " holds no authority: it was made without --passphrase-file", next: "leave --passphrase-file out: the cluster gets new keys"}
+		return nil, &failure{code: errcode.Usage, message: file + " holds no authority: it was made without --passphrase-file", next: "leave --passphrase-file out: the cluster gets new keys"}
 	}
 	passphrase, err := a.passphrase(passphraseFile)
 	if err != nil {
@@ -159,7 +159,7 @@ func (a *app) sealedAuthority(file string, s *statepb.State, sealed *statepb.Sea
 	}
 	authority, err := identity.OpenAuthority(sealed, s.GetCluster().GetUuid(), passphrase)
 	if err != nil {
-		return nil, &failure{code: api.CodeUsage, message: err.Error(), next: "without --passphrase-file the cluster can be restored with new keys"}
+		return nil, &failure{code: errcode.Usage, message: err.Error(), next: "without --passphrase-file the cluster can be restored with new keys"}
 	}
 	return authority, nil
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
@@ -56,7 +56,7 @@ func Main(ctx context.Context, s Streams, args []string, more ...*cobra.Command)
 	root.SetErr(s.Err)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
-		return api.ExitOK
+		return errcode.ExitOK
 	}
 	exit := new(Exit)
 	if errors.As(err, &exit) && exit.Err == nil {
@@ -113,6 +113,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 		}
 	}
 	root.AddCommand(more...)
+	sortIntoSections(root)
 	return root
 }
 
@@ -159,7 +160,7 @@ func grouped(c *cobra.Command, sub ...*cobra.Command) *cobra.Command {
 				names = append(names, s.Name())
 			}
 		}
-		return &failure{code: api.CodeUsage, message: fmt.Sprintf("there is no command %q", c.CommandPath()+" "+args[0]),
+		return &failure{code: errcode.Usage, message: fmt.Sprintf("there is no command %q", c.CommandPath()+" "+args[0]),
 			next: protoyaml.DidYouMean(args[0], names, "commands")}
 	}
 	return c
@@ -215,7 +216,7 @@ func (f *failure) hint(c *cobra.Command) *failure {
 }
 
 func usage(format string, args ...any) *failure {
-	return &failure{code: api.CodeUsage, message: fmt.Sprintf(format, args...)}
+	return &failure{code: errcode.Usage, message: fmt.Sprintf(format, args...)}
 }
 
 // fail prints an error and returns the exit status (C3).
@@ -223,7 +224,7 @@ func (a *app) fail(err error) int {
 	f := explain(err)
 	if a.output == "json" || a.output == "yaml" {
 		a.failMachine(f)
-		return api.CodeOf(f.code).Exit
+		return errcode.Of(f.code).Exit
 	}
 	for _, line := range f.faults {
 		fmt.Fprintln(a.Err, line)
@@ -237,9 +238,9 @@ func (a *app) fail(err error) int {
 		fmt.Fprintf(a.Err, "  %s\n", f.next)
 	}
 	if f.code == "" {
-		return api.ExitError
+		return errcode.ExitError
 	}
-	return api.CodeOf(f.code).Exit
+	return errcode.Of(f.code).Exit
 }
 
 // explain turns any error into a failure.

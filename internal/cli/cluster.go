@@ -14,10 +14,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
@@ -89,11 +89,11 @@ signs certificates, for you to keep; the nodes have it too.`,
 			}
 			plan, err := identity.Init(identity.Spec{Configuration: cfg})
 			if err != nil {
-				return &failure{code: api.CodeBadConfig, message: err.Error()}
+				return &failure{code: errcode.BadConfig, message: err.Error()}
 			}
 			for _, n := range plan.Nodes() {
 				if n == authorityDir {
-					return &failure{code: api.CodeBadConfig, message: fmt.Sprintf("no node can be called %s: the authority gets that directory", authorityDir)}
+					return &failure{code: errcode.BadConfig, message: fmt.Sprintf("no node can be called %s: the authority gets that directory", authorityDir)}
 				}
 			}
 			if err := writeNew(plan, out); err != nil {
@@ -117,7 +117,7 @@ signs certificates, for you to keep; the nodes have it too.`,
 func writeNew(plan *identity.Plan, out string) error {
 	authority := filepath.Join(out, authorityDir)
 	if _, err := os.Lstat(authority); err == nil {
-		return &failure{code: api.CodeUsage, message: authority + " exists already; nothing was changed", next: "choose another directory, or move it away"}
+		return &failure{code: errcode.Usage, message: authority + " exists already; nothing was changed", next: "choose another directory, or move it away"}
 	}
 	if err := plan.WriteNodeDirs(out); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 )
 
@@ -39,7 +39,7 @@ func (a *app) read(names []string) (*config.Documents, error) {
 			f.Text, err = readFile(name)
 		}
 		if err != nil {
-			return nil, &failure{code: api.CodeUsage, message: err.Error()}
+			return nil, &failure{code: errcode.Usage, message: err.Error()}
 		}
 		files = append(files, f)
 	}
@@ -59,7 +59,7 @@ func readFile(name string) ([]byte, error) {
 
 // badConfig is the failure for a configuration with faults.
 func badConfig(faults []config.Fault) *failure {
-	f := &failure{code: api.CodeBadConfig}
+	f := &failure{code: errcode.BadConfig}
 	for _, fault := range faults {
 		f.faults = append(f.faults, fault.String())
 	}

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
@@ -110,12 +110,12 @@ func (a *app) transport(address string) (*http.Client, string, error) {
 	}
 	dir := cmp.Or(a.client, os.Getenv("HOLDFAST_CLIENT_DIR"))
 	if dir == "" {
-		return nil, "", &failure{code: api.CodeUsage, message: "https needs a client certificate of the cluster: name its directory with --client-dir",
+		return nil, "", &failure{code: errcode.Usage, message: "https needs a client certificate of the cluster: name its directory with --client-dir",
 			next: "holdfast cluster client NAME --authority DIR --out DIR makes one"}
 	}
 	cfg, err := identity.LoadClient(dir)
 	if err != nil {
-		return nil, "", &failure{code: api.CodeNotAllowed, message: err.Error()}
+		return nil, "", &failure{code: errcode.NotAllowed, message: err.Error()}
 	}
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: cfg, ForceAttemptHTTP2: true}}, "https://" + u.Host, nil
 }
@@ -126,7 +126,7 @@ func call[Q, R any](ctx context.Context, c *client, f func(context.Context, *con
 	defer cancel()
 	r, err := f(ctx, connect.NewRequest(q))
 	if connect.CodeOf(err) == connect.CodeCanceled && ctx.Err() == nil || c.hungUp(err) { // not by us
-		return nil, &failure{code: api.CodeNotAllowed, message: fmt.Sprintf("the daemon at %s has closed the connection", c.address), next: "its log says why; it may refuse this certificate"}
+		return nil, &failure{code: errcode.NotAllowed, message: fmt.Sprintf("the daemon at %s has closed the connection", c.address), next: "its log says why; it may refuse this certificate"}
 	}
 	if err != nil {
 		return nil, c.failed(err)
@@ -136,7 +136,7 @@ func call[Q, R any](ctx context.Context, c *client, f func(context.Context, *con
 
 // notThere is the failure for a name of which this program has found out that it does not exist.
 func notThere(what, name string, names []string) *failure {
-	return &failure{code: api.CodeNotFound, message: fmt.Sprintf("there is no %s %q", what, name), next: protoyaml.DidYouMean(name, names, what+"s")}
+	return &failure{code: errcode.NotFound, message: fmt.Sprintf("there is no %s %q", what, name), next: protoyaml.DidYouMean(name, names, what+"s")}
 }
 
 // run makes what a command does from what it does with a client.
@@ -175,16 +175,16 @@ func (c *client) failed(err error) error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return &failure{code: api.CodeNotAllowed, message: fmt.Sprintf("the daemon at %s does not talk to this user", c.address), next: "run the command as root, or have an administrator add this user: holdfast user add"}
+		return &failure{code: errcode.NotAllowed, message: fmt.Sprintf("the daemon at %s does not talk to this user", c.address), next: "run the command as root, or have an administrator add this user: holdfast user add"}
 	case e.Code() == connect.CodeCanceled:
 		return context.Canceled
 	case e.Code() == connect.CodeDeadlineExceeded:
-		return &failure{code: api.CodeUnknown, message: fmt.Sprintf("the daemon at %s did not answer in %s", c.address, callLimit), next: "try again, or ask another node"}
+		return &failure{code: errcode.Unknown, message: fmt.Sprintf("the daemon at %s did not answer in %s", c.address, callLimit), next: "try again, or ask another node"}
 	case e.Code() == connect.CodeUnavailable || e.Code() == connect.CodeUnknown:
-		return &failure{code: api.CodeUnreachable, message: fmt.Sprintf("no daemon answers at %s: %s", c.address, e.Message()),
+		return &failure{code: errcode.Unreachable, message: fmt.Sprintf("no daemon answers at %s: %s", c.address, e.Message()),
 			next: cmp.Or(c.start, "start it with systemctl start holdfast, or name another node's API with --api or HOLDFAST_API")}
 	}
-	return &failure{code: api.CodeInternal, message: e.Message()}
+	return &failure{code: errcode.Internal, message: e.Message()}
 }
 
 func detailOf(e *connect.Error) *v1.ErrorDetail {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // What holds groups, and what asks about them.
@@ -205,9 +205,9 @@ faulted, or for unable to go offline, as they would have been without the wait.`
 				q = &v1.ClearAdminWaitRequest{Group: args[0], Node: node, Fault: fault}
 			}
 			_, err := call(ctx, c, c.resources.ClearAdminWait, q)
-			if f := new(failure); groups && errors.As(err, &f) && f.code == api.CodeNotFound {
+			if f := new(failure); groups && errors.As(err, &f) && f.code == errcode.NotFound {
 				var other error
-				if _, other = call(ctx, c, c.resources.ClearAdminWait, &v1.ClearAdminWaitRequest{Resource: args[0], Node: node, Fault: fault}); other == nil || !errors.As(other, &f) || f.code != api.CodeNotFound {
+				if _, other = call(ctx, c, c.resources.ClearAdminWait, &v1.ClearAdminWaitRequest{Resource: args[0], Node: node, Fault: fault}); other == nil || !errors.As(other, &f) || f.code != errcode.NotFound {
 					err = other
 				}
 			}
@@ -325,7 +325,7 @@ needs (its mount point, device, program, a free address …).`,
 			return err
 		}
 		if !m.GetWould() {
-			return &failure{code: api.CodeFailed, message: m.GetVerdict(), next: "mend what has failed, and drill again"}
+			return &failure{code: errcode.Failed, message: m.GetVerdict(), next: "mend what has failed, and drill again"}
 		}
 		return nil
 	})

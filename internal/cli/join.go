@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 const defaultStateDir = "/var/lib/holdfast"
@@ -139,7 +139,7 @@ what a node needs. Then start the daemon: the node catches up and becomes a memb
 			if tokenFile != "" {
 				raw, err := a.readToken(tokenFile)
 				if err != nil {
-					return &failure{code: api.CodeUsage, message: err.Error()}
+					return &failure{code: errcode.Usage, message: err.Error()}
 				}
 				token = string(raw)
 			}
@@ -167,14 +167,14 @@ func (a *app) readToken(name string) ([]byte, error) {
 }
 
 func joinFailure(err error) error {
-	f := &failure{code: api.CodeUnreachable, message: "no member has let this machine join: " + err.Error(), next: "nothing was changed; see that a member can be reached over TCP, and try the same token again"}
+	f := &failure{code: errcode.Unreachable, message: "no member has let this machine join: " + err.Error(), next: "nothing was changed; see that a member can be reached over TCP, and try the same token again"}
 	switch {
 	case errors.Is(err, peer.ErrToken):
-		f = &failure{code: api.CodeUsage, message: err.Error(), next: "holdfast node token NODE on a member makes one"}
+		f = &failure{code: errcode.Usage, message: err.Error(), next: "holdfast node token NODE on a member makes one"}
 	case errors.Is(err, peer.ErrRefused):
-		f = &failure{code: api.CodeConflict, message: err.Error()}
+		f = &failure{code: errcode.Conflict, message: err.Error()}
 	case errors.Is(err, errNotEmpty):
-		f = &failure{code: api.CodeConflict, message: err.Error(), next: "move it away first if this machine is in no cluster any more"}
+		f = &failure{code: errcode.Conflict, message: err.Error(), next: "move it away first if this machine is in no cluster any more"}
 	}
 	return f
 }
@@ -225,7 +225,7 @@ refused from then on: ask another node than the one that leaves.`,
 				return err
 			}
 			if remove && n.GetNode().GetSelf() {
-				return &failure{code: api.CodeConflict, message: args[0] + " can't remove itself: its daemon ends when it leaves", next: "run this on another node, or name its API with --api"}
+				return &failure{code: errcode.Conflict, message: args[0] + " can't remove itself: its daemon ends when it leaves", next: "run this on another node, or name its API with --api"}
 			}
 			if remove && w.no {
 				return usage("--remove waits until the node has left: leave out --no-wait")

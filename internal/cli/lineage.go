@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/node/points"
 )
 
@@ -130,7 +130,7 @@ func (a *app) awaitRotation(ctx context.Context, c *client, what v1.Rotatable, b
 		select {
 		case <-time.After(rotatePoll):
 		case <-end:
-			return &failure{code: api.CodeWaitedTooLong, message: "not done yet: " + open, next: "it goes on by itself; holdfast cluster security shows how far it is"}
+			return &failure{code: errcode.WaitedTooLong, message: "not done yet: " + open, next: "it goes on by itself; holdfast cluster security shows how far it is"}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -232,14 +232,14 @@ all the same).`,
 			}
 			id, s, err := identity.LastKnown(stateDir)
 			if err != nil {
-				return &failure{code: api.CodeConflict, message: err.Error()}
+				return &failure{code: errcode.Conflict, message: err.Error()}
 			}
 			if err := a.othersAreGone(c.Context(), id, s, true, despite); err != nil {
 				return err
 			}
 			r, err := identity.Reseed(stateDir, time.Now())
 			if err != nil {
-				return &failure{code: api.CodeConflict, message: err.Error()}
+				return &failure{code: errcode.Conflict, message: err.Error()}
 			}
 			fmt.Fprintf(a.Out, "cluster %s goes on with %s alone, as lineage %s, from entry %d (%d were known to be committed)\n", r.Cluster, r.Node, r.Lineage, r.Index, r.Committed)
 			if len(r.Others) > 0 {
@@ -283,7 +283,7 @@ func (a *app) othersAreGone(ctx context.Context, id *identity.Identity, s *state
 // this node does not reach.
 func judgeOthers(node string, told points.Answers) error {
 	conflict := func(next, format string, args ...any) error {
-		return &failure{code: api.CodeConflict, message: fmt.Sprintf(format, args...), next: next}
+		return &failure{code: errcode.Conflict, message: fmt.Sprintf(format, args...), next: next}
 	}
 	switch {
 	case len(told.Signs) > 0:

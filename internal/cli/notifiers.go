@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 func (a *app) notifierCommand() *cobra.Command {
@@ -37,7 +37,7 @@ came of it. It goes round the queue of real events, and is not in the log.`,
 				return err
 			}
 			if !m.GetDelivered() {
-				return &failure{code: api.CodeFailed, message: fmt.Sprintf("%s could not be told by %s: %s", args[0], m.GetNode(), m.GetError()), next: "mend the cause and test it again"}
+				return &failure{code: errcode.Failed, message: fmt.Sprintf("%s could not be told by %s: %s", args[0], m.GetNode(), m.GetError()), next: "mend the cause and test it again"}
 			}
 			return a.show("notifier-test/1", m, func(w io.Writer) {
 				fmt.Fprintf(w, "%s was told by %s\n", args[0], m.GetNode())

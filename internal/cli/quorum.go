@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // changePointsLimit is how long all nodes together may take to try new points.
@@ -214,7 +214,7 @@ func tokenOf(text string) (string, error) {
 	}
 	raw, err := os.ReadFile(name)
 	if err != nil {
-		return "", &failure{code: api.CodeUsage, message: err.Error()}
+		return "", &failure{code: errcode.Usage, message: err.Error()}
 	}
 	return strings.TrimSpace(string(raw)), nil
 }
@@ -486,7 +486,7 @@ func (a *app) followPoints(ctx context.Context, c *client, begun *v1.ChangeQuoru
 		const next = "it goes on; holdfast quorum show tells how far it is"
 		switch {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) && e.Code() == connect.CodeDeadlineExceeded:
-			return nil, &failure{code: api.CodeWaitedTooLong, message: "the coordination points are not in use yet", next: next}
+			return nil, &failure{code: errcode.WaitedTooLong, message: "the coordination points are not in use yet", next: next}
 		case ctx.Err() != nil:
 			return nil, &failure{message: "interrupted", next: next}
 		case errors.As(err, &e) && detailOf(e) != nil:

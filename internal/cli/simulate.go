@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 )
 
@@ -222,12 +223,12 @@ func (s *simulation) state(a *app) (*statepb.State, error) {
 	if s.snapshot != "" {
 		raw, err := readFile(s.snapshot)
 		if err != nil {
-			return nil, &failure{code: api.CodeUsage, message: err.Error()}
+			return nil, &failure{code: errcode.Usage, message: err.Error()}
 		}
 		st, err := api.FromSnapshot(s.snapshot, raw)
 		if err != nil {
 			lines := strings.Split(err.Error(), "\n")
-			return nil, &failure{code: api.CodeBadConfig, message: lines[0], faults: lines[1:], next: "holdfast cluster snapshot FILE writes one of a live cluster"}
+			return nil, &failure{code: errcode.BadConfig, message: lines[0], faults: lines[1:], next: "holdfast cluster snapshot FILE writes one of a live cluster"}
 		}
 		return st, nil
 	}
@@ -296,7 +297,7 @@ where. It has no keys, users, invitations, certificates or parameters of fence d
 func writeNewFile(name string, text []byte) error {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_EXCL, 0o600)
 	if err != nil {
-		return &failure{code: api.CodeUsage, message: err.Error(), next: "name a file that does not exist"}
+		return &failure{code: errcode.Usage, message: err.Error(), next: "name a file that does not exist"}
 	}
 	_, err = f.Write(text)
 	return errors.Join(err, f.Sync(), f.Close())

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // A file without documents is bad input: with --prune it would otherwise remove everything.
@@ -42,7 +42,7 @@ func TestCommandsOfOtherPackages(t *testing.T) {
 		sub.AddCommand(&cobra.Command{Use: "deep", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error { return nil }})
 		c.AddCommand(sub,
 			&cobra.Command{Use: "one NODE", Args: cobra.ExactArgs(1), RunE: func(*cobra.Command, []string) error { return nil }},
-			&cobra.Command{Use: "own", Args: func(*cobra.Command, []string) error { return &Exit{Status: api.ExitNotFound, Err: os.ErrNotExist} }, RunE: func(*cobra.Command, []string) error { return nil }},
+			&cobra.Command{Use: "own", Args: func(*cobra.Command, []string) error { return &Exit{Status: errcode.ExitNotFound, Err: os.ErrNotExist} }, RunE: func(*cobra.Command, []string) error { return nil }},
 		)
 		return c
 	}

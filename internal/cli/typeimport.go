@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
@@ -62,7 +62,7 @@ func (a *app) typeImportScriptCommand() *cobra.Command {
 // printType prints a type as a document, with what there is to know about it as comments.
 func (a *app) printType(t *v1.ResourceType, notes []string, err error) error {
 	if err != nil {
-		return &failure{code: api.CodeUsage, message: err.Error()}
+		return &failure{code: errcode.Usage, message: err.Error()}
 	}
 	for _, n := range notes {
 		fmt.Fprintf(a.Out, "# Note: %s.\n", n)

@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 var roles = map[string]v1.Role{"guest": v1.Role_ROLE_GUEST, "operator": v1.Role_ROLE_OPERATOR, "administrator": v1.Role_ROLE_ADMINISTRATOR}
@@ -122,7 +122,7 @@ together with the certificate; the cluster only signs.`,
 				return usage("name a new directory for the certificate with --out")
 			}
 			if _, err := os.Lstat(out); err == nil {
-				return &failure{code: api.CodeUsage, message: out + " exists already; nothing was changed", next: "choose another directory, or move it away"}
+				return &failure{code: errcode.Usage, message: out + " exists already; nothing was changed", next: "choose another directory, or move it away"}
 			}
 			key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 			if err != nil {

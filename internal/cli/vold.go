@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // volumes has a client of each service of vold.
@@ -28,7 +28,7 @@ type volumes struct {
 func (a *app) beside(name string) (string, error) {
 	address := strings.TrimPrefix(cmp.Or(a.api, os.Getenv("HOLDFAST_API"), defaultAPI), "unix:")
 	if strings.HasPrefix(address, "https:") {
-		return "", &failure{code: api.CodeUsage, message: "disks and volumes are commanded on their own machine", next: "leave --api out there, or name the path of its unix socket"}
+		return "", &failure{code: errcode.Usage, message: "disks and volumes are commanded on their own machine", next: "leave --api out there, or name the path of its unix socket"}
 	}
 	return filepath.Join(filepath.Dir(address), name), nil
 }

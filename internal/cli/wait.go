@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // waiting flags of a command that starts an operation.
@@ -82,12 +82,12 @@ func (a *app) finish(ctx context.Context, c *client, op *v1.Operation, w *waitin
 	}
 	action := end.GetKind() == v1.OperationKind_OPERATION_KIND_RESOURCE_ACTION
 	if end.GetState() == v1.OperationState_OPERATION_STATE_FAILED && action {
-		return &failure{code: api.CodeFailed, message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
+		return &failure{code: errcode.Failed, message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
 	}
 	if end.GetState() == v1.OperationState_OPERATION_STATE_FAILED {
-		f := &failure{code: api.CodeFailed, message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
+		f := &failure{code: errcode.Failed, message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
 		if p.last == "" { // nothing was ever begun: the planner refused it
-			f = &failure{code: api.CodeConflict, message: fmt.Sprintf("%s was refused: %s", operationName(end), end.GetMessage())}
+			f = &failure{code: errcode.Conflict, message: fmt.Sprintf("%s was refused: %s", operationName(end), end.GetMessage())}
 		}
 		if end.GetGroup() != "" {
 			f.next = "holdfast explain group " + end.GetGroup() + " says more"
@@ -133,11 +133,11 @@ func (a *app) follow(ctx context.Context, c *client, op *v1.Operation, p *progre
 		var e *connect.Error
 		switch {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) && e.Code() == connect.CodeDeadlineExceeded:
-			return nil, &failure{code: api.CodeWaitedTooLong, message: fmt.Sprintf("%s has not ended yet", operationName(op)),
+			return nil, &failure{code: errcode.WaitedTooLong, message: fmt.Sprintf("%s has not ended yet", operationName(op)),
 				next: fmt.Sprintf("it goes on; holdfast operation wait %d follows it", op.GetId())}
 		case ctx.Err() != nil:
 			return nil, &failure{message: "interrupted", next: fmt.Sprintf("%s goes on; holdfast operation wait %d follows it", operationName(op), op.GetId())}
-		case errors.As(err, &e) && detailOf(e) != nil && (gone == "" || detailOf(e).GetCode() != api.CodeInternal): // else it is ending
+		case errors.As(err, &e) && detailOf(e) != nil && (gone == "" || detailOf(e).GetCode() != errcode.Internal): // else it is ending
 			return nil, c.failed(err)
 		}
 		lost++

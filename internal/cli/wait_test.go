@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/api/apifake"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // script is standard error that makes the next thing happen each time a line
@@ -94,7 +95,7 @@ func TestFailedOperation(t *testing.T) {
 	s, errs := moving(t, v1.OperationState_OPERATION_STATE_FAILED, "web-server faulted on n2")
 	status := Main(t.Context(), Streams{Out: io.Discard, Err: errs}, []string{"--api", s.socket, "group", "switch", "web", "--to", "n2"})
 	want := "holdfast: switch group web to n2 failed: web-server faulted on n2 [HF3003]\n  holdfast explain group web says more\n"
-	if got := errs.shown.String(); !strings.HasSuffix(got, want) || status != api.ExitError {
+	if got := errs.shown.String(); !strings.HasSuffix(got, want) || status != errcode.ExitError {
 		t.Errorf("exit %d\n%s", status, got)
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
@@ -45,7 +45,7 @@ func Command() *cobra.Command {
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: api.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
+	return &cli.Exit{Status: errcode.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
 func disk() *cobra.Command {
@@ -105,9 +105,9 @@ type record struct {
 func inspect(ctx context.Context, w io.Writer, path string, asJSON bool) error {
 	v, size, err := disks.Inspect(ctx, path)
 	if err != nil {
-		status := api.ExitError
+		status := errcode.ExitError
 		if errors.Is(err, os.ErrNotExist) {
-			status = api.ExitUsage
+			status = errcode.ExitUsage
 		}
 		return &cli.Exit{Status: status, Err: err}
 	}
@@ -148,7 +148,7 @@ func inspect(ctx context.Context, w io.Writer, path string, asJSON bool) error {
 		_, err = io.WriteString(w, text(r, v.View, config))
 	}
 	if err == nil && r.Problem != "" {
-		err = &cli.Exit{Status: api.ExitError, Err: fmt.Errorf("%s can't be used as it is: %s", path, r.Problem)}
+		err = &cli.Exit{Status: errcode.ExitError, Err: fmt.Errorf("%s can't be used as it is: %s", path, r.Problem)}
 	}
 	return err
 }

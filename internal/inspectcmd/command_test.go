@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
@@ -122,7 +122,7 @@ func TestDamaged(t *testing.T) {
 				t.Fatal(err)
 			}
 			out, said, status := run(t, "disk", path)
-			if status != api.ExitError || !strings.Contains(said, tt.says) || !strings.Contains(out, tt.shows) {
+			if status != errcode.ExitError || !strings.Contains(said, tt.says) || !strings.Contains(out, tt.shows) {
 				t.Errorf("%d %s\n%s", status, said, out)
 			}
 			if after, err := os.ReadFile(path); err != nil || string(after) != string(bad) {
@@ -138,11 +138,11 @@ func TestUsage(t *testing.T) {
 		status int
 		says   string
 	}{
-		{[]string{"disk"}, api.ExitUsage, "name one device"},
-		{[]string{"disk", "/dev/holdfast-none"}, api.ExitUsage, "no such file"},
-		{[]string{"disk", "x", "-o", "xml"}, api.ExitUsage, "table and json"},
-		{[]string{"volume"}, api.ExitUsage, "there is no command"},
-		{[]string{"disk", t.TempDir()}, api.ExitError, "neither a block device nor a regular file"},
+		{[]string{"disk"}, errcode.ExitUsage, "name one device"},
+		{[]string{"disk", "/dev/holdfast-none"}, errcode.ExitUsage, "no such file"},
+		{[]string{"disk", "x", "-o", "xml"}, errcode.ExitUsage, "table and json"},
+		{[]string{"volume"}, errcode.ExitUsage, "there is no command"},
+		{[]string{"disk", t.TempDir()}, errcode.ExitError, "neither a block device nor a regular file"},
 	} {
 		if out, said, status := run(t, tt.args...); status != tt.status || !strings.Contains(said, tt.says) {
 			t.Errorf("%v: %d %s%s", tt.args, status, out, said)

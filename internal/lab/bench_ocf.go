@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 // OCFResources in all that are monitored every 10 s in the bench of OCF agents.
@@ -199,10 +201,7 @@ func (b *bench) openPacemaker(ctx context.Context) (l *Lab, err error) {
 		return l, err
 	}
 	begun := filepath.Join(l.Dir(), "corosync.conf")
-	if err := os.WriteFile(begun+".new", []byte(conf+"}\n"), 0o644); err != nil {
-		return l, err
-	}
-	if err := os.Rename(begun+".new", begun); err != nil {
+	if err := atomicfile.WriteVolatile(begun, []byte(conf+"}\n"), 0o644); err != nil {
 		return l, err
 	}
 	node := l.Nodes()[0]

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // Commands of labs end with the statuses of docs/reference/codes.md.
@@ -19,21 +19,21 @@ func TestExitStatuses(t *testing.T) {
 	}
 	lab := "--dir=" + filepath.Join(t.TempDir(), "none")
 	for words, want := range map[string]int{
-		"lab kill":                              api.ExitUsage,
-		"lab nonsense":                          api.ExitUsage,
-		"lab up --nodes 0":                      api.ExitUsage,
-		"lab up --nodes 100 " + lab:             api.ExitUsage,
-		"lab up --arbiters 2 " + lab:            api.ExitUsage,
-		"lab up -f /nonexistent":                api.ExitUsage,
-		"lab up -f " + empty:                    api.ExitUsage,
-		"lab up -f " + empty + " --nodes 2":     api.ExitUsage,
-		"lab up --name Bad!":                    api.ExitUsage,
-		"lab status -o xml":                     api.ExitUsage,
-		"lab bench failover --runs 0":           api.ExitUsage,
-		"lab bench failover --tests nonsense":   api.ExitUsage,
-		"lab bench failover -o xml --tests all": api.ExitUsage,
-		"lab status " + lab:                     api.ExitNotFound,
-		"lab cut n1 " + lab:                     api.ExitNotFound,
+		"lab kill":                              errcode.ExitUsage,
+		"lab nonsense":                          errcode.ExitUsage,
+		"lab up --nodes 0":                      errcode.ExitUsage,
+		"lab up --nodes 100 " + lab:             errcode.ExitUsage,
+		"lab up --arbiters 2 " + lab:            errcode.ExitUsage,
+		"lab up -f /nonexistent":                errcode.ExitUsage,
+		"lab up -f " + empty:                    errcode.ExitUsage,
+		"lab up -f " + empty + " --nodes 2":     errcode.ExitUsage,
+		"lab up --name Bad!":                    errcode.ExitUsage,
+		"lab status -o xml":                     errcode.ExitUsage,
+		"lab bench failover --runs 0":           errcode.ExitUsage,
+		"lab bench failover --tests nonsense":   errcode.ExitUsage,
+		"lab bench failover -o xml --tests all": errcode.ExitUsage,
+		"lab status " + lab:                     errcode.ExitNotFound,
+		"lab cut n1 " + lab:                     errcode.ExitNotFound,
 	} {
 		var out bytes.Buffer
 		status := cli.Main(t.Context(), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, strings.Fields(words), Command())

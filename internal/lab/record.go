@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 // Phase of a lab.
@@ -70,10 +72,7 @@ func (r *record) save() error {
 		return err
 	}
 	path := recordFile(r.Plan.Dir)
-	if err := os.WriteFile(path+".new", append(b, '\n'), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return atomicfile.WriteVolatile(path, append(b, '\n'), 0o600)
 }
 
 // errNoLab: there is no lab.json in the directory.

@@ -17,11 +17,11 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cli"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk/device"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk/lockdiskpb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
@@ -62,7 +62,7 @@ decides which half goes on. It needs no reservations. Clusters can share one.`,
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: api.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
+	return &cli.Exit{Status: errcode.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
 // explained gives an error its exit status.
@@ -73,11 +73,11 @@ func explained(err error) error {
 	case errors.As(err, new(*cli.Exit)):
 		return err
 	case errors.As(err, new(*device.RefusedError)):
-		return &cli.Exit{Status: api.ExitRefused, Err: err}
+		return &cli.Exit{Status: errcode.ExitRefused, Err: err}
 	case errors.Is(err, os.ErrNotExist):
-		return &cli.Exit{Status: api.ExitUsage, Err: err}
+		return &cli.Exit{Status: errcode.ExitUsage, Err: err}
 	}
-	return &cli.Exit{Status: api.ExitError, Err: err}
+	return &cli.Exit{Status: errcode.ExitError, Err: err}
 }
 
 // onPath is a subcommand that works on one disk.

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cli"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk/device"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 func run(t *testing.T, args ...string) (out, err string, status int) {
@@ -93,7 +93,7 @@ func TestCheck(t *testing.T) {
 		t.Errorf("%d %s\n%s", status, said, out)
 	}
 	out, said, status = run(t, "check", path, "--read-only", "--expect", "n1,n2", "--timeout", "10ms")
-	if status != api.ExitError || !regexp.MustCompile(`Silent: +n1, n2\n`).MatchString(out) || !strings.Contains(said, "n1, n2 did not write within 10ms") {
+	if status != errcode.ExitError || !regexp.MustCompile(`Silent: +n1, n2\n`).MatchString(out) || !strings.Contains(said, "n1, n2 did not write within 10ms") {
 		t.Errorf("%d %s\n%s", status, said, out)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -105,7 +105,7 @@ func TestCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, said, status = run(t, "check", path)
-	if status != api.ExitError || !strings.Contains(out, "slot 0, block 1 (n1): area 0, copy 1 has a wrong checksum") || !strings.Contains(said, "1 problem on the disk") {
+	if status != errcode.ExitError || !strings.Contains(out, "slot 0, block 1 (n1): area 0, copy 1 has a wrong checksum") || !strings.Contains(said, "1 problem on the disk") {
 		t.Errorf("%d %s\n%s", status, said, out)
 	}
 }
@@ -122,17 +122,17 @@ func TestErrors(t *testing.T) {
 		status int
 		says   string
 	}{
-		{[]string{"format", path}, api.ExitRefused, "that a cluster uses: choose another disk, or destroy that with --force"},
-		{[]string{"format", blank}, api.ExitError, "is too small"},
-		{[]string{"format", blank + ".none"}, api.ExitUsage, "--create makes a file"},
-		{[]string{"format", blank, "--slots", "0"}, api.ExitUsage, "--slots 0: 1 to 1024"},
-		{[]string{"format"}, api.ExitUsage, "an argument is missing"},
-		{[]string{"show", path, path}, api.ExitUsage, "too many arguments"},
-		{[]string{"show", blank}, api.ExitError, "holdfast lockdisk format makes it one"},
-		{[]string{"show", path, "-o", "xml"}, api.ExitUsage, "table, json and yaml"},
-		{[]string{"show", path, "--between", "-1s"}, api.ExitUsage, "a time from 0 on"},
-		{[]string{"check", path, "--timeout", "0"}, api.ExitUsage, "a time above 0"},
-		{[]string{"fix"}, api.ExitUsage, "there is no command"},
+		{[]string{"format", path}, errcode.ExitRefused, "that a cluster uses: choose another disk, or destroy that with --force"},
+		{[]string{"format", blank}, errcode.ExitError, "is too small"},
+		{[]string{"format", blank + ".none"}, errcode.ExitUsage, "--create makes a file"},
+		{[]string{"format", blank, "--slots", "0"}, errcode.ExitUsage, "--slots 0: 1 to 1024"},
+		{[]string{"format"}, errcode.ExitUsage, "an argument is missing"},
+		{[]string{"show", path, path}, errcode.ExitUsage, "too many arguments"},
+		{[]string{"show", blank}, errcode.ExitError, "holdfast lockdisk format makes it one"},
+		{[]string{"show", path, "-o", "xml"}, errcode.ExitUsage, "table, json and yaml"},
+		{[]string{"show", path, "--between", "-1s"}, errcode.ExitUsage, "a time from 0 on"},
+		{[]string{"check", path, "--timeout", "0"}, errcode.ExitUsage, "a time above 0"},
+		{[]string{"fix"}, errcode.ExitUsage, "there is no command"},
 	} {
 		if out, said, status := run(t, tt.args...); status != tt.status || !strings.Contains(said, tt.says) || out != "" {
 			t.Errorf("%v: %d %s%s", tt.args, status, out, said)
@@ -145,10 +145,10 @@ func TestErrors(t *testing.T) {
 
 func TestFreeRefuses(t *testing.T) {
 	path := used(t)
-	if _, said, status := run(t, "free", path); status != api.ExitUsage || !strings.Contains(said, "--cluster") {
+	if _, said, status := run(t, "free", path); status != errcode.ExitUsage || !strings.Contains(said, "--cluster") {
 		t.Errorf("%d %s", status, said)
 	}
-	if _, said, status := run(t, "free", path, "--cluster", strings.Repeat("7", 32)); status != api.ExitRefused || !strings.Contains(said, "no slot of") {
+	if _, said, status := run(t, "free", path, "--cluster", strings.Repeat("7", 32)); status != errcode.ExitRefused || !strings.Contains(said, "no slot of") {
 		t.Errorf("%d %s", status, said)
 	}
 }

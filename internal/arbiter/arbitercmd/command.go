@@ -16,12 +16,12 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/arbiter/arbiterbench"
 	"github.com/holdfast-ha/holdfast/internal/arbiter/arbiterd"
 	"github.com/holdfast-ha/holdfast/internal/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
@@ -58,7 +58,7 @@ clusters that it serves, best at a site of its own. One process serves thousands
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: api.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
+	return &cli.Exit{Status: errcode.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
 // exact number of arguments.
@@ -83,14 +83,14 @@ func explained(err error) error {
 	case errors.As(err, new(*cli.Exit)):
 		return err
 	case errors.Is(err, arbiterd.ErrUnknownCluster):
-		status = api.ExitNotFound
+		status = errcode.ExitNotFound
 	case errors.Is(err, arbiterd.ErrNotRunning), errors.Is(err, fs.ErrPermission):
-		status = api.ExitUnreachable
+		status = errcode.ExitUnreachable
 	case errors.Is(err, arbiterd.ErrNoStore), errors.Is(err, arbiterd.ErrDamaged), errors.Is(err, arbiterd.ErrNewer), errors.Is(err, arbiterd.ErrCopy),
 		errors.Is(err, arbiterd.ErrInUse), errors.Is(err, fs.ErrExist):
-		status = api.ExitRefused
+		status = errcode.ExitRefused
 	default:
-		status = api.ExitError
+		status = errcode.ExitError
 	}
 	return &cli.Exit{Status: status, Err: err}
 }

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/arbiter/arbiterbench/testcluster"
 	"github.com/holdfast-ha/holdfast/internal/arbiter/arbiterd"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // run a command line; its output and exit status.
@@ -78,11 +78,11 @@ func same(t *testing.T, what, got, want string) {
 func TestCommands(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a")
 	for _, args := range [][]string{{"serve"}, {"moved", "--yes"}} {
-		if out, status := run(t, append(args, "--dir", dir)...); status != api.ExitRefused || !strings.Contains(out, "holdfast arbiter init --dir "+dir) {
+		if out, status := run(t, append(args, "--dir", dir)...); status != errcode.ExitRefused || !strings.Contains(out, "holdfast arbiter init --dir "+dir) {
 			t.Errorf("%v without an arbiter: %d, %s", args, status, out)
 		}
 	}
-	if out, status := run(t, "token", "--dir", dir); status != api.ExitUnreachable || !strings.Contains(out, "holdfast arbiter serve --dir "+dir) {
+	if out, status := run(t, "token", "--dir", dir); status != errcode.ExitUnreachable || !strings.Contains(out, "holdfast arbiter serve --dir "+dir) {
 		t.Error(status, out)
 	}
 	out, status := run(t, "init", "--dir", dir, "--listen", "127.0.0.1:0", "--address", "127.0.0.1:1")
@@ -96,7 +96,7 @@ Listens on: #
 Address: #
 
 Next: holdfast arbiter serve --dir `+dir+"\n")
-	if out, status := run(t, "init", "--dir", dir); status != api.ExitRefused {
+	if out, status := run(t, "init", "--dir", dir); status != errcode.ExitRefused {
 		t.Error(status, out)
 	}
 	address, stop := serve(t, dir, "")
@@ -188,23 +188,23 @@ Store: #
 	}
 	for args, want := range map[string]int{
 		"":                           0,
-		"nonsense":                   api.ExitUsage,
-		"show":                       api.ExitUsage,
-		"show a b":                   api.ExitUsage,
-		"show nobody":                api.ExitNotFound,
-		"list -o xml":                api.ExitUsage,
-		"forget shop":                api.ExitUsage,
-		"forget nobody --yes":        api.ExitNotFound,
-		"moved":                      api.ExitUsage,
-		"moved --yes":                api.ExitRefused,
-		"token --address x":          api.ExitUsage,
-		"token --valid 10000h":       api.ExitError,
-		"restore " + dir + "b":       api.ExitRefused,
-		"serve --metrics 0.0.0.0:1":  api.ExitRefused, // it is in use
-		"backup " + dir + "b":        api.ExitRefused,
-		"backup /nonexistent/x/y":    api.ExitError,
-		"restore /nonexistent/x/y":   api.ExitRefused,
-		"init --listen 127.0.0.1:no": api.ExitRefused,
+		"nonsense":                   errcode.ExitUsage,
+		"show":                       errcode.ExitUsage,
+		"show a b":                   errcode.ExitUsage,
+		"show nobody":                errcode.ExitNotFound,
+		"list -o xml":                errcode.ExitUsage,
+		"forget shop":                errcode.ExitUsage,
+		"forget nobody --yes":        errcode.ExitNotFound,
+		"moved":                      errcode.ExitUsage,
+		"moved --yes":                errcode.ExitRefused,
+		"token --address x":          errcode.ExitUsage,
+		"token --valid 10000h":       errcode.ExitError,
+		"restore " + dir + "b":       errcode.ExitRefused,
+		"serve --metrics 0.0.0.0:1":  errcode.ExitRefused, // it is in use
+		"backup " + dir + "b":        errcode.ExitRefused,
+		"backup /nonexistent/x/y":    errcode.ExitError,
+		"restore /nonexistent/x/y":   errcode.ExitRefused,
+		"init --listen 127.0.0.1:no": errcode.ExitRefused,
 	} {
 		if out, status := run(t, append(strings.Fields(args), "--dir", dir)...); status != want {
 			t.Errorf("%q: %d, want %d: %s", args, status, want, out)

@@ -19,6 +19,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 const (
@@ -203,7 +205,7 @@ func (a *Authority) renewNode(p Principal, stateDir string) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(stateDir, FileCertificate), append(made.cert, made.key...), 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(stateDir, FileCertificate), append(made.cert, made.key...), 0o600); err != nil {
 		return err
 	}
 	if err := os.Remove(filepath.Join(stateDir, FileKey)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -254,7 +256,7 @@ func writeDir(dir string, files map[string][]byte, more func(dir string) error) 
 	}
 	err = func() error {
 		for name, content := range files {
-			if err := writeFile(filepath.Join(tmp, name), content, 0o600, os.O_EXCL); err != nil {
+			if err := atomicfile.Write(filepath.Join(tmp, name), content, 0o600); err != nil {
 				return err
 			}
 		}
@@ -263,7 +265,7 @@ func writeDir(dir string, files map[string][]byte, more func(dir string) error) 
 				return err
 			}
 		}
-		if err := syncDir(tmp); err != nil {
+		if err := atomicfile.SyncDir(tmp); err != nil {
 			return err
 		}
 		// Unlike a file, a directory is only replaced by rename if it is empty.
@@ -272,5 +274,5 @@ func writeDir(dir string, files map[string][]byte, more func(dir string) error) 
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(tmp))
 	}
-	return syncDir(parent)
+	return atomicfile.SyncDir(parent)
 }

@@ -15,6 +15,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 // Applicant is a machine that has no identity yet: a key of its own and a
@@ -132,5 +134,5 @@ func Wipe(dir string) error {
 		}
 	}
 	all = errors.Join(all, os.RemoveAll(filepath.Join(dir, DirEvents)), os.RemoveAll(filepath.Join(dir, DirDecisions)))
-	return errors.Join(all, syncDir(dir))
+	return errors.Join(all, atomicfile.SyncDir(dir))
 }

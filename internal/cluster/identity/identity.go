@@ -34,6 +34,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 // Files of a state directory.
@@ -190,7 +191,7 @@ func (id *Identity) SaveNodes(nodes []*v1.Node) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(id.Dir, FileNodes), raw, 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(id.Dir, FileNodes), raw, 0o600); err != nil {
 		return fmt.Errorf("keep the nodes' addresses: %w", err)
 	}
 	return nil
@@ -311,36 +312,4 @@ func loadCertificates(dir, name string) ([]*x509.Certificate, error) {
 		return nil, incomplete(dir, name, "it holds no certificate")
 	}
 	return all, nil
-}
-
-// replaceFile writes a file as a whole, so that a crash leaves the old or the new one.
-func replaceFile(path string, content []byte, mode fs.FileMode) error {
-	tmp := path + ".new"
-	if err := writeFile(tmp, content, mode, os.O_TRUNC); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, path); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
-}
-
-func writeFile(path string, content []byte, mode fs.FileMode, flag int) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|flag, mode)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

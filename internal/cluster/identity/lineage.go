@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/cluster/logstore"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -90,7 +91,7 @@ func Reseed(dir string, now time.Time) (*Reseeded, error) {
 	if err := writeIdentity(dir, file{Format: format, Node: id.Node, ClusterName: id.ClusterName, ClusterUUID: id.ClusterUUID, Lineage: lineage}); err != nil {
 		return nil, err
 	}
-	if err := replaceFile(filepath.Join(dir, FileSecret), key.encode(), 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(dir, FileSecret), key.encode(), 0o600); err != nil {
 		return nil, err
 	}
 	if err := id.ForgetKeys(); err != nil {
@@ -148,7 +149,7 @@ func writeIdentity(dir string, f file) error {
 	if err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(dir, FileIdentity), append(raw, '\n'), 0o600)
+	return atomicfile.Write(filepath.Join(dir, FileIdentity), append(raw, '\n'), 0o600)
 }
 
 // replay a log from its snapshot to its end. What is not known to be committed

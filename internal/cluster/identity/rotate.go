@@ -12,6 +12,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 // What comes before and after while a secret is being replaced. Each file is
@@ -103,22 +105,19 @@ func settle(dir string) error {
 }
 
 func rename(dir, from, to string) error {
-	if err := os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)); err != nil {
-		return err
-	}
-	return syncDir(dir)
+	return atomicfile.Rename(filepath.Join(dir, from), filepath.Join(dir, to))
 }
 
 func remove(dir, name string) error {
 	if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return syncDir(dir)
+	return atomicfile.SyncDir(dir)
 }
 
 // KeepKey as the next one: accepted, not yet sent with.
 func (id *Identity) KeepKey(k Key) error {
-	return replaceFile(filepath.Join(id.Dir, fileNextSecret), k.encode(), 0o600)
+	return atomicfile.Write(filepath.Join(id.Dir, fileNextSecret), k.encode(), 0o600)
 }
 
 // UseKey makes the next one the current one; the one before is still accepted.
@@ -241,7 +240,7 @@ func (id *Identity) KeepAuthority(a *Authority) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(id.Dir, fileNextAuthority), append(certPEM(a.cert.Raw), key...), 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(id.Dir, fileNextAuthority), append(certPEM(a.cert.Raw), key...), 0o600); err != nil {
 		return err
 	}
 	return id.reload()
@@ -276,14 +275,14 @@ func (id *Identity) promoteAuthority() error {
 		return err
 	}
 	if !bytes.Equal(old, certPEM(next.cert.Raw)) {
-		if err := replaceFile(filepath.Join(id.Dir, fileOldAuthority), old, 0o600); err != nil {
+		if err := atomicfile.Write(filepath.Join(id.Dir, fileOldAuthority), old, 0o600); err != nil {
 			return err
 		}
 	}
-	if err := replaceFile(filepath.Join(id.Dir, FileAuthorityKey), key, 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(id.Dir, FileAuthorityKey), key, 0o600); err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(id.Dir, FileAuthority), certPEM(next.cert.Raw), 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(id.Dir, FileAuthority), certPEM(next.cert.Raw), 0o600); err != nil {
 		return err
 	}
 	return remove(id.Dir, fileNextAuthority)

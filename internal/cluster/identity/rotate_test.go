@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 // connects says whether two nodes accept each other, in both roles.
@@ -100,7 +102,7 @@ func TestCrashWhileAuthorityChanges(t *testing.T) {
 	}
 	// As promoteAuthority writes them.
 	for name, content := range map[string][]byte{fileOldAuthority: old, FileAuthorityKey: key} {
-		if err := replaceFile(filepath.Join(n1.Dir, name), content, 0o600); err != nil {
+		if err := atomicfile.Write(filepath.Join(n1.Dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

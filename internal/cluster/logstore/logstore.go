@@ -32,6 +32,8 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 // Classes of errors. Each error's text names the file and says what to do.
@@ -139,7 +141,7 @@ func Create(path string, owner Owner, content Saved) error {
 		_ = os.Remove(tmp)
 		return fmt.Errorf("make raft log: %w", err)
 	}
-	return syncDir(filepath.Dir(path))
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 func create(path string, owner Owner, content Saved) error {
@@ -434,12 +436,4 @@ func (s *Store) explain(err error) error {
 
 func damaged(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -10,14 +10,15 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // Codes of refusals. They are stable; docs/reference/codes.md lists them.
 const (
-	CodeStale    = "HF2001" // made from a state that is no longer current: look again and repeat
-	CodeNotFound = "HF2002" // names something that does not exist
-	CodeInvalid  = "HF2003" // could not be carried out on any state
-	CodeConflict = "HF2004" // something else has to happen first
+	CodeStale    = errcode.Stale    // made from a state that is no longer current: look again and repeat
+	CodeNotFound = errcode.NotFound // names something that does not exist
+	CodeInvalid  = errcode.Invalid  // could not be carried out on any state
+	CodeConflict = errcode.Conflict // something else has to happen first
 )
 
 // Refused says why a command changed nothing.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 )
 
 // record is what is remembered of a service in the run directory, so that the next host finds it.
@@ -94,11 +96,7 @@ func (p place) save(r record) error {
 	if err != nil {
 		return err
 	}
-	next := p.recordFile() + ".new"
-	if err := os.WriteFile(next, b, 0o600); err != nil {
-		return err
-	}
-	if err := os.Rename(next, p.recordFile()); err != nil {
+	if err := atomicfile.WriteVolatile(p.recordFile(), b, 0o600); err != nil {
 		return err
 	}
 	p.h.records.set(p.key(), r)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -83,11 +84,7 @@ func (h *Host) makeScriptHome() error {
 		return err
 	}
 	// Another call may be about to read it.
-	next := functions + ".new"
-	if err := os.WriteFile(next, shellFunctions, 0o644); err != nil {
-		return err
-	}
-	return os.Rename(next, functions)
+	return atomicfile.WriteVolatile(functions, shellFunctions, 0o644)
 }
 
 func (h *Host) scriptEnv(c agent.Call) []string {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -30,10 +31,7 @@ func (h *Host) remember(group *v1.Group, types map[string]*v1.ResourceType) erro
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	if err := os.WriteFile(file+".new", b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
+	return atomicfile.WriteVolatile(file, b, 0o600)
 }
 
 func (h *Host) remainsFile(group string) string {

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 )
 
@@ -28,7 +29,7 @@ const certificateWarning = 30 * 24 * time.Hour
 
 var (
 	errEnding  = errors.New("clusterd is ending")
-	errNoState = &api.Refusal{Code: api.CodeConflict, Message: "this node has no state of the cluster yet: it is joining; ask another node, or again in a moment"}
+	errNoState = &api.Refusal{Code: errcode.Conflict, Message: "this node has no state of the cluster yet: it is joining; ask another node, or again in a moment"}
 )
 
 // No certificate outlives the authority: it is replaced a while before.
@@ -155,7 +156,7 @@ func (n *node) conditions() []api.Condition {
 func (b *backend) Submit(ctx context.Context, c *statepb.Command) error {
 	n := b.n
 	if a := c.GetAnnounceSilence(); a != nil && a.GetNode() != n.id.Node {
-		return &api.Refusal{Code: api.CodeConflict, Message: fmt.Sprintf("a silence is announced by the node itself: run this command on %s, or name the API of %s with --api", a.GetNode(), a.GetNode())}
+		return &api.Refusal{Code: errcode.Conflict, Message: fmt.Sprintf("a silence is announced by the node itself: run this command on %s, or name the API of %s with --api", a.GetNode(), a.GetNode())}
 	}
 	answer := make(chan engine.Result, 1)
 	var token uint64

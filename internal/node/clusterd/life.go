@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 )
 
@@ -168,18 +169,18 @@ func (b *backend) enrolled(ctx context.Context, own *x509.Certificate, r *peerpb
 	key := sha256.Sum256(own.RawSubjectPublicKeyInfo)
 	inv, refused := state.CheckEnroll(s, r.GetId(), r.GetSecret(), key[:])
 	switch {
-	case refused != nil && refused.Code == state.CodeNotFound && n.engineBehind(ctx):
+	case refused != nil && refused.Code == errcode.NotFound && n.engineBehind(ctx):
 		return nil, fmt.Errorf("this member is not part of a quorum: %w", refused)
 	case refused != nil:
 		return nil, refused
 	case n.wall().UnixMilli() > inv.GetExpiresMs():
-		return nil, &api.Refusal{Code: api.CodeConflict, Message: fmt.Sprintf("this token was good until %s; make a new one with holdfast node token", time.UnixMilli(inv.GetExpiresMs()).UTC().Format(time.RFC3339))}
+		return nil, &api.Refusal{Code: errcode.Conflict, Message: fmt.Sprintf("this token was good until %s; make a new one with holdfast node token", time.UnixMilli(inv.GetExpiresMs()).UTC().Format(time.RFC3339))}
 	case r.GetProtocolMax() < s.GetProtocol() || r.GetProtocolMin() > max(s.GetProtocol(), peer.ProtocolMax):
-		return nil, &api.Refusal{Code: api.CodeConflict, Message: fmt.Sprintf("the cluster speaks protocol version %d, this machine %d to %d: install the version of holdfast that the cluster runs", max(s.GetProtocol(), 1), r.GetProtocolMin(), r.GetProtocolMax())}
+		return nil, &api.Refusal{Code: errcode.Conflict, Message: fmt.Sprintf("the cluster speaks protocol version %d, this machine %d to %d: install the version of holdfast that the cluster runs", max(s.GetProtocol(), 1), r.GetProtocolMin(), r.GetProtocolMax())}
 	}
 	if s.GetNodes()[inv.GetNode().GetName()] == nil {
 		if err := api.CheckNode(s, inv.GetNode()); err != nil {
-			return nil, &api.Refusal{Code: api.CodeConflict, Message: "the configuration has changed since the token was made, and the node does not fit any more: " + err.Error()}
+			return nil, &api.Refusal{Code: errcode.Conflict, Message: "the configuration has changed since the token was made, and the node does not fit any more: " + err.Error()}
 		}
 	}
 	authority, err := n.id.Authority()
@@ -232,11 +233,11 @@ func (n *node) engineBehind(ctx context.Context) bool {
 func (b *backend) Sign(_ context.Context, user string, generation uint64, public crypto.PublicKey) (certificate, authorities []byte, err error) {
 	a, err := b.n.id.Authority()
 	if err != nil {
-		return nil, nil, &api.Refusal{Code: api.CodeConflict, Message: err.Error() + "; ask another node"}
+		return nil, nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error() + "; ask another node"}
 	}
 	certificate, err = a.Sign(identity.Principal{Kind: identity.KindClient, Name: user, Generation: generation}, public)
 	if err != nil {
-		return nil, nil, &api.Refusal{Code: api.CodeInvalid, Message: err.Error()}
+		return nil, nil, &api.Refusal{Code: errcode.Invalid, Message: err.Error()}
 	}
 	return certificate, b.n.id.AuthoritiesPEM(), nil
 }
@@ -245,11 +246,11 @@ func (b *backend) Sign(_ context.Context, user string, generation uint64, public
 func (b *backend) SealAuthority(_ context.Context, how *identity.Sealing) (*statepb.SealedAuthority, error) {
 	a, err := b.n.id.Authority()
 	if err != nil {
-		return nil, &api.Refusal{Code: api.CodeConflict, Message: err.Error() + "; ask another node"}
+		return nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error() + "; ask another node"}
 	}
 	sealed, err := a.Seal(how)
 	if err != nil {
-		return nil, &api.Refusal{Code: api.CodeInvalid, Message: err.Error()}
+		return nil, &api.Refusal{Code: errcode.Invalid, Message: err.Error()}
 	}
 	return sealed, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/eventlog"
@@ -424,7 +425,7 @@ func (b *backend) TestNotifier(ctx context.Context, name string, here bool) (*v1
 	defer cancel()
 	c, stop, err := b.leaderAPI(ctx, here)
 	if err != nil {
-		return nil, &api.Refusal{Code: api.CodeConflict, Message: err.Error() + "; repeat it when one does, or send the test from this node with --here"}
+		return nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error() + "; repeat it when one does, or send the test from this node with --here"}
 	}
 	defer stop()
 	if c != nil {
@@ -440,7 +441,7 @@ func (b *backend) TestNotifier(ctx context.Context, name string, here bool) (*v1
 	}
 	i := slices.IndexFunc(s.GetCluster().GetNotifiers(), func(n *v1.Notifier) bool { return n.GetName() == name })
 	if i < 0 {
-		return nil, &api.Refusal{Code: api.CodeNotFound, Message: "there is no notifier " + name}
+		return nil, &api.Refusal{Code: errcode.NotFound, Message: "there is no notifier " + name}
 	}
 	m := b.n.message(&v1.Event{
 		TimeMs: b.n.wall().UnixMilli(), Severity: v1.Severity_SEVERITY_INFORMATION, Code: "notifier.test", Epoch: s.GetView().GetEpoch(), Node: b.n.id.Node, Notifier: name,

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // Keys and certificates follow the log one step at a time: a file is changed in
@@ -272,7 +273,7 @@ func (b *backend) takeTurn(ctx context.Context) error {
 		select {
 		case <-time.After(turnPause):
 		case <-limit:
-			return &api.Refusal{Code: api.CodeConflict, Message: "keys or certificates are being changed at this moment: try again"}
+			return &api.Refusal{Code: errcode.Conflict, Message: "keys or certificates are being changed at this moment: try again"}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -303,7 +304,7 @@ func (n *node) makeSecret(what statepb.Rotate_What, generation uint64) (*statepb
 		return &statepb.Secret{Generation: generation, Fingerprint: k.Fingerprint()}, n.id.KeepKey(k)
 	case statepb.Rotate_WHAT_AUTHORITY:
 		if _, err := n.id.Authority(); err != nil {
-			return nil, &api.Refusal{Code: api.CodeConflict, Message: err.Error()}
+			return nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error()}
 		}
 		a, err := n.id.NextAuthority(generation)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 )
@@ -476,9 +477,9 @@ func (e *Engine) appliedCommand(c *statepb.Command, repeated bool) {
 func (e *Engine) askSilence(token uint64, length time.Duration) {
 	switch {
 	case e.groups.silence != nil:
-		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: state.CodeConflict, Message: "this node has asked for a silence already"}})
+		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: errcode.Conflict, Message: "this node has asked for a silence already"}})
 	case e.self() == nil:
-		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: state.CodeConflict, Message: "this node is not a member of the cluster"}})
+		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: errcode.Conflict, Message: "this node is not a member of the cluster"}})
 	default:
 		e.groups.silence = &silence{token: token, length: length}
 	}

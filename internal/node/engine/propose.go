@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // Commands on their way. Each has a request number that is unique for this
@@ -103,7 +104,7 @@ func (p *proposals) refused(now time.Duration, request uint64) {
 
 func (e *Engine) propose(token uint64, c *statepb.Command) {
 	if n, bytes := e.waiting.asked(); n >= maxAsked || bytes+proto.Size(c) > maxAskedBytes && n > 0 {
-		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: state.CodeConflict, Message: fmt.Sprintf(
+		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: errcode.Conflict, Message: fmt.Sprintf(
 			"%d commands of this node wait already, so that this one was not even begun: holdfast status shows whether there is a quorum; repeat it later", n)}})
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 func note(text string) *statepb.Command {
@@ -32,7 +33,7 @@ func TestOpenCommandsAreBounded(t *testing.T) {
 				e.Step(0, 0, Propose{Token: token, Command: note(text)})
 				for _, r := range e.Take().Results {
 					var no *state.Refused
-					if !errors.As(r.Err, &no) || no.Code != state.CodeConflict || !strings.Contains(no.Message, "not even begun") {
+					if !errors.As(r.Err, &no) || no.Code != errcode.Conflict || !strings.Contains(no.Message, "not even begun") {
 						t.Fatalf("command %d: %v", r.Token, r.Err)
 					}
 					refused = append(refused, r.Token)

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
@@ -223,34 +224,10 @@ func nextIncarnation(dir string, used uint64) (uint64, error) {
 		}
 	}
 	next := max(last, used) + 1
-	if err := writeFile(path, []byte(strconv.FormatUint(next, 10)+"\n"), true); err != nil {
+	if err := atomicfile.Write(path, []byte(strconv.FormatUint(next, 10)+"\n"), 0o600); err != nil {
 		return 0, fmt.Errorf("guardd: raise the guard's incarnation: %w", err)
 	}
 	return next, nil
-}
-
-// writeFile replaces path atomically, and durably if asked for.
-func writeFile(path string, content []byte, durable bool) error {
-	tmp := path + ".new"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err == nil && durable {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, path); err != nil || !durable {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 func newSalt() (salt [guard.SaltSize]byte, err error) {

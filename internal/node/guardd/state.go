@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
 	"github.com/holdfast-ha/holdfast/internal/wire"
@@ -63,7 +64,7 @@ func saveState(dir string, s *guard.Saved) error {
 		return err
 	}
 	// Not durable on purpose: it must not survive a reboot.
-	return writeFile(filepath.Join(dir, "guard.state"), content, false)
+	return atomicfile.WriteVolatile(filepath.Join(dir, "guard.state"), content, 0o600)
 }
 
 // detachedName is a file in the state directory, which nobody tidies up: what was left running by a detach
@@ -83,7 +84,7 @@ func saveDetached(dir string, s *guard.Saved) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(path, content, true)
+	return atomicfile.Write(path, content, 0o600)
 }
 
 // loadDetached adds to what was kept in the run directory what is only in the state directory any more. An error means
@@ -133,7 +134,7 @@ func saveRecord(dir string, r *guard.Record) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(filepath.Join(dir, recordName), content, false)
+	return atomicfile.WriteVolatile(filepath.Join(dir, recordName), content, 0o600)
 }
 
 func bootID() string {

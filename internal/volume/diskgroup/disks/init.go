@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/signature"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
@@ -210,7 +211,7 @@ func (s *Set) record(group ondisk.ID) (*Device, error) {
 		}})
 		d.close()
 		if err == nil {
-			err = os.Rename(temporary, path)
+			err = atomicfile.Rename(temporary, path)
 		}
 		if err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -40,10 +41,7 @@ func (s *Set) saveConfig(c *recordpb.Group) error {
 		return err
 	}
 	path := filepath.Join(dir, fmt.Sprintf("%010d-%010d.json", c.GetEpoch(), c.GetGeneration()))
-	if err := os.WriteFile(path+".new", raw, 0o600); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".new", path); err != nil {
+	if err := atomicfile.Write(path, raw, 0o600); err != nil {
 		return err
 	}
 	list, err := filepath.Glob(filepath.Join(dir, "*.json"))

@@ -1,0 +1,33 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// sections are the headings of the top-level help. Cobra lists every other command under "Additional Commands:".
+// Scripts find commands by the end of the heading, so each ends alike.
+var sections = []struct{ title, commands string }{
+	{"Status", "status explain events simulate operation doctor metrics support-bundle"},
+	{"Configuration", "setup upgrade apply diff export user notifier"},
+	{"Service", "group resource type package signal"},
+	{"Cluster", "cluster node link quorum lockdisk fence"},
+	{"Storage", "disk dg volume plex volset task inspect"},
+	{"Daemon", "guard clusterd volumed vold iod arbiter"},
+}
+
+func sortIntoSections(root *cobra.Command) {
+	for _, s := range sections {
+		for _, c := range root.Commands() {
+			if !slices.Contains(strings.Fields(s.commands), c.Name()) {
+				continue
+			}
+			if !root.ContainsGroup(s.title) {
+				root.AddGroup(&cobra.Group{ID: s.title, Title: s.title + " Commands:"})
+			}
+			c.GroupID = s.title
+		}
+	}
+}
