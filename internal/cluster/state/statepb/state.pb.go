@@ -2561,8 +2561,10 @@ type Instance struct {
 	// Some of it runs while it is offline, and is left to the people who have started that; waiting says so.
 	LeftInPart bool `protobuf:"varint,32,opt,name=left_in_part,json=leftInPart,proto3" json:"left_in_part,omitempty"`
 	// Nodes on which preonline has vetoed its start, and why; and the reading of clock_ms at the last veto.
-	Vetoes        map[string]string `protobuf:"bytes,33,rep,name=vetoes,proto3" json:"vetoes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	VetoedMs      int64             `protobuf:"varint,34,opt,name=vetoed_ms,json=vetoedMs,proto3" json:"vetoed_ms,omitempty"`
+	Vetoes   map[string]string `protobuf:"bytes,33,rep,name=vetoes,proto3" json:"vetoes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	VetoedMs int64             `protobuf:"varint,34,opt,name=vetoed_ms,json=vetoedMs,proto3" json:"vetoed_ms,omitempty"`
+	// The last evacuation that took it offline: that operation waits until it is online again.
+	Evacuation    uint64 `protobuf:"varint,35,opt,name=evacuation,proto3" json:"evacuation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2824,6 +2826,13 @@ func (x *Instance) GetVetoes() map[string]string {
 func (x *Instance) GetVetoedMs() int64 {
 	if x != nil {
 		return x.VetoedMs
+	}
+	return 0
+}
+
+func (x *Instance) GetEvacuation() uint64 {
+	if x != nil {
+		return x.Evacuation
 	}
 	return 0
 }
@@ -8246,7 +8255,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.state.v1.InstanceR\x05value:\x028\x01\x1a;\n" +
 	"\rDisabledEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xc8\b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xe8\b\n" +
 	"\bInstance\x12\x14\n" +
 	"\x05tried\x18\x02 \x03(\tR\x05tried\x12\x1f\n" +
 	"\vlast_online\x18\x03 \x01(\tR\n" +
@@ -8289,7 +8298,10 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\fleft_in_part\x18  \x01(\bR\n" +
 	"leftInPart\x12?\n" +
 	"\x06vetoes\x18! \x03(\v2'.holdfast.state.v1.Instance.VetoesEntryR\x06vetoes\x12\x1b\n" +
-	"\tvetoed_ms\x18\" \x01(\x03R\bvetoedMs\x1a9\n" +
+	"\tvetoed_ms\x18\" \x01(\x03R\bvetoedMs\x12\x1e\n" +
+	"\n" +
+	"evacuation\x18# \x01(\x04R\n" +
+	"evacuation\x1a9\n" +
 	"\vVetoesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x06\n" +
