@@ -15,7 +15,7 @@
 //	explore      fresh seeds for the property tests and the simulator: what they find was there before
 //	             the change, and becomes a test of its own
 //
-// Every step runs even after one has failed; the last lines say which did. A
+// If needs fails, nothing else runs. Other steps run even after one has failed; the last lines say which did. A
 // test that was skipped is a failure for root, who can run them all. One that has
 // failed while the machine itself stood still is run again by itself.
 package main
@@ -41,15 +41,23 @@ var alone = map[string]string{
 // plain are packages that gain nothing from the race detector, which makes
 // them several times slower.
 var plain = map[string]string{
-	"internal/sim":              "one goroutine by design (rule A2 of internal/archtest)",
-	"internal/sim/volumes":      "one goroutine, like the simulator that it lives in",
-	"internal/cluster/witness":  "one goroutine by design, like the simulator",
-	"internal/group/planner":    "a function of one goroutine (rule A2)",
-	"internal/volume/target":    "one goroutine by design (rule A2)",
-	"internal/volume/diskgroup": "one goroutine by design (rule A2)",
-	"internal/protogen":         "waits for compilers",
-	"internal/node/attach":      "its daemons get little memory: the detector alone needs more",
-	"internal/archtest":         "reads files; ran as its own step",
+	"internal/sim":               "one goroutine by design (rule A2 of internal/archtest)",
+	"internal/sim/volumes":       "one goroutine, like the simulator that it lives in",
+	"internal/cluster/witness":   "one goroutine by design, like the simulator",
+	"internal/group/planner":     "a function of one goroutine (rule A2)",
+	"internal/volume/target":     "one goroutine by design (rule A2)",
+	"internal/volume/diskgroup":  "one goroutine by design (rule A2)",
+	"internal/cluster/guard":     "one goroutine by design (rule A2)",
+	"internal/cluster/state":     "one goroutine by design (rule A2)",
+	"internal/cluster/consensus": "one goroutine by design (rule A2)",
+	"internal/cluster/lockdisk":  "one goroutine by design (rule A2)",
+	"internal/group/agent":       "one goroutine by design (rule A2)",
+	"internal/node/engine":       "one goroutine by design (rule A2)",
+	"internal/volume/layout":     "one goroutine by design (rule A2)",
+	"internal/config":            "parses and checks in one goroutine",
+	"internal/protogen":          "waits for compilers",
+	"internal/node/attach":       "its daemons get little memory: the detector alone needs more",
+	"internal/archtest":          "reads files; ran as its own step",
 }
 
 // longest packages begin first: they mostly wait, and in the end there would be nothing left to run beside them.
@@ -93,12 +101,22 @@ func main() {
 			}
 		}
 		steps = slices.DeleteFunc(steps, func(s step) bool { return !slices.Contains(want, s.name) })
+	} else {
+		fmt.Println("All steps take about 20 minutes on two cores. make lint is the quick part.")
 	}
+	// With the race detector every process sleeps a second before it exits, and tests start many.
+	_ = os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
+	if !run(ctx, steps) {
+		os.Exit(1)
+	}
+}
 
+// run runs steps, prints a summary, and says whether all have passed.
+func run(ctx context.Context, steps []step) bool {
 	var summary []string
-	failed := false
-	for _, s := range steps {
-		fmt.Printf("== %s\n", s.name)
+	failed, begin := false, time.Now()
+	for i, s := range steps {
+		fmt.Printf("== %s (step %d of %d, after %v)\n", s.name, i+1, len(steps), time.Since(begin).Round(time.Second))
 		start := time.Now()
 		err := s.run(ctx)
 		took := time.Since(start).Round(100 * time.Millisecond)
@@ -113,14 +131,13 @@ func main() {
 		} else {
 			summary = append(summary, fmt.Sprintf("ok   %-12s %8s%s", s.name, took, stood))
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || err != nil && s.name == "needs" {
+			failed = true
 			break
 		}
 	}
-	fmt.Printf("\n%s\n", strings.Join(summary, "\n"))
-	if failed {
-		os.Exit(1)
-	}
+	fmt.Printf("\n%s\n     %-12s %8s\n", strings.Join(summary, "\n"), "total", time.Since(begin).Round(time.Second))
+	return !failed
 }
 
 func command(name string, args ...string) func(context.Context) error {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -28,27 +29,41 @@ func models(ctx context.Context) error {
 	if len(files) == 0 {
 		return errors.New("no models/*.pml: run this in the root of the repository")
 	}
-	var failed []error
+	var checks []func() error
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
 		for _, variant := range append([]string{""}, variants(string(text))...) {
-			start := time.Now()
-			out, err := checkModel(ctx, file, variant)
-			if err != nil {
-				return fmt.Errorf("%s %s: %w", file, variant, err)
-			}
-			v, err := judge(out, variant != "")
-			if err != nil {
-				failed = append(failed, fmt.Errorf("%s %s: %w", file, variant, err))
-				v = err.Error()
-			}
-			fmt.Printf("%-22s %-16s %s, %.1fs\n", file, variant, v, time.Since(start).Seconds())
+			checks = append(checks, func() error { return reportModel(ctx, file, variant) })
 		}
 	}
+	failed := make([]error, len(checks))
+	slots := make(chan struct{}, 2) // each checker may take 2 GiB
+	var running sync.WaitGroup
+	for i, check := range checks {
+		slots <- struct{}{}
+		running.Go(func() {
+			failed[i] = check()
+			<-slots
+		})
+	}
+	running.Wait()
 	return errors.Join(failed...)
+}
+
+func reportModel(ctx context.Context, file, variant string) error {
+	start := time.Now()
+	out, err := checkModel(ctx, file, variant)
+	if err == nil {
+		out, err = judge(out, variant != "")
+	}
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", file, variant, err)
+	}
+	fmt.Printf("%-22s %-16s %s, %.1fs\n", file, variant, out, time.Since(start).Seconds())
+	return nil
 }
 
 var breaksLine = regexp.MustCompile(`(?m)^ \* breaks: (.*)$`)

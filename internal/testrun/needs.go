@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // need is a program and the Debian package that has it.
@@ -47,8 +48,7 @@ var peers = []need{
 	{"nginx", "nginx-light"},
 }
 
-// install makes sure that programs are there. Without root it only says what is
-// missing: the tests that use it will tell.
+// install makes sure that programs are there. If it can't install them, it says what to type.
 func install(ctx context.Context, programs []need) error {
 	var missing, packages []string
 	for _, p := range programs {
@@ -62,16 +62,12 @@ func install(ctx context.Context, programs []need) error {
 	}
 	command := append([]string{"apt-get", "install", "-y", "-q", "--no-install-recommends"}, packages...)
 	if os.Geteuid() != 0 || !found("apt-get") {
-		fmt.Printf("missing: %s; tests that use them will be skipped or fail. As root: %s\n",
+		return fmt.Errorf("the tests need %s; as root, run: %s",
 			strings.Join(missing, ", "), strings.Join(command, " "))
-		return nil
 	}
 	fmt.Printf("missing: %s; installing %s\n", strings.Join(missing, ", "), strings.Join(packages, " "))
-	// Services of packages stay off: the tests start what they need themselves.
-	restore := keepServicesOff()
-	defer restore()
-	if err := apt(ctx, command); err == nil {
-		return nil
+	if err := apt(ctx, command); err == nil || locked(err) {
+		return err
 	}
 	if err := apt(ctx, []string{"apt-get", "update", "-q"}); err != nil {
 		return fmt.Errorf("apt-get update: %w", err)
@@ -91,8 +87,38 @@ func found(program string) bool {
 }
 
 func apt(ctx context.Context, args []string) error {
+	return whenUnlocked(ctx, func() error { return aptOnce(ctx, args) })
+}
+
+// lockWait is how long another package manager may keep its lock, as unattended upgrades do after a boot.
+const lockWait = 10 * time.Minute
+
+func locked(err error) bool { return err != nil && strings.Contains(err.Error(), "Could not get lock") }
+
+// whenUnlocked repeats try while it fails for a lock. apt's own DPkg::Lock::Timeout covers only the locks of dpkg.
+func whenUnlocked(ctx context.Context, try func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, lockWait)
+	defer cancel()
+	err := try()
+	if locked(err) {
+		fmt.Printf("another package manager holds the lock; waiting up to %v\n", lockWait)
+	}
+	for ; locked(err); err = try() {
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(5 * time.Second):
+		}
+	}
+	return err
+}
+
+func aptOnce(ctx context.Context, args []string) error {
+	// Services of packages stay off: the tests start what they need themselves.
+	restore := keepServicesOff()
+	defer restore()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
+	cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive", "LC_ALL=C")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s: %w\n%s", strings.Join(args, " "), err, out)

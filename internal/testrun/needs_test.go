@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWaitsForThePackageLock(t *testing.T) {
+	lock := errors.New("E: Could not get lock /var/lib/apt/lists/lock. It is held by process 7 (apt-get)")
+	unknown := errors.New("E: Unable to locate package spin")
+	for _, c := range []struct {
+		err, want   error
+		lasts, wait time.Duration
+	}{
+		{lock, nil, time.Minute, time.Minute},
+		{lock, lock, time.Hour, lockWait},
+		{unknown, unknown, time.Hour, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			err := whenUnlocked(t.Context(), func() error {
+				if time.Since(start) < c.lasts {
+					return c.err
+				}
+				return nil
+			})
+			if err != c.want || time.Since(start) != c.wait {
+				t.Errorf("%+v: got %v after %v", c, err, time.Since(start))
+			}
+		})
+	}
+}
+
+func TestOnlyMissingNeedsStopTheRun(t *testing.T) {
+	for failing, wantNext := range map[string]bool{"needs": false, "vet": true} {
+		next := false
+		passed := run(t.Context(), []step{
+			{failing, func(context.Context) error { return errors.New("broken") }},
+			{"tests", func(context.Context) error { next = true; return nil }},
+		})
+		if passed || next != wantNext {
+			t.Errorf("after %s failed: passed %v, next step ran %v", failing, passed, next)
+		}
+	}
+}
+
+func TestMissingProgramWithoutApt(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	err := install(t.Context(), []need{{"no-such-program", "spin"}})
+	if err == nil || !strings.HasSuffix(err.Error(), "--no-install-recommends spin") {
+		t.Errorf("got %v, want the command that installs it", err)
+	}
+}
