@@ -100,7 +100,7 @@ func TestGroupThatOnlyStarts(t *testing.T) {
 	}
 }
 
-// A group in the words of Serviceguard; docs/tasks/explain.md has the table.
+// A group in the words of Serviceguard; docs/reference/packages.md has the table.
 func TestPackageStates(t *testing.T) {
 	type world struct {
 		g  *v1.Group

@@ -9,7 +9,7 @@ import (
 )
 
 // This file says how groups are in the words of Serviceguard (the table stands
-// in docs/tasks/explain.md). A configuration is changed by one committed entry, so
+// in docs/reference/packages.md). A configuration is changed by one committed entry, so
 // that nothing is ever reconfiguring.
 
 // packageOn is a package on one node.

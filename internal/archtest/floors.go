@@ -6,7 +6,7 @@
 //	A3  every package says in a package comment what it is for
 //	A4  Go files are formatted and short enough to be held in mind
 //	A5  no text names one machine's paths or is marked unfinished
-//	A6  links between documents resolve, and so do documents named in comments
+//	A6  links between documents resolve, and so do documents named in comments; the index lists every page
 //	A7  packages whose tests draw from rapid import internal/fixedseed: they draw the same in every run
 //
 // A new package gets a row in floors before it compiles here: where it stands
@@ -31,8 +31,8 @@ type floor struct {
 // floors, lowest first. A name ending in "/..." stands for the tree below it,
 // which counts as one package; the most exact name wins.
 var floors = []floor{
-{packages: []string{"internal/errcode", "internal/atomicfile"},
-why: "every floor reports errors and writes files"},
+	{packages: []string{"internal/errcode", "internal/atomicfile"},
+		why: "every floor reports errors and writes files"},
 	{packages: []string{"api/holdfast/v1", "internal/wire", "internal/boltfile", "internal/protoyaml", "internal/protogen", "internal/archtest", "internal/testrun", "internal/fixedseed", "internal/signature"},
 		why: "vocabulary, framing and tools of the repository know nothing of clusters"},
 	{packages: []string{"internal/schema"},

@@ -44,7 +44,7 @@ var volumeRules = map[string]string{
 
 // A comment names rules as "R 1.07 and R 1.16" or "R: 1.07, 1.16".
 var (
-	ruleNames   = regexp.MustCompile(`\bR:? \d+\.\d\d[^R\n]*`)
+	ruleNames   = regexp.MustCompile(`R:? \d+\.\d\d[^R\n]*`)
 	ruleNumbers = regexp.MustCompile(`\d+\.\d\d`)
 )
 

@@ -257,7 +257,7 @@ all the same).`,
 }
 
 // othersAreGone asks the coordination points that a state names whether the other side of a split that was there
-// before lives (docs/tasks/lifecycle.md). What they hold against the node itself counts if the state is its newest, not if it is a backup's.
+// before lives (docs/tasks/backup.md). What they hold against the node itself counts if the state is its newest, not if it is a backup's.
 func (a *app) othersAreGone(ctx context.Context, id *identity.Identity, s *statepb.State, newest, despite bool) error {
 	if w := s.GetWitness(); len(w.GetPoints())+len(w.GetWanted().GetPoints()) == 0 {
 		return nil
