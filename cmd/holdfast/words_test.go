@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,8 +14,6 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-
-	"github.com/holdfast-ha/holdfast/internal/cli"
 )
 
 // aboutTheProgram: words behind its name that go on with a sentence.
@@ -27,9 +24,7 @@ var named = regexp.MustCompile(`\bholdfast ((?:[a-z][a-z-]*)(?: [a-z][a-z-]*)*)`
 
 // Whatever a message or a document tells people to type exists: the command and its flags.
 func TestCommandsThatAreNamedExist(t *testing.T) {
-	root := cli.Command(cli.Streams{Out: io.Discard, Err: io.Discard}, commands()...)
-	root.InitDefaultHelpCmd()
-	root.InitDefaultCompletionCmd()
+	root := commandTree()
 	checked := 0
 	check := func(where, text string) {
 		for _, at := range named.FindAllStringSubmatchIndex(text, -1) {

@@ -1,0 +1,211 @@
+package lab
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// manual lists the pages whose console blocks are typed into a lab. Pages of one row share it, in this order.
+var manual = []struct {
+	name  string
+	lab   Options
+	pages []string
+}{
+	{"groups", Options{Tune: Tuning{Fencing: true}}, []string{"tasks/explain", "tasks/groups", "tasks/logs",
+		"tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/keys", "reference/agents"}},
+	{"nodes", Options{}, []string{"tasks/lifecycle", "tasks/replace-node"}},
+	{"backup", Options{Nodes: 2}, []string{"tasks/backup"}},
+	{"quorum", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/quorum"}},
+	{"arbiter", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/arbiter"}},
+	{"volumes", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/volumes"}},
+	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
+	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk"}},
+	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-disk-group"}},
+}
+
+// TestManual follows the manual as a reader would. Each command must succeed and print the lines shown below it.
+// A comment <!-- test: STEP --> prepares what the text assumes: a command, "kill NODE", or "lose NODE" with its state.
+func TestManual(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("the examples need nodes with namespaces of their own: run as root")
+	}
+	for _, row := range manual {
+		t.Run(row.name, func(t *testing.T) {
+			r := newReader(t, row.lab)
+			for _, page := range row.pages {
+				text, err := os.ReadFile("../../docs/" + page + ".md")
+				r.must(err)
+				steps := manualSteps(string(text))
+				if len(steps) == 0 {
+					t.Errorf("%s has no console block", page)
+				}
+				for _, step := range steps {
+					t.Logf("%s: %s", page, step.line)
+					r.follow(step)
+				}
+				r.await(settled(nil)) // every page leaves the services running
+			}
+		})
+	}
+}
+
+type manualStep struct {
+	line   string
+	output []string
+}
+
+var (
+	hiddenStep = regexp.MustCompile(`^<!-- test: (.*) -->$`)
+	prompted   = regexp.MustCompile(`^(\w+)# (.*?)(?: +# .*)?$`)
+	// Paths in examples. Only those of volumes and of random bytes mean the same in a lab.
+	examplePath = regexp.MustCompile(`(?:\b(n\d):)?\B(/[\w/.-]+)`)
+)
+
+func manualSteps(page string) (steps []manualStep) {
+	console := false
+	for line := range strings.Lines(page) {
+		line = strings.TrimSpace(line)
+		switch hidden := hiddenStep.FindStringSubmatch(line); {
+		case hidden != nil:
+			steps = append(steps, manualStep{line: hidden[1]})
+		case strings.HasPrefix(line, "```"):
+			console = line == "```console"
+		case !console || line == "…":
+		case prompted.MatchString(line) || len(steps) == 0:
+			steps = append(steps, manualStep{line: line})
+		default:
+			last := &steps[len(steps)-1]
+			last.output = append(last.output, line)
+		}
+	}
+	return steps
+}
+
+// A reader has a shell on each machine of a lab. All share one directory, which stands for copying files.
+type reader struct {
+	*site
+	home string
+}
+
+func newReader(t *testing.T, o Options) *reader {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	r := &reader{site: &site{t: t, ctx: ctx}, home: t.TempDir()}
+	var err error
+	o.Binary, err = holdfast()
+	r.must(err)
+	o.Name, o.Dir, o.Attached = testName(t), filepath.Join(t.TempDir(), "lab"), true
+	o.Tune.PeerInact = 2 * time.Second // no example is about speed
+	r.Lab, err = Make(ctx, o)
+	r.must(err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			r.dump()
+		}
+		r.must(r.Down())
+	})
+	r.await(settled(r.Nodes()))
+	return r
+}
+
+func (r *reader) await(missing func(*v1.StatusResponse) string) {
+	_, err := r.AwaitStatus(r.ctx, missing)
+	r.must(err)
+}
+
+func (r *reader) follow(step manualStep) {
+	m := prompted.FindStringSubmatch(step.line)
+	if m == nil {
+		r.breakNode(step.line)
+		return
+	}
+	switch node, command := m[1], m[2]; command {
+	case "systemctl start holdfast", "systemctl enable --now holdfast":
+		r.must(r.Start(node))
+		r.await(func(s *v1.StatusResponse) string {
+			// To start the groups may be the reader's next step.
+			s.Groups = slices.DeleteFunc(s.Groups, func(g *v1.GroupInfo) bool {
+				return g.State == v1.GroupState_GROUP_STATE_OFFLINE
+			})
+			return settled([]string{node})(s)
+		})
+	case "systemctl stop holdfast":
+		r.shell(node, "kill $(cat /run/holdfast/guard.lock) && flock /run/holdfast/guard.lock true")
+	default:
+		command = r.localize(node, command)
+		if node == "arbiter" {
+			a := &r.rec.Plan.Arbiters[0]
+			node, command = a.Name, command+" --dir "+a.StateDir()
+		}
+		said := r.shell(node, command)
+		for _, want := range step.output {
+			if !strings.Contains(said, want) {
+				r.t.Errorf("the output lacks %q:\n%s", want, said)
+			}
+		}
+	}
+}
+
+func (r *reader) breakNode(step string) {
+	verb, node, _ := strings.Cut(step, " ")
+	if verb != "kill" && verb != "lose" {
+		r.t.Fatalf("%q has no prompt such as n1#", step)
+	}
+	_, err := r.Kill(node)
+	r.must(err)
+	if verb == "kill" {
+		return
+	}
+	r.await(func(s *v1.StatusResponse) string {
+		for _, n := range s.Nodes {
+			if n.Name == node && (n.Phase != v1.NodePhase_NODE_PHASE_FAULTED || n.WaitingForProof != "") {
+				return node + " is not proven to have stopped"
+			}
+		}
+		return ""
+	})
+	p, err := r.rec.Plan.node(node)
+	r.must(err)
+	r.must(os.RemoveAll(p.StateDir()))
+	r.must(os.Mkdir(p.StateDir(), 0o700))
+	r.must(r.Start(node))
+}
+
+// localize puts the lab's names and small files in the place of an example's names and disks.
+func (r *reader) localize(node, command string) string {
+	command = examplePath.ReplaceAllStringFunc(command, func(word string) string {
+		m := examplePath.FindStringSubmatch(word)
+		owner, path := cmp.Or(m[1], node), m[2]
+		switch {
+		case strings.HasPrefix(path, "/dev/holdfast/") || path == "/dev/urandom":
+			return word
+		case strings.HasPrefix(path, "/dev/mapper/"):
+			owner = "shared"
+		case !strings.HasPrefix(path, "/dev/sd"):
+			r.t.Fatalf("%s would be a file of the machine that runs the test: use a relative path", path)
+		}
+		disk, err := os.OpenFile(filepath.Join(r.home, owner+"-"+filepath.Base(path)), os.O_CREATE|os.O_WRONLY, 0o600)
+		r.must(err)
+		r.must(errors.Join(disk.Truncate(512<<20), disk.Close()))
+		return strings.TrimSuffix(word, path) + disk.Name()
+	})
+	return strings.NewReplacer("0G", "0M", "net1=", "link0=", "net2=", "link1=",
+		"--name shop", "--name "+r.Name(), "arbiter show shop", "arbiter show "+r.Name()).Replace(command)
+}
+
+func (r *reader) shell(node, command string) string {
+	out, err := r.Output(r.ctx, node, "sh", "-ec", `cd "$1"; PATH=$2:$PATH:/usr/sbin; `+command,
+		"sh", r.home, filepath.Dir(r.rec.Binary))
+	r.must(err)
+	return string(out)
+}
