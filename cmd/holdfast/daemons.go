@@ -29,14 +29,14 @@ func daemons() []*cobra.Command {
 	var watchdog string
 	var mayRestart bool
 	var leaveTime time.Duration
-	guard := daemon("guard", "Run a node: heartbeats, lease, and clusterd under its watch",
+	guard := daemon("guard", "Run a node: send heartbeats, hold the lease and supervise clusterd",
 		func(ctx context.Context, stateDir, runDir string) error {
 			return guardd.Run(ctx, guardd.Options{StateDir: stateDir, RunDir: runDir, Watchdog: watchdog, MayRestart: mayRestart, LeaveTime: leaveTime})
 		})
 	guard.Flags().StringVar(&watchdog, "watchdog", "off", "reset this machine if guard fails or can't stop what runs: a device such as /dev/watchdog, auto (the first one, else softdog), or off")
 	guard.Flags().BoolVar(&mayRestart, "allow-restart", false, "restart this machine when a package demands it (nodeFailFastEnabled, failFastEnabled of a service); without it the node only leaves the cluster")
 	guard.Flags().DurationVar(&leaveTime, "leave-time", time.Minute, "how long the node may take to leave the cluster in order when guard gets SIGTERM, as at a shutdown; then everything is stopped at once")
-	clusterd := daemon("clusterd", "The brain of a node; guard starts it",
+	clusterd := daemon("clusterd", "Run the cluster's log, planner, agents and API; guard starts it",
 		func(ctx context.Context, stateDir, runDir string) error {
 			err := clusterd.Run(ctx, clusterd.Options{StateDir: stateDir, RunDir: runDir, Version: cli.Version()})
 			if err != nil {
@@ -44,7 +44,7 @@ func daemons() []*cobra.Command {
 			}
 			return err
 		})
-	volumed := daemon("volumed", "Keep the volumes' daemons, iod and vold, and what must outlive them",
+	volumed := daemon("volumed", "Run and supervise the volume daemons, iod and vold",
 		func(ctx context.Context, stateDir, runDir string) error {
 			if err := keeper.BecomeFlusher(); err != nil {
 				slog.Warn(err.Error())
@@ -63,14 +63,14 @@ func daemons() []*cobra.Command {
 			return nil
 		},
 	}
-	iod := daemon("iod", "The data path of a node: disks, volumes and what presents them",
+	iod := daemon("iod", "Serve the I/O of volumes; volumed starts it",
 		func(ctx context.Context, _, runDir string) error {
 			protect()
 			ctx, stop := supervise.Signals(context.WithoutCancel(ctx))
 			defer stop()
 			return iod.Run(ctx, iod.Options{RunDir: runDir})
 		})
-	vold := daemon("vold", "The configuration daemon of a node's disk groups and volumes",
+	vold := daemon("vold", "Manage disk groups and volumes; volumed starts it",
 		func(ctx context.Context, stateDir, runDir string) error {
 			protect()
 			return vold.Run(ctx, vold.Options{StateDir: stateDir, RunDir: runDir})
@@ -94,7 +94,7 @@ func daemon(use, short string, run func(ctx context.Context, stateDir, runDir st
 			return run(c.Context(), stateDir, runDir)
 		},
 	}
-	c.Flags().StringVar(&stateDir, "state-dir", defaultStateDir, "what survives a reboot: the node's identity, keys and log")
-	c.Flags().StringVar(&runDir, "run-dir", defaultRunDir, "what does not: sockets and locks")
+	c.Flags().StringVar(&stateDir, "state-dir", defaultStateDir, "directory for the node's identity, keys and log")
+	c.Flags().StringVar(&runDir, "run-dir", defaultRunDir, "directory for sockets and locks")
 	return c
 }

@@ -26,9 +26,11 @@ func (s *resourceServer) Action(ctx context.Context, req *connect.Request[v1.Res
 		case 1:
 			node = on[0]
 		case 0:
-			return nil, fail(CodeBadRequest, "name a node with --node", "group %s runs nowhere: say on which node %s of %s shall be run", g.GetName(), m.GetAction(), r.GetName())
+			return nil, fail(CodeBadRequest, "name a node with --node",
+				"group %s runs nowhere, so action %s of %s needs a node", g.GetName(), m.GetAction(), r.GetName())
 		default:
-			return nil, fail(CodeBadRequest, "name a node with --node", "group %s runs on %s: say on which node %s of %s shall be run",
+			return nil, fail(CodeBadRequest, "name a node with --node",
+				"group %s runs on %s, so action %s of %s needs a node",
 				g.GetName(), strings.Join(on, ", "), m.GetAction(), r.GetName())
 		}
 	}

@@ -92,7 +92,8 @@ func Answered(err error) error {
 	case errors.Is(err, context.Canceled):
 		return connect.NewError(connect.CodeCanceled, err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fail(CodeUnknown, "see whether it came about with: holdfast status", "the change was proposed, but nobody confirmed in time that it was committed")
+		return fail(CodeUnknown, "it may still take effect; check with: holdfast status",
+			"the change was proposed, but nobody confirmed in time that it was committed")
 	default:
 		return fail(CodeInternal, "", "%v", err)
 	}

@@ -37,7 +37,8 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 			return nil, err
 		}
 		if base != 0 && base != l.GetConfigRevision() {
-			return nil, fail(CodeStale, "look at the present one with: holdfast export, repeat your change on it, and apply that",
+			return nil, fail(CodeStale,
+				"get the current one with holdfast export, repeat your change on it, and apply that",
 				"the change was made from revision %d of the configuration, and somebody has changed it since: it is at revision %d", base, l.GetConfigRevision())
 		}
 		cfg, faults := make(l)

@@ -47,7 +47,7 @@ func (s *groupServer) Drill(ctx context.Context, req *connect.Request[v1.DrillGr
 		return nil, err
 	}
 	if m.GetNode() == "" {
-		return nil, fail(CodeBadRequest, "name one with --node", "on which node would group %s have to come online?", g.GetName())
+		return nil, fail(CodeBadRequest, "name one with --node", "a drill of group %s needs a node", g.GetName())
 	}
 	if _, err := l.node(m.GetNode()); err != nil {
 		return nil, err

@@ -161,9 +161,11 @@ func (l *look) maintained(g *v1.Group, node string) (string, error) {
 	case 1:
 		return on[0], nil
 	case 0:
-		return "", fail(CodeBadRequest, "holdfast group maintenance on "+g.GetName()+" --node NODE", "group %s runs nowhere: say on which node somebody works on it", g.GetName())
+		return "", fail(CodeBadRequest, "holdfast group maintenance on "+g.GetName()+" --node NODE",
+			"group %s runs nowhere, so maintenance needs a node", g.GetName())
 	default:
-		return "", fail(CodeBadRequest, "holdfast group maintenance on "+g.GetName()+" --node NODE", "group %s runs on %s: say on which node somebody works on it", g.GetName(), strings.Join(on, ", "))
+		return "", fail(CodeBadRequest, "holdfast group maintenance on "+g.GetName()+" --node NODE",
+			"group %s runs on %s, so maintenance needs a node", g.GetName(), strings.Join(on, ", "))
 	}
 }
 
@@ -249,5 +251,6 @@ func (s *server) mayFlush(ctx context.Context, m *v1.FlushGroupRequest) error {
 	if len(busy) == 0 {
 		return nil
 	}
-	return fail(CodeConflict, "see to it first, or repeat it with --force", "group %s is not flushed: %s", g.GetName(), strings.Join(busy, "; "))
+	return fail(CodeConflict, "resolve that first, or repeat the command with --force", "group %s is not flushed: %s",
+		g.GetName(), strings.Join(busy, "; "))
 }

@@ -100,7 +100,7 @@ func (s *groupServer) Switch(ctx context.Context, req *connect.Request[v1.Switch
 func (s *groupServer) Migrate(ctx context.Context, req *connect.Request[v1.MigrateGroupRequest]) (*connect.Response[v1.MigrateGroupResponse], error) {
 	m := req.Msg
 	if m.GetNode() == "" {
-		return nil, fail(CodeBadRequest, "", "name the node to which group %s shall move", m.GetGroup())
+		return nil, fail(CodeBadRequest, "", "name the node to move group %s to", m.GetGroup())
 	}
 	op, err := s.begin(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_MIGRATE, Group: m.GetGroup(), Node: m.GetNode()})
 	if err != nil {

@@ -75,7 +75,7 @@ func TestApplyWithoutADaemon(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := run(t, "--api", "/nowhere/api.sock", "apply", "-f", name)
-	for _, want := range []string{name + ":1:7:", name + ":3:13:", "[HF1002]", "what depends on its configuration was not checked", "exit 2"} {
+	for _, want := range []string{name + ":1:7:", name + ":3:13:", "[HF1002]", "checks that need its configuration were skipped", "exit 2"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)
 		}

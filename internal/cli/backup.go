@@ -20,14 +20,13 @@ import (
 func (a *app) backupCommand() *cobra.Command {
 	var passphraseFile string
 	c := a.withOutput(&cobra.Command{
-		Use: "backup FILE", Short: "Write what restoring the cluster needs: configuration, intents, users", Args: args(1, 1),
-		Long: `Write what restoring the cluster needs into a new file: configuration, intents and
-users. It holds no keys, so that a restored cluster has keys of its own.
+		Use: "backup FILE", Short: "Back up the configuration, administrators' orders and users", Args: args(1, 1),
+		Long: `Write the configuration, administrators' orders and users to a new file. It holds no
+keys, so a restored cluster gets new ones.
 
-With --passphrase-file it also holds the authority that signs the cluster's certificates,
-encrypted. Then the same cluster can be restored: users' certificates and its uuid
-stay good. Keep the passphrase where the loss of all nodes does not take it along, and
-not beside the backups: who has both can make certificates for this cluster.`,
+With --passphrase-file it also holds the certificate authority, encrypted, so the uuid
+and user certificates survive a restore. Keep the passphrase outside the cluster and
+apart from the backups: anyone with both can issue certificates.`,
 		Example: `  head -c 24 /dev/urandom | base64 > /root/holdfast.passphrase; chmod 600 /root/holdfast.passphrase
   holdfast cluster backup /backup/shop-$(date +%F) --passphrase-file /root/holdfast.passphrase`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
@@ -56,7 +55,8 @@ not beside the backups: who has both can make certificates for this cluster.`,
 			return a.did(args[0], fmt.Sprintf("%s: index %d as %s knows it", args[0], m.GetSource().GetAppliedIndex(), m.GetSource().GetNode()))
 		}),
 	})
-	c.Flags().StringVar(&passphraseFile, "passphrase-file", "", "put in the authority, encrypted with the first line of this file (- for standard input)")
+	c.Flags().StringVar(&passphraseFile, "passphrase-file", "",
+		"include the authority, encrypted with the first line of this file (- for standard input)")
 	return c
 }
 
@@ -74,19 +74,18 @@ func (a *app) restoreCommand() *cobra.Command {
 	var node, out, passphraseFile string
 	var despite bool
 	c := &cobra.Command{
-		Use: "restore FILE --node NODE --out DIR", Short: "Make a cluster anew from a backup, beginning with one node", Args: args(1, 1),
-		Long: `Make a cluster anew from a backup. DIR/NODE becomes the state directory of the node
-that begins; the others join it with tokens (holdfast node token).
+		Use: "restore FILE --node NODE --out DIR", Short: "Recreate a cluster from a backup, starting with one node",
+		Args: args(1, 1),
+		Long: `Recreate a cluster from a backup. DIR/NODE becomes the state directory of the first
+node. The others join with tokens (holdfast node token).
 
-Make sure that no node of the old cluster runs any more: it does not know of this one, and
-would run the same groups.
+Make sure that no node of the old cluster runs, or both will run the same groups.
 
-Without --passphrase-file the new cluster has a uuid, an authority and keys of its own:
-users need new certificates (holdfast user cert). With it, and a backup that was
-made with it, the cluster keeps its uuid and its authority: users' certificates are still
-good, those of all nodes are refused. Then the coordination points of the backup are
-asked first, as by holdfast cluster reseed: it is refused when another node has been there
-lately, or when no majority of them can tell (--despite-points goes on all the same).`,
+Without --passphrase-file, the cluster gets a new uuid, authority and keys, and users
+need new certificates (holdfast user cert). With it, the uuid, authority and user
+certificates stay valid, and old node certificates are refused. The command then checks
+the coordination points first. It refuses if they have seen another node recently, or if
+no majority answers; --despite-points overrides that.`,
 		Example: "  holdfast cluster restore backup --node n1 --out new\n  scp -r new/n1 n1:/var/lib/holdfast",
 		RunE: func(c *cobra.Command, args []string) error {
 			if node == "" || out == "" {
@@ -135,10 +134,11 @@ lately, or when no majority of them can tell (--despite-points goes on all the s
 	}
 	c.Flags().StringVar(&node, "node", "", "node that the cluster begins with")
 	must(c.RegisterFlagCompletionFunc("node", cobra.NoFileCompletions))
-	c.Flags().StringVar(&out, "out", "", "directory for what is made")
+	c.Flags().StringVar(&out, "out", "", "output directory")
 	must(c.MarkFlagDirname("out"))
-	c.Flags().StringVar(&passphraseFile, "passphrase-file", "", "keep the cluster's authority, which the backup has: file with the passphrase (- for standard input)")
-	c.Flags().BoolVar(&despite, "despite-points", false, "also when coordination points speak against it, or do not answer")
+	c.Flags().StringVar(&passphraseFile, "passphrase-file", "",
+		"keep the backup's authority; file with the passphrase (- for standard input)")
+	c.Flags().BoolVar(&despite, "despite-points", false, "continue even if coordination points object or do not answer")
 	return c
 }
 

@@ -35,7 +35,7 @@ func (a *app) clusterCommand() *cobra.Command {
 			return a.show("cluster/1", m, func(w io.Writer) { writeCluster(w, m) })
 		}),
 	})
-	return grouped(&cobra.Command{Use: "cluster", Short: "The cluster as a whole"},
+	return grouped(&cobra.Command{Use: "cluster", Short: "Create, configure, back up and secure the cluster"},
 		append(a.lifeCommands(), a.clusterInitCommand(), show, a.clusterSetCommand(), a.clusterClientCommand())...)
 }
 
@@ -73,7 +73,7 @@ func (a *app) clusterInitCommand() *cobra.Command {
 	var files []string
 	var out string
 	c := &cobra.Command{
-		Use: "init -f FILE --out DIR", Short: "Make a new cluster: one state directory per node", Args: args(0, 0),
+		Use: "init -f FILE --out DIR", Short: "Create a cluster, with one state directory per node", Args: args(0, 0),
 		Long: `Make a new cluster from a complete configuration. DIR/NODE becomes the state
 directory of that node (/var/lib/holdfast there): copy it over a safe path, for
 it has the node's key and the cluster's secrets. DIR/` + authorityDir + ` is the authority that
@@ -108,7 +108,7 @@ signs certificates, for you to keep; the nodes have it too.`,
 		},
 	}
 	fileFlag(c, &files)
-	c.Flags().StringVar(&out, "out", "", "directory for what is made")
+	c.Flags().StringVar(&out, "out", "", "output directory")
 	must(c.MarkFlagDirname("out"))
 	return c
 }
@@ -136,9 +136,9 @@ func (a *app) clusterClientCommand() *cobra.Command {
 	var authority, out string
 	c := &cobra.Command{
 		Use: "client NAME --authority DIR --out DIR", Short: "Make a client certificate for the API over https, without asking the cluster", Args: args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
-		Long: `Make a client certificate with the authority that cluster init made, without
-asking the cluster. It says who somebody is; what that user may do, holdfast user
-add says. holdfast user cert does the same through the cluster.`,
+		Long: `Issue a client certificate offline, with the authority from cluster init. The
+certificate identifies a user; holdfast user add grants the roles. To issue one through
+the cluster, use holdfast user cert.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if authority == "" || out == "" {
 				return usage("name the authority's directory with --authority, and a new directory for the certificate with --out")
@@ -227,7 +227,7 @@ func (a *app) clusterSetCommand() *cobra.Command {
 	f.Var(&trouble, "peertrouble", "silence after which a link is in trouble")
 	f.Var(&inact, "peerinact", "silence after which a link is down; "+protoyaml.Duration(200*time.Millisecond)+" to 1m, or auto: the cluster chooses")
 	f.Var(&engine, "engine-down-limit", "a node whose engine is down for longer stops its groups")
-	f.StringVar(&seed, "seed-nodes", "", "start groups only once so many nodes have been seen together")
+	f.StringVar(&seed, "seed-nodes", "", "start groups only after this many nodes have seen each other")
 	preferred.flags(c)
 	f.Uint64Var(&base, "base-revision", 0, "refuse if the configuration is not at this revision any more")
 	return c

@@ -108,7 +108,7 @@ func checkReading(ctx context.Context, c *client, docs *config.Documents, prune 
 		return badConfig(docs.Check(m.GetConfiguration(), types, prune, agents.Check))
 	}
 	f := badConfig(docs.Faults())
-	f.next = "the cluster does not answer: what depends on its configuration was not checked"
+	f.next = "the cluster does not answer, so checks that need its configuration were skipped"
 	return f
 }
 
@@ -128,12 +128,12 @@ func (a *app) applyCommand() *cobra.Command {
 	var dryRun, prune bool
 	var base uint64
 	c := a.withOutput(&cobra.Command{
-		Use: "apply -f FILE", Short: "Put documents into the configuration: all of them or, when there is a fault, none", Args: args(0, 0),
-		Long: `Put documents into the configuration. Each replaces the object of its kind and
-name; objects that the files do not have stay, unless --prune is given. All
-faults are reported at once, and then nothing is changed.
+		Use: "apply -f FILE", Short: "Apply configuration documents: all of them or none", Args: args(0, 0),
+		Long: `Apply configuration documents. Each replaces the object of its kind and name. Other
+objects stay, unless you pass --prune. If there are errors, the command lists them all
+and changes nothing.
 
-What is frozen stays frozen: only the unfreeze commands end that.`,
+Frozen groups and nodes stay frozen until you unfreeze them.`,
 		Example: "  holdfast apply -f cluster.yaml\n  holdfast export > all.yaml; editor all.yaml; holdfast apply -f all.yaml --prune",
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			docs, err := a.read(files)
@@ -210,7 +210,7 @@ func (a *app) exportCommand() *cobra.Command {
 		Use: "export", Short: "Print the configuration as documents that apply takes", Args: args(0, 0),
 		PreRunE: func(c *cobra.Command, _ []string) error {
 			if output != "yaml" && output != "json" {
-				return usage("-o %s: the forms are yaml and json", output).hint(c)
+				return usage("-o %s: use yaml or json", output).hint(c)
 			}
 			return nil
 		},

@@ -106,7 +106,7 @@ func (a *app) transport(address string) (*http.Client, string, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "https" || u.Host == "" {
-		return nil, "", usage("%q is no address of an API; write the path of a unix socket, or https://HOST:PORT", address)
+		return nil, "", usage("%q is not an API address; use the path of a unix socket, or https://HOST:PORT", address)
 	}
 	dir := cmp.Or(a.client, os.Getenv("HOLDFAST_CLIENT_DIR"))
 	if dir == "" {

@@ -39,7 +39,8 @@ func absolute(args []string) ([]string, error) {
 }
 
 func (a *app) diskGroupCommand() *cobra.Command {
-	return grouped(&cobra.Command{Use: "dg", Aliases: []string{"diskgroup"}, Short: "Disk groups: disks that belong together and are carried from host to host"},
+	return grouped(&cobra.Command{Use: "dg", Aliases: []string{"diskgroup"},
+		Short: "Create, import and repair disk groups"},
 		a.dgList(), a.dgShow(), a.dgDraw(), a.dgCreate(), a.dgImport(), a.dgDeport(), a.dgDestroy(), a.dgRename(),
 		a.dgMaster(), a.dgSet(), a.dgHistory(), a.dgAddDisk(), a.dgRemoveDisk(), a.dgReplaceDisk(), a.dgSetDisk())
 }
@@ -50,7 +51,7 @@ func (a *app) dgSet() *cobra.Command {
 		Use: "set GROUP", Short: "Change how this machine treats a disk group", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
 		Example: "  holdfast dg set data --autoimport=false",
 	})
-	c.Flags().BoolVar(&auto, "autoimport", true, "import it by itself when the machine that has it starts again")
+	c.Flags().BoolVar(&auto, "autoimport", true, "import it automatically after a reboot")
 	c.RunE = a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 		q := &v1.SetDiskGroupRequest{Name: args[0]}
 		if c.Flags().Changed("autoimport") {
@@ -68,11 +69,13 @@ func (a *app) dgSet() *cobra.Command {
 func (a *app) dgHistory() *cobra.Command {
 	return a.withOutput(&cobra.Command{
 		Use: "history GROUP", Short: "Show who has changed a disk group, and what can be restored", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
-		Long: `Show who has changed a disk group, newest last. The history goes with the disks.
+		Long: `Show who has changed a disk group, newest last. The history is stored on the disks.
 
-Configurations that this machine has saved can be had back, after "holdfast dg deport":
-"holdfast dg import GROUP --restore GENERATION". What volumes hold is not touched by that,
-but a volume that was made since is gone, and one that was deleted since may have been written over.`,
+To restore a configuration that this machine has saved, deport the group and run
+"holdfast dg import GROUP --restore GENERATION".
+
+That does not touch the data. But volumes created since then disappear, and volumes
+deleted since then may have been overwritten.`,
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			m, err := call(ctx, v.client, v.groups.History, &v1.DiskGroupHistoryRequest{Name: args[0]})
 			if err != nil {
@@ -91,7 +94,7 @@ but a volume that was made since is gone, and one that was deleted since may hav
 
 func (a *app) dgList() *cobra.Command {
 	return a.withOutput(&cobra.Command{
-		Use: "list", Short: "List the disk groups that this machine's disks know", Args: args(0, 0),
+		Use: "list", Short: "List the disk groups on this machine's disks", Args: args(0, 0),
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, _ []string) error {
 			m, err := call(ctx, v.client, v.groups.List, &v1.ListDiskGroupsRequest{})
 			if err != nil {
@@ -149,8 +152,9 @@ func (a *app) dgShow() *cobra.Command {
 func (a *app) dgDraw() *cobra.Command {
 	var svg string
 	c := &cobra.Command{
-		Use: "draw GROUP", Short: "Draw which volume lies where on the disks of a group", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
-		Example: "  holdfast dg draw data\n  holdfast dg draw data --svg data.svg",
+		Use: "draw GROUP", Short: "Draw the placement of volumes on a group's disks", Args: args(1, 1),
+		ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Example:           "  holdfast dg draw data\n  holdfast dg draw data --svg data.svg",
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			m, err := call(ctx, v.client, v.groups.Show, &v1.ShowDiskGroupRequest{Name: args[0]})
 			if err != nil {
@@ -187,8 +191,9 @@ func (a *app) dgCreate() *cobra.Command {
 			return a.did(args[0], fmt.Sprintf("disk group %s has %s; next: holdfast volume create %s/NAME --size SIZE", args[0], count(len(disks), "disk"), args[0]))
 		}),
 	})
-	c.Flags().BoolVar(&init, "init", false, "prepare disks that are not; one that holds anything is refused")
-	c.Flags().BoolVar(&shared, "shared", false, "for the cluster of this machine: any node can take the group over; NODE:PATH is a disk of another node, which shares it (holdfast disk share)")
+	c.Flags().BoolVar(&init, "init", false, "initialize new disks first; refuses a disk that holds data")
+	c.Flags().BoolVar(&shared, "shared", false,
+		"let any node import it; NODE:PATH names another node's disk (holdfast disk share)")
 	return c
 }
 
@@ -202,18 +207,16 @@ func count(n int, what string) string {
 func (a *app) dgImport() *cobra.Command {
 	q := &v1.ImportDiskGroupRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "import GROUP [PATH...]", Short: "Take a disk group into use on this machine", Args: args(1, 1000), ValidArgsFunction: a.completeVolumes(diskGroupNames),
-		Long: `Take a disk group into use on this machine.
+		Use: "import GROUP [PATH...]", Short: "Import a disk group on this machine", Args: args(1, 1000),
+		ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Long: `Import a disk group on this machine. Disks are recognized by their contents. Name files
+and NBD exports as PATH the first time.
 
-Its disks are found by what is on them. Files and NBD servers that this machine has not had before are named, once: PATH.
+Use --clear-lock if another machine still holds the group, but only if that machine is
+down. Two machines that write the same disks destroy the data.
 
-Two things can stand against it, and each has its own flag, because each is
-another danger:
-
---clear-lock   Another machine had the group and did not give it back. Use it only
-               when that machine is down: two machines that write the same disks destroy the data.
---force        Fewer disks are here than are needed to know that this is the newest
-               state. Use it only when the others are lost for good: what only they know is given up.`,
+Use --force if too many disks are missing, but only if they are lost for good. Changes
+that only those disks hold are lost.`,
 		Example: "  holdfast dg import data\n  holdfast dg import data /srv/disk1 /srv/disk2",
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			paths, err := absolute(args[1:])
@@ -230,21 +233,23 @@ another danger:
 		}),
 	})
 	f := c.Flags()
-	f.StringVar(&q.NewName, "as", "", "another name from now on")
-	f.BoolVar(&q.Temporary, "temporary", false, "not by itself when this machine starts again")
-	f.BoolVar(&q.ClearLock, "clear-lock", false, "the machine that had it is down: somebody has looked")
-	f.BoolVar(&q.Force, "force", false, "go on without disks that are lost for good")
-	f.StringVar(&q.Side, "side", "", "of a group that was used in two places: the side to go on with, by the name or identity of a disk of it")
+	f.StringVar(&q.NewName, "as", "", "rename the group")
+	f.BoolVar(&q.Temporary, "temporary", false, "do not import it again after a reboot")
+	f.BoolVar(&q.ClearLock, "clear-lock", false, "take it from another machine that you have checked is down")
+	f.BoolVar(&q.Force, "force", false, "continue without disks that are lost for good")
+	f.StringVar(&q.Side, "side", "",
+		"if the group was used in two places: name or identity of a disk on the side to keep")
 	f.BoolVar(&q.NoStart, "no-start", false, "leave the volumes stopped")
-	f.BoolVar(&q.Adopt, "adopt", false, "take devices that are copies for the disks: the originals are gone for good, the disks restored or moved")
-	f.Uint64Var(&q.Restore, "restore", 0, "take this generation, as this machine has saved it, in place of the configuration on the disks (holdfast dg history)")
+	f.BoolVar(&q.Adopt, "adopt", false, "accept restored or copied disks; the originals must be gone for good")
+	f.Uint64Var(&q.Restore, "restore", 0, "restore this saved generation of the configuration (holdfast dg history)")
 	return c
 }
 
 func (a *app) dgDeport() *cobra.Command {
 	q := &v1.DeportDiskGroupRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "deport GROUP", Short: "Give a disk group back, so that another machine can import it", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Use: "deport GROUP", Short: "Release a disk group so that another machine can import it", Args: args(1, 1),
+		ValidArgsFunction: a.completeVolumes(diskGroupNames),
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			q.Name = args[0]
 			if _, err := call(ctx, v.client, v.groups.Deport, q); err != nil {
@@ -253,17 +258,18 @@ func (a *app) dgDeport() *cobra.Command {
 			return a.did(args[0], "disk group "+args[0]+" is free for other machines")
 		}),
 	})
-	c.Flags().StringVar(&q.NewName, "as", "", "another name from now on")
-	c.Flags().StringVar(&q.ToHost, "to", "", "identity of the only machine that may import it by itself")
-	c.Flags().BoolVar(&q.Force, "force", false, "although volumes are in use: their users get errors")
+	c.Flags().StringVar(&q.NewName, "as", "", "rename the group")
+	c.Flags().StringVar(&q.ToHost, "to", "", "identity of the only machine that may import it automatically")
+	c.Flags().BoolVar(&q.Force, "force", false, "even if volumes are in use; their users get errors")
 	return c
 }
 
 func (a *app) dgDestroy() *cobra.Command {
 	q := &v1.DestroyDiskGroupRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "destroy GROUP", Short: "Dissolve a disk group; its disks are free", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
-		Long: `Dissolve a disk group; its disks are free. Until they are used for something else,
+		Use: "destroy GROUP", Short: "Destroy a disk group and free its disks", Args: args(1, 1),
+		ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Long: `Destroy a disk group and free its disks. Until they are reused,
 "holdfast dg import IDENTITY" brings it back; "holdfast dg show" has the identity.`,
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			q.Name = args[0]
@@ -273,7 +279,7 @@ func (a *app) dgDestroy() *cobra.Command {
 			return a.did(args[0], "disk group "+args[0]+" is dissolved")
 		}),
 	})
-	c.Flags().BoolVar(&q.Force, "force", false, "although it has volumes")
+	c.Flags().BoolVar(&q.Force, "force", false, "even if it has volumes")
 	return c
 }
 
@@ -305,19 +311,21 @@ func (a *app) dgAddDisk() *cobra.Command {
 			return a.did(args[0], fmt.Sprintf("disk group %s has %s more: %s", args[0], count(len(m.GetDisks()), "disk"), strings.Join(namesOf(m.GetDisks()), ", ")))
 		}),
 	})
-	c.Flags().BoolVar(&q.Init, "init", false, "prepare disks that are not; one that holds anything is refused")
-	c.Flags().StringSliceVar(&q.Domains, "domain", nil, `what fails together with them: "host=n1", "rack=7"`)
+	c.Flags().BoolVar(&q.Init, "init", false, "initialize new disks first; refuses a disk that holds data")
+	c.Flags().StringSliceVar(&q.Domains, "domain", nil, `failure domain of the disks: "host=n1", "rack=7"`)
 	return c
 }
 
 func (a *app) dgRemoveDisk() *cobra.Command {
 	q := &v1.RemoveDiskRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "remove-disk GROUP DISK", Short: "Take a disk out of a group", Args: args(2, 2), ValidArgsFunction: a.completeVolumes(diskGroupNames),
-		Long: `Take a disk out of a group. One on which volumes lie is refused; with --keep-name
-it goes all the same, its name and what lay there are remembered, and
-"holdfast dg replace-disk" puts another device in its place. With --evacuate its
-data is copied to other disks of the group first, and the disk goes when that is done.`,
+		Use: "remove-disk GROUP DISK", Short: "Remove a disk from a group", Args: args(2, 2),
+		ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Long: `Remove a disk from a group. A disk that holds volumes needs one of two flags.
+
+With --evacuate, its data is first copied to the group's other disks. With --keep-name,
+it is removed now, and the group remembers its name and layout for
+"holdfast dg replace-disk".`,
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			q.Group, q.Disk = args[0], args[1]
 			if _, err := call(ctx, v.client, v.groups.RemoveDisk, q); err != nil {
@@ -329,8 +337,8 @@ data is copied to other disks of the group first, and the disk goes when that is
 			return a.did(args[1], "disk "+args[1]+" is out of "+args[0])
 		}),
 	})
-	c.Flags().BoolVar(&q.KeepName, "keep-name", false, "although volumes lie there: another device will take its place")
-	c.Flags().BoolVar(&q.Evacuate, "evacuate", false, "copy what lies there to other disks first")
+	c.Flags().BoolVar(&q.KeepName, "keep-name", false, "even if it holds volumes; you will replace it later")
+	c.Flags().BoolVar(&q.Evacuate, "evacuate", false, "copy its data to other disks first")
 	c.MarkFlagsMutuallyExclusive("keep-name", "evacuate")
 	return c
 }
@@ -338,7 +346,8 @@ data is copied to other disks of the group first, and the disk goes when that is
 func (a *app) dgReplaceDisk() *cobra.Command {
 	q := &v1.ReplaceDiskRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "replace-disk GROUP DISK PATH", Short: "Put another device in the place of a disk, and copy what was there", Args: args(3, 3), ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Use: "replace-disk GROUP DISK PATH", Short: "Replace a disk and copy its data to the new one",
+		Args: args(3, 3), ValidArgsFunction: a.completeVolumes(diskGroupNames),
 		Example: "  holdfast dg replace-disk data data01 --init /dev/sdd\n  holdfast task watch",
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			paths, err := absolute(args[2:])
@@ -360,8 +369,8 @@ func (a *app) dgReplaceDisk() *cobra.Command {
 			return a.did(args[1], message)
 		}),
 	})
-	c.Flags().BoolVar(&q.Init, "init", false, "prepare the device; one that holds anything is refused")
-	c.Flags().BoolVar(&q.Force, "force", false, "although volumes have no other copy: they are lost")
+	c.Flags().BoolVar(&q.Init, "init", false, "initialize the device first; refuses one that holds data")
+	c.Flags().BoolVar(&q.Force, "force", false, "even if volumes have no other copy; their data is lost")
 	return c
 }
 
@@ -373,12 +382,12 @@ func (a *app) dgSetDisk() *cobra.Command {
 		Use: "set-disk GROUP DISK", Short: "Change a disk's name, flags and domains", Args: args(2, 2), ValidArgsFunction: a.completeVolumes(diskGroupNames),
 	})
 	f := c.Flags()
-	f.BoolVar(&spare, "spare", false, "keep it for what other disks lose: it takes over by itself")
-	f.BoolVar(&back, "take-back", false, "copy back to it what spares have taken over from it")
+	f.BoolVar(&spare, "spare", false, "make it a spare that replaces failed disks automatically")
+	f.BoolVar(&back, "take-back", false, "move its data back from spares")
 	f.BoolVar(&reserve, "reserve", false, "use it only for volumes that name it")
-	f.BoolVar(&mended, "mended", false, "take the flag failing off: it was looked at")
+	f.BoolVar(&mended, "mended", false, "clear the failing flag")
 	f.StringVar(&name, "name", "", "another name")
-	f.StringSliceVar(&domains, "domain", nil, `what fails together with it: "host=n1"; replaces all, "" is none`)
+	f.StringSliceVar(&domains, "domain", nil, `failure domain, such as "host=n1"; replaces all, and "" clears them`)
 	c.RunE = a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 		q := &v1.SetDiskRequest{Group: args[0], Disk: args[1], Domains: domains, TakeBack: back}
 		if f.Changed("spare") {

@@ -13,7 +13,7 @@ import (
 
 func (a *app) diskCommand() *cobra.Command {
 	list := a.withOutput(&cobra.Command{
-		Use: "list", Short: "List disks: those in groups, those that are prepared, those that are missing", Args: args(0, 0),
+		Use: "list", Short: "List used, free and missing disks", Args: args(0, 0),
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, _ []string) error {
 			m, err := call(ctx, v.client, v.disks.List, &v1.ListDisksRequest{})
 			if err != nil {
@@ -26,12 +26,13 @@ func (a *app) diskCommand() *cobra.Command {
 	var create sizeValue
 	var force bool
 	init := a.withOutput(&cobra.Command{
-		Use: "init PATH...", Short: "Prepare devices or files for disk groups; what is on them is lost", Args: args(1, 1000), ValidArgsFunction: paths,
-		Long: `Prepare devices or files for disk groups. A device that holds anything, or is in
-use, is refused unless --force is given; then what is on it is lost.
+		Use: "init PATH...", Short: "Erase devices or files and prepare them for disk groups", Args: args(1, 1000),
+		ValidArgsFunction: paths,
+		Long: `Prepare devices or files for disk groups. A device that holds data or is in use is
+refused. With --force its data is lost.
 
-Files do as well as devices, for trying things out and for machines without a spare disk. So does what an
-NBD server has for this machine alone: nbd://HOST:PORT/NAME, or nbd+unix:///NAME?socket=PATH.`,
+A disk can also be an NBD export for this machine alone: nbd://HOST:PORT/NAME or
+nbd+unix:///NAME?socket=PATH.`,
 		Example: `  holdfast disk init /dev/sdb /dev/sdc
   holdfast disk init nbd://10.0.0.7/disk1
   holdfast disk init --create 10G /srv/disk1.img`,
@@ -52,7 +53,8 @@ NBD server has for this machine alone: nbd://HOST:PORT/NAME, or nbd+unix:///NAME
 
 	var clearForce bool
 	clearDisk := a.withOutput(&cobra.Command{
-		Use: "clear PATH", Short: "Take a prepared disk that no group has out of use", Args: args(1, 1), ValidArgsFunction: paths,
+		Use: "clear PATH", Short: "Remove Holdfast's header from an unused disk", Args: args(1, 1),
+		ValidArgsFunction: paths,
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			list, err := absolute(args)
 			if err != nil {
@@ -64,7 +66,7 @@ NBD server has for this machine alone: nbd://HOST:PORT/NAME, or nbd+unix:///NAME
 			return a.did(args[0], args[0]+" is no disk of Holdfast any more")
 		}),
 	})
-	clearDisk.Flags().BoolVar(&clearForce, "force", false, "although a group that is not imported here has it")
+	clearDisk.Flags().BoolVar(&clearForce, "force", false, "even if it belongs to a group that is not imported here")
 
 	identify := a.withOutput(&cobra.Command{
 		Use: "identify PATH", Short: "Give a copied disk an identity of its own", Args: args(1, 1), ValidArgsFunction: paths,
@@ -105,7 +107,8 @@ called NODE:PATH. A disk group over disks of several nodes survives the loss of 
 		}),
 	})
 	share.Flags().BoolVar(&stop, "stop", false, "no longer")
-	return grouped(&cobra.Command{Use: "disk", Short: "Disks: devices and files that hold volumes"}, list, init, clearDisk, identify, share)
+	return grouped(&cobra.Command{Use: "disk", Short: "Prepare and share the disks that hold volumes"}, list, init,
+		clearDisk, identify, share)
 }
 
 // paths completes names of files.

@@ -24,9 +24,8 @@ func (a *app) eventsCommand() *cobra.Command {
 	q := &v1.ListEventsRequest{}
 	c := a.withOutput(&cobra.Command{
 		Use: "events", Short: "Show what happened, oldest first", Args: args(0, 0),
-		Long: `Show what happened, oldest first: the newest 1000 events, or all of the time that is asked
-for. Each node keeps many more on its own disk than the cluster does together; where one
-was away, a line says which are missing there.`,
+		Long: `Show the newest 1000 events, or all in the requested period, oldest first. Each node
+stores its own history. A line marks events that this node lacks.`,
 		Example: "  holdfast events --since 2h --severity error\n  holdfast events --code node. --limit 20\n  holdfast events --group web --follow",
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			if err := eventFilter(q, since, until, level, time.Now()); err != nil {
@@ -37,7 +36,7 @@ was away, a line says which are missing there.`,
 			}
 			if follow {
 				if until != "" {
-					return usage("--follow goes on until it is ended: leave out --until")
+					return usage("--follow runs until you interrupt it: omit --until")
 				}
 				return a.followEvents(ctx, c, q)
 			}
@@ -50,18 +49,19 @@ was away, a line says which are missing there.`,
 	})
 	f := c.Flags()
 	limited = func() bool { return f.Changed("limit") }
-	f.BoolVar(&follow, "follow", false, "go on showing what happens")
+	f.BoolVar(&follow, "follow", false, "keep printing new events")
 	f.StringVar(&since, "since", "", "from this time on (10m, 2026-01-31T12:00:00Z), or after this number (120)")
 	f.StringVar(&level, "severity", "", "at least: information, warning, error or critical")
 	f.StringVar(&until, "until", "", "before this time (10m, 2026-01-31T12:00:00Z), or before this number (120)")
-	f.StringArrayVar(&q.Codes, "code", nil, "whose code begins so (resource.faulted, audit); may be given more than once")
+	f.StringArrayVar(&q.Codes, "code", nil, "only codes with this prefix (resource.faulted, audit); may be repeated")
 	f.StringVar(&q.Group, "group", "", "of this group only")
 	f.StringVar(&q.Resource, "resource", "", "of this resource only")
 	a.namesFlag(c, "group", groupNames)
 	a.namesFlag(c, "resource", resourceNames)
 	must(c.RegisterFlagCompletionFunc("code", cobra.FixedCompletions(eventcode.Beginnings(), cobra.ShellCompDirectiveNoFileComp)))
 	a.nodeFlag(c, &q.Node, "node", "of this node only")
-	f.Uint32VarP(&q.Limit, "limit", "n", 0, "the newest so many; 0: all that are kept (default 1000, or all with --since or --until)")
+	f.Uint32VarP(&q.Limit, "limit", "n", 0,
+		"show only this many of the newest; 0: all (default 1000, or all with --since or --until)")
 	a.fieldFlag(c, "severity", "Notifier", "severity")
 	return c
 }
@@ -122,7 +122,7 @@ func eventFilter(q *v1.ListEventsRequest, since, until, level string, now time.T
 			return nil
 		}
 	}
-	return usage("--severity %s: there are information, warning, error and critical", level)
+	return usage("--severity %s: use information, warning, error or critical", level)
 }
 
 // pointInLog is a time, or the number of an event.

@@ -14,7 +14,8 @@ import (
 
 func (a *app) explainCommand() *cobra.Command {
 	group := a.withOutput(&cobra.Command{
-		Use: "group GROUP", Short: "Say why a group is where it is, why not elsewhere, and what would happen", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
+		Use: "group GROUP", Short: "Explain where a group runs, why not elsewhere, and what a failure would do",
+		Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			m, err := call(ctx, c, c.explain.Group, &v1.ExplainGroupRequest{Group: args[0]})
 			if err != nil {
@@ -25,7 +26,8 @@ func (a *app) explainCommand() *cobra.Command {
 	})
 	node := ""
 	resource := a.withOutput(&cobra.Command{
-		Use: "resource RESOURCE [--node NODE]", Short: "Say why a resource is in its state, and what it waits for", Args: args(1, 1), ValidArgsFunction: a.complete(resourceNames),
+		Use: "resource RESOURCE [--node NODE]", Short: "Explain a resource's state and what it waits for",
+		Args: args(1, 1), ValidArgsFunction: a.complete(resourceNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			m, err := call(ctx, c, c.explain.Resource, &v1.ExplainResourceRequest{Resource: args[0], Node: node})
 			if err != nil {
@@ -36,7 +38,8 @@ func (a *app) explainCommand() *cobra.Command {
 	})
 	a.nodeFlag(resource, &node, "node", "on this node only")
 	machine := a.withOutput(&cobra.Command{
-		Use: "node NODE", Short: "Say what runs on a node and why, what it would take, and what its loss would do", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
+		Use: "node NODE", Short: "Explain what runs on a node, what it could take, and what its loss would do",
+		Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			m, err := call(ctx, c, c.explain.Node, &v1.ExplainNodeRequest{Node: args[0]})
 			if err != nil {
@@ -46,13 +49,15 @@ func (a *app) explainCommand() *cobra.Command {
 		}),
 	})
 	event := a.withOutput(&cobra.Command{
-		Use: "event NUMBER", Short: "Say what came of an event, or what it came of, and what would have changed that", Args: args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
-		Long:    "Say which decision an event came of or led to, what was known then, why not otherwise,\nand what would have changed it. holdfast events lists the numbers.",
+		Use: "event NUMBER", Short: "Explain an event's cause or effect", Args: args(1, 1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Long: `Show the decision that caused or followed an event, its inputs, and what would have
+changed it. To find an event's number, run holdfast events.`,
 		Example: "  holdfast explain event 4711",
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			n, err := strconv.ParseUint(strings.TrimPrefix(args[0], "#"), 10, 64)
 			if err != nil || n == 0 {
-				return usage("%q is no number of an event; holdfast events lists them", args[0])
+				return usage("%q is not an event number; holdfast events lists them", args[0])
 			}
 			m, err := call(ctx, c, c.explain.Event, &v1.ExplainEventRequest{Number: n})
 			if err != nil {
@@ -62,7 +67,8 @@ func (a *app) explainCommand() *cobra.Command {
 		}),
 	})
 	inact := a.withOutput(&cobra.Command{
-		Use: "peerinact", Short: "Say why a silent node is given up after just that time", Args: args(0, 0), ValidArgsFunction: cobra.NoFileCompletions,
+		Use: "peerinact", Short: "Explain how long a node may be silent before it is evicted", Args: args(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			m, err := call(ctx, c, c.cluster.Show, &v1.ShowClusterRequest{})
 			if err != nil {
@@ -71,7 +77,8 @@ func (a *app) explainCommand() *cobra.Command {
 			return a.show("cluster/1", m, func(w io.Writer) { writePeerinact(w, m) })
 		}),
 	})
-	return grouped(&cobra.Command{Use: "explain", Short: "Say why things are as they are"}, group, resource, machine, event, inact)
+	return grouped(&cobra.Command{Use: "explain", Short: "Explain a state or a decision"}, group, resource, machine,
+		event, inact)
 }
 
 func writePeerinact(w io.Writer, m *v1.ShowClusterResponse) {

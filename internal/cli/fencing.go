@@ -45,7 +45,8 @@ func (a *app) fenceCommand() *cobra.Command {
 		}),
 	})
 	test := a.withOutput(&cobra.Command{
-		Use: "test NODE", Short: "Look at the fence devices of a node, from the node that is asked; nothing is switched", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
+		Use: "test NODE", Short: "Check a node's fence devices from this node, without switching anything",
+		Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			m, err := call(ctx, c, c.fence.Test, &v1.TestFenceRequest{Node: args[0]})
 			if err != nil {
@@ -71,7 +72,8 @@ func (a *app) fenceCommand() *cobra.Command {
 			return err
 		}),
 	})
-	return grouped(&cobra.Command{Use: "fence", Short: "Fencing: switching lost nodes off"}, list, history, test)
+	return grouped(&cobra.Command{Use: "fence", Short: "Check the devices that switch lost nodes off"}, list, history,
+		test)
 }
 
 func writeFence(w io.Writer, m *v1.ListFenceResponse) {
@@ -96,14 +98,13 @@ func writeFence(w io.Writer, m *v1.ListFenceResponse) {
 func (a *app) nodeConfirmDownCommand() *cobra.Command {
 	var yes bool
 	c := a.withOutput(&cobra.Command{
-		Use: "confirm-down NODE --yes", Short: "Say that a lost node is down, so that its groups start elsewhere", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
-		Long: `Say that a lost node is down: its groups are started elsewhere at once, whatever
-they require.
+		Use: "confirm-down NODE --yes", Short: "Confirm that a lost node is down, so that its groups start elsewhere",
+		Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
+		Long: `Confirm that a lost node is down. Its groups start elsewhere immediately.
 
-WARNING: go and look first. If the node is alive, or comes back to life (a paused
-virtual machine), two nodes write the same data and destroy it. Only "it has no
-power" and "it was restarted" count; "it does not answer" does not. Your word is
-recorded (holdfast fence history).`,
+WARNING: check the machine first. It must have no power or have been restarted; not
+answering is not enough. If it is alive or only paused, two nodes will write the same
+data and destroy it. Your confirmation is recorded (holdfast fence history).`,
 		Example: "  holdfast node confirm-down n2 --yes",
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if !yes {
@@ -115,6 +116,6 @@ recorded (holdfast fence history).`,
 			return a.did(args[0], args[0]+" counts as down; its groups start elsewhere")
 		}),
 	})
-	c.Flags().BoolVar(&yes, "yes", false, "the node is down: somebody has looked")
+	c.Flags().BoolVar(&yes, "yes", false, "you have checked that the node is down")
 	return c
 }

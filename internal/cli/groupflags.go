@@ -27,9 +27,11 @@ func (a *app) groupFlagCommands() []*cobra.Command {
 func (a *app) groupFreezeCommand() *cobra.Command {
 	f := &freezing{}
 	c := a.withOutput(&cobra.Command{
-		Use: "freeze GROUP [--temporary [--until TIME]]", Short: "Do nothing about a group, whatever happens; it is still watched", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
-		Long: `Do nothing about a group, whatever happens: no failover, no clean, no command. It is
-still watched. A freeze is part of the configuration, unless it is --temporary.`,
+		Use:   "freeze GROUP [--temporary [--until TIME]]",
+		Short: "Suspend all actions on a group; monitoring continues", Args: args(1, 1),
+		ValidArgsFunction: a.complete(groupNames),
+		Long: `Suspend failover, cleaning and commands for a group. Monitoring continues. A freeze is
+part of the configuration unless it is --temporary.`,
 		Example: "  holdfast group freeze web --temporary --until 30m --reason \"schema change\"",
 	})
 	c.RunE = a.run(func(ctx context.Context, cl *client, args []string) error {
@@ -49,7 +51,8 @@ still watched. A freeze is part of the configuration, unless it is --temporary.`
 func (a *app) groupUnfreezeCommand() *cobra.Command {
 	dry := false
 	c := a.withOutput(&cobra.Command{
-		Use: "unfreeze GROUP", Short: "Look after a group again; says what follows", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
+		Use: "unfreeze GROUP", Short: "Resume managing a group, and show the consequences", Args: args(1, 1),
+		ValidArgsFunction: a.complete(groupNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			return a.unfreeze(ctx, c, &v1.FreezeName{Group: args[0]}, dry, func() error {
 				_, err := call(ctx, c, c.groups.Unfreeze, &v1.UnfreezeGroupRequest{Group: args[0]})
@@ -90,7 +93,9 @@ func onNodeOr(node, else_ string) string {
 func (a *app) disableCommand() *cobra.Command {
 	var node, reason string
 	c := a.withOutput(&cobra.Command{
-		Use: "disable GROUP [--node NODE]", Short: "Forbid a group to run on a node, or anywhere; what runs there stays", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
+		Use:   "disable GROUP [--node NODE]",
+		Short: "Prevent a group from starting on a node, or anywhere; does not stop it", Args: args(1, 1),
+		ValidArgsFunction: a.complete(groupNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if _, err := call(ctx, c, c.groups.Disable, &v1.DisableGroupRequest{Group: args[0], Node: node, Reason: reason}); err != nil {
 				return err
@@ -104,17 +109,19 @@ func (a *app) disableCommand() *cobra.Command {
 }
 
 func reasonFlag(c *cobra.Command, to *string) {
-	c.Flags().StringVar(to, "reason", "", "why, for those who find it so")
+	c.Flags().StringVar(to, "reason", "", "a note for other administrators")
 	must(c.RegisterFlagCompletionFunc("reason", cobra.NoFileCompletions))
 }
 
 func (a *app) autoEnableCommand() *cobra.Command {
 	node := ""
 	c := a.withOutput(&cobra.Command{
-		Use: "autoenable GROUP --node NODE", Short: "Override: say that a group does not run on a node of which nobody can tell", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
-		Long: `Say that a group does not run on a node of which nobody can tell, so that it may be
-started elsewhere. If it does run there, it then runs twice and may destroy its
-data: look at the node first.`,
+		Use:   "autoenable GROUP --node NODE",
+		Short: "Override: confirm that a group in an unknown state is not running", Args: args(1, 1),
+		ValidArgsFunction: a.complete(groupNames),
+		Long: `Confirm that a group does not run on a node where its state is unknown, so that it may
+start elsewhere. Check the node first. If the group does run there, it will run twice
+and may destroy its data.`,
 	})
 	c.RunE = a.run(func(ctx context.Context, cl *client, args []string) error {
 		if node == "" {
@@ -135,7 +142,7 @@ func (a *app) onOff(use, short, long string, do func(ctx context.Context, c *cli
 		ValidArgsFunction: a.complete(func(*v1.Configuration) []string { return []string{"on", "off"} }, groupNames)})
 	c.RunE = a.run(func(ctx context.Context, cl *client, args []string) error {
 		if args[0] != "on" && args[0] != "off" {
-			return usage("%q: say on or off, then the group", args[0]).hint(c)
+			return usage("%q: write on or off, then the group", args[0]).hint(c)
 		}
 		text, err := do(ctx, cl, args[1], args[0] == "on")
 		if err != nil {
@@ -148,11 +155,12 @@ func (a *app) onOff(use, short, long string, do func(ctx context.Context, c *cli
 
 func (a *app) switchingCommand() *cobra.Command {
 	reason := ""
-	c := a.onOff("switching (on | off) GROUP", "Switch on or off that a group starts and moves by itself",
-		"Switch on or off that a group starts and moves by itself. What runs stays, and commands\nwork as ever.",
+	c := a.onOff("switching (on | off) GROUP", "Turn automatic start and failover of a group on or off",
+		`Turn automatic start and failover on or off. The group keeps running, and commands still
+work.`,
 		func(ctx context.Context, c *client, group string, on bool) (string, error) {
 			if on && reason != "" {
-				return "", usage("--reason goes with off")
+				return "", usage("--reason applies only to off")
 			}
 			if _, err := call(ctx, c, c.groups.SetSwitching, &v1.SetGroupSwitchingRequest{Group: group, On: on, Reason: reason}); err != nil {
 				return "", err
@@ -168,8 +176,9 @@ func (a *app) switchingCommand() *cobra.Command {
 
 func (a *app) maintenanceCommand() *cobra.Command {
 	node := ""
-	c := a.onOff("maintenance (on | off) GROUP [--node NODE]", "Have faults of a group ignored while somebody works on it",
-		"Have faults of a group on a node ignored, and nothing done by itself, while somebody\nworks on it there. It ends with off; without --node it begins where the group runs.",
+	c := a.onOff("maintenance (on | off) GROUP [--node NODE]", "Ignore a group's faults while you work on it",
+		`Ignore a group's faults on one node, and take no automatic action, until you turn
+maintenance off. The default node is where the group runs.`,
 		func(ctx context.Context, c *client, group string, on bool) (string, error) {
 			if !on && node != "" {
 				return "", usage("--node goes with on: a group is maintained on one node at a time")
@@ -182,7 +191,7 @@ func (a *app) maintenanceCommand() *cobra.Command {
 			}
 			return "maintenance of " + group + " has ended", nil
 		})
-	a.nodeFlag(c, &node, "node", "where somebody works (default: where it runs)")
+	a.nodeFlag(c, &node, "node", "the node to work on (default: where it runs)")
 	return c
 }
 
@@ -195,10 +204,9 @@ func (a *app) adminWaitCommand(use string, groups bool) *cobra.Command {
 		names = func(c *v1.Configuration) []string { return append(groupNames(c), resourceNames(c)...) }
 	}
 	c := a.withOutput(&cobra.Command{
-		Use: use, Short: "End the wait of resources for an administrator", Args: args(1, 1), ValidArgsFunction: a.complete(names),
-		Long: `End the wait of resources for an administrator, after you have seen to them. They are
-monitored again and go on from what is found; with --fault they are taken for
-faulted, or for unable to go offline, as they would have been without the wait.`,
+		Use: use, Short: "Release resources from admin wait", Args: args(1, 1), ValidArgsFunction: a.complete(names),
+		Long: `Release resources from admin wait after you have repaired them. The next monitor decides
+their state. With --fault they become faulted, or unable to go offline.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			q := &v1.ClearAdminWaitRequest{Resource: args[0], Node: node, Fault: fault}
 			if groups {
@@ -218,13 +226,14 @@ faulted, or for unable to go offline, as they would have been without the wait.`
 		}),
 	})
 	a.nodeFlag(c, &node, "node", "on this node only")
-	c.Flags().BoolVar(&fault, "fault", false, "take them for faulted, or unable to go offline")
+	c.Flags().BoolVar(&fault, "fault", false, "mark them as faulted, or unable to go offline")
 	return c
 }
 
 func (a *app) dependenciesCommand() *cobra.Command {
 	return a.withOutput(&cobra.Command{
-		Use: "dependencies [GROUP]", Short: "Draw which group depends on which, and say where that is not kept", Args: args(0, 1), ValidArgsFunction: a.complete(groupNames),
+		Use: "dependencies [GROUP]", Short: "Draw the dependencies between groups, and mark unmet ones",
+		Args: args(0, 1), ValidArgsFunction: a.complete(groupNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			m, err := call(ctx, c, c.groups.Dependencies, &v1.GroupDependenciesRequest{Group: strings.Join(args, "")})
 			if err != nil {
@@ -304,7 +313,8 @@ func (a *app) drillCommand() *cobra.Command {
 	node := ""
 	timeout := time.Minute
 	c := a.withOutput(&cobra.Command{
-		Use: "drill GROUP --node NODE", Short: "Find out whether a group would come online on a node; starts nothing", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
+		Use: "drill GROUP --node NODE", Short: "Check whether a group could start on a node; starts nothing",
+		Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
 		Long: `Find out whether a group would come online on a node, without starting it: ask the
 planner, then have the agents there look whether each resource would find what it
 needs (its mount point, device, program, a free address …).`,
@@ -325,7 +335,8 @@ needs (its mount point, device, program, a free address …).`,
 			return err
 		}
 		if !m.GetWould() {
-			return &failure{code: errcode.Failed, message: m.GetVerdict(), next: "mend what has failed, and drill again"}
+			return &failure{code: errcode.Failed, message: m.GetVerdict(),
+				next: "fix the failed checks, and run the drill again"}
 		}
 		return nil
 	})

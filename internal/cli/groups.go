@@ -40,10 +40,11 @@ group on all nodes. With --propagate the groups that it depends on come first.`,
 		func(at *v1.GroupOnNodeName) *v1.SimulateStep {
 			return &v1.SimulateStep{Step: &v1.SimulateStep_Online{Online: at}}
 		})
-	offline := a.groupOperation("offline GROUP", "Take a group offline; it stays so until it is brought online", "node", "on this node only",
-		`Take a group offline, everywhere or on one node. It stays so until it is brought
-online. With --propagate the groups that depend on it go offline first. --force does
-not wait for its preoffline trigger, and goes over a halt that was aborted.`, true,
+	offline := a.groupOperation("offline GROUP", "Take a group offline until you bring it online", "node",
+		"on this node only",
+		`Take a group offline, everywhere or on one node, until you bring it online. With
+--propagate, dependent groups go offline first. --force does not wait for the preoffline
+trigger, and overrides an aborted halt.`, true,
 		func(ctx context.Context, c *client, group string, o *operationFlags) (*v1.Operation, error) {
 			m, err := call(ctx, c, c.groups.Offline, &v1.OfflineGroupRequest{Group: group, Node: o.node, Propagate: o.propagate, Force: o.force})
 			return m.GetOperation(), err
@@ -62,23 +63,24 @@ not wait for its preoffline trigger, and goes over a halt that was aborted.`, tr
 			return &v1.SimulateStep{Step: &v1.SimulateStep_Switch{Switch: at}}
 		})
 	force := false
-	flush := a.onNode("flush GROUP", "Forget what is being done with a group; kills nothing", groupNames, "has nothing under way any more",
+	flush := a.onNode("flush GROUP", "Abandon a group's pending actions; kills nothing", groupNames,
+		"has nothing under way any more",
 		func(ctx context.Context, c *client, name, node string) error {
 			_, err := call(ctx, c, c.groups.Flush, &v1.FlushGroupRequest{Group: name, Node: node, Force: force})
 			return err
 		})
 	flush.Flags().BoolVar(&force, "force", false, "also while a resource is being cleaned, can't be taken offline, or waits for an administrator")
-	return grouped(&cobra.Command{Use: "group", Short: "Groups: what runs together on one node, or on several"},
+	return grouped(&cobra.Command{Use: "group", Short: "Start, stop, move and freeze service groups"},
 		append([]*cobra.Command{list, a.groupShowCommand(), online, offline, sw, a.migrateCommand(), a.clearCommand(), flush}, a.groupFlagCommands()...)...)
 }
 
 func (a *app) clearCommand() *cobra.Command {
 	node := ""
 	c := a.withOutput(&cobra.Command{
-		Use: "clear GROUP [--node NODE]", Short: "Take the faults off a group after their cause was mended; says what follows", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
-		Long: `Take the faults off a group after their cause was mended. If it is to be online it
-starts where it can, also where it has failed before; else this says why it stays
-offline.`,
+		Use: "clear GROUP [--node NODE]", Short: "Clear a group's faults after a repair, and show the consequences",
+		Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
+		Long: `Clear a group's faults after a repair. If it should be online, it starts on an eligible
+node, even one where it failed. Otherwise the command says why it stays offline.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			m, err := call(ctx, c, c.simulate.Simulate, &v1.SimulateRequest{Steps: []*v1.SimulateStep{
 				{Step: &v1.SimulateStep_Clear{Clear: &v1.GroupOnNodeName{Group: args[0], Node: node}}}}})
@@ -110,11 +112,11 @@ func (a *app) migrateCommand() *cobra.Command {
 	o := &operationFlags{}
 	c := a.withOutput(&cobra.Command{
 		Use: "migrate GROUP --to NODE", Short: "Move a group to another node while it runs", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
-		Long: `Move a group to another node while it runs, such as a virtual machine. If that fails it
-stays where it is: it is never stopped for it. Its type has to know migrate.`,
+		Long: `Move a running group, such as a virtual machine, to another node. Its type must support
+migrate. If the migration fails, the group keeps running where it is.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if o.node == "" {
-				return usage("say where %s shall go: --to NODE", args[0])
+				return usage("name the target of %s with --to NODE", args[0])
 			}
 			if o.dry {
 				return a.preview(ctx, c, &v1.SimulateStep{Step: &v1.SimulateStep_Migrate{Migrate: &v1.GroupOnNodeName{Group: args[0], Node: o.node}}})
@@ -164,7 +166,7 @@ func (a *app) groupOperation(use, short, flag, help, long string, mayForce bool,
 		alias(c, "on", &o.node)
 	}
 	if mayForce {
-		c.Flags().BoolVar(&o.force, "force", false, "do not wait for triggers, and go over a halt that was aborted")
+		c.Flags().BoolVar(&o.force, "force", false, "do not wait for triggers, and override an aborted halt")
 	} else {
 		c.Flags().BoolVar(&o.any, "any", false, "let the cluster choose the node, as it does without this flag")
 	}
@@ -192,10 +194,10 @@ func (a *app) onNode(use, short string, names func(*v1.Configuration) []string, 
 func (a *app) groupShowCommand() *cobra.Command {
 	forecast := false
 	c := a.withOutput(&cobra.Command{
-		Use: "show GROUP", Short: "Show a group, where it is, what holds it, and its resources", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
-		Long: `Show a group, where it is, what holds it and the commands that end that, and its
-resources. With --forecast: how the nodes compare for it now, by the numbers that
-its policy goes by.`,
+		Use: "show GROUP", Short: "Show a group's location, holds and resources", Args: args(1, 1),
+		ValidArgsFunction: a.complete(groupNames),
+		Long: `Show a group's location, its resources, and its holds with the commands that lift them.
+--forecast ranks the nodes by the group's failover policy.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if forecast {
 				m, err := call(ctx, c, c.groups.Forecast, &v1.ForecastGroupRequest{Group: args[0]})

@@ -31,7 +31,8 @@ func (a *app) iodCommands() []*cobra.Command {
 		}
 	}
 	table := a.withOutput(&cobra.Command{
-		Use: "table [VOLUME]", Short: "Show of what volumes are made on disks, as the data path has it", Args: args(0, 1), ValidArgsFunction: a.completeVolumes(volumeNames),
+		Use: "table [VOLUME]", Short: "Show how the data path maps volumes to disks", Args: args(0, 1),
+		ValidArgsFunction: a.completeVolumes(volumeNames),
 		RunE: ask(func(ctx context.Context, c *client, iod iodpb.IodServiceClient, args []string) error {
 			m, err := call(ctx, c, iod.State, &iodpb.StateRequest{})
 			if err != nil {

@@ -65,13 +65,13 @@ func (a *app) nodeTokenCommand() *cobra.Command {
 	var list []string
 	var valid time.Duration
 	c := a.withOutput(&cobra.Command{
-		Use: "token NODE [--link NAME=ADDRESS…]", Short: "Make a token with which one machine can join, once", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
-		Long: `Make a token with which one machine can join as NODE, once and for a limited
-time. It is a secret: whoever has it gets the keys of the cluster. It also
-holds the fingerprint of the cluster's authority, so that the machine can tell
-this cluster from an impostor.
+		Use: "token NODE [--link NAME=ADDRESS…]", Short: "Create a one-time token for a machine to join",
+		Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
+		Long: `Create a token that lets one machine join as NODE, for a limited time. Keep it secret:
+it gives access to the cluster's keys. It includes the authority's fingerprint, so the
+machine can verify the cluster.
 
-A new token for the same node makes the one before void.`,
+A new token for the same node cancels the previous one.`,
 		Example: "  holdfast node token n4 --link net1=10.0.1.4 --link net2=10.0.2.4\n  (on the new machine) holdfast node join --token-file FILE",
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			links, err := parseLinks(list)
@@ -89,7 +89,7 @@ A new token for the same node makes the one before void.`,
 		}),
 	})
 	c.Flags().StringArrayVar(&list, "link", nil, "address of the node on a link, NAME=ADDRESS; once per link; not for a node that is configured")
-	c.Flags().DurationVar(&valid, "valid", time.Hour, "how long it is good, 1m to 720h")
+	c.Flags().DurationVar(&valid, "valid", time.Hour, "how long it is valid, 1m to 720h")
 	return c
 }
 
@@ -116,10 +116,11 @@ func (a *app) nodeTokensCommand() *cobra.Command {
 }
 
 func (a *app) nodeWithdrawCommand() *cobra.Command {
-	return a.simple("withdraw ID", "Make a token void", noNames, "is void", func(ctx context.Context, c *client, id string) error {
-		_, err := call(ctx, c, c.nodes.Withdraw, &v1.WithdrawInvitationRequest{Id: id})
-		return err
-	})
+	return a.simple("withdraw ID", "Cancel a token", noNames, "is void",
+		func(ctx context.Context, c *client, id string) error {
+			_, err := call(ctx, c, c.nodes.Withdraw, &v1.WithdrawInvitationRequest{Id: id})
+			return err
+		})
 }
 
 func noNames(*v1.Configuration) []string { return nil }
@@ -127,10 +128,11 @@ func noNames(*v1.Configuration) []string { return nil }
 func (a *app) nodeJoinCommand() *cobra.Command {
 	var token, tokenFile, stateDir string
 	c := &cobra.Command{
-		Use: "join (--token TOKEN | --token-file FILE)", Short: "Make this machine a node, with a token of the cluster", Args: args(0, 0),
-		Long: `Make this machine a node, with a token that holdfast node token has made on a
-member. The node's key is made here and stays here; a member signs it, and gives
-what a node needs. Then start the daemon: the node catches up and becomes a member.`,
+		Use: "join (--token TOKEN | --token-file FILE)", Short: "Join this machine to a cluster with a token",
+		Args: args(0, 0),
+		Long: `Join this machine to a cluster with a token from holdfast node token. The node's private
+key never leaves this machine. Start the daemon afterwards; the node then catches up and
+becomes a member.`,
 		Example: "  holdfast node join --token-file /root/token\n  systemctl start holdfast",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if (token == "") == (tokenFile == "") {
@@ -167,14 +169,16 @@ func (a *app) readToken(name string) ([]byte, error) {
 }
 
 func joinFailure(err error) error {
-	f := &failure{code: errcode.Unreachable, message: "no member has let this machine join: " + err.Error(), next: "nothing was changed; see that a member can be reached over TCP, and try the same token again"}
+	f := &failure{code: errcode.Unreachable, message: "no member has let this machine join: " + err.Error(),
+		next: "nothing was changed; check that a member is reachable over TCP, and retry with the same token"}
 	switch {
 	case errors.Is(err, peer.ErrToken):
 		f = &failure{code: errcode.Usage, message: err.Error(), next: "holdfast node token NODE on a member makes one"}
 	case errors.Is(err, peer.ErrRefused):
 		f = &failure{code: errcode.Conflict, message: err.Error()}
 	case errors.Is(err, errNotEmpty):
-		f = &failure{code: errcode.Conflict, message: err.Error(), next: "move it away first if this machine is in no cluster any more"}
+		f = &failure{code: errcode.Conflict, message: err.Error(),
+			next: "if this machine has left its cluster, move the directory aside and retry"}
 	}
 	return f
 }
@@ -204,7 +208,8 @@ func JoinCluster(ctx context.Context, token, stateDir string) (node, cluster str
 		Key: identity.Key{Generation: r.GetHeartbeatKeyGeneration(), Secret: r.GetHeartbeatKey()}, Nodes: r.GetNodes(), GuardIncarnation: r.GetGuardIncarnation(),
 	})
 	if err != nil {
-		return "", "", fmt.Errorf("the token is used up, but the state directory could not be written: %w; mend that and make a new token", err)
+		return "", "",
+			fmt.Errorf("the token is used up, but the state directory could not be written: %w; fix that and make a new token", err)
 	}
 	return r.GetNode(), r.GetClusterName(), nil
 }
@@ -258,11 +263,12 @@ refused from then on: ask another node than the one that leaves.`,
 func (a *app) nodeRemoveCommand() *cobra.Command {
 	fromGroups := false
 	c := a.withOutput(&cobra.Command{
-		Use: "remove NODE", Short: "Take a node that is not in the cluster out of the configuration, for ever", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
-		Long: `Take a node that has left or has died out of the configuration, for ever. Its
-certificate is refused from then on; a machine of that name needs a new token.
+		Use: "remove NODE", Short: "Remove a stopped or dead node from the configuration", Args: args(1, 1),
+		ValidArgsFunction: a.complete(nodeNames),
+		Long: `Remove a stopped or dead node from the configuration, and revoke its certificate. A
+machine needs a new token to join under that name.
 
-If somebody else may have its disk, replace what it knew too:
+If somebody else may have its disk, also run
 holdfast cluster rotate-key and holdfast cluster rotate-authority.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			return a.remove(ctx, c, args[0], fromGroups)

@@ -104,7 +104,7 @@ func (a *app) rotateCommand(use, short string, what v1.Rotatable, long string) *
 		}),
 	})
 	c.Flags().BoolVar(&no, "no-wait", false, "only begin")
-	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "wait no longer than this; what was begun goes on")
+	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "stop waiting after this time; the operation continues")
 	return c
 }
 
@@ -130,7 +130,8 @@ func (a *app) awaitRotation(ctx context.Context, c *client, what v1.Rotatable, b
 		select {
 		case <-time.After(rotatePoll):
 		case <-end:
-			return &failure{code: errcode.WaitedTooLong, message: "not done yet: " + open, next: "it goes on by itself; holdfast cluster security shows how far it is"}
+			return &failure{code: errcode.WaitedTooLong, message: "not done yet: " + open,
+				next: "the rotation continues; holdfast cluster security shows its progress"}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -163,11 +164,10 @@ func rotationOpen(what v1.Rotatable, before, now *v1.SecurityResponse) string {
 
 func (a *app) seedCommand() *cobra.Command {
 	return a.withOutput(&cobra.Command{
-		Use: "seed", Short: "Override: start groups now, with the nodes that are there", Args: args(0, 0),
-		Long: `Start groups now, with the nodes that are there: the seed count is not waited for.
-That never lowers the quorum: without one this is refused too (then see holdfast
-cluster reseed). Groups may start where they were not started before; a node
-that is missing does not run them, for without a quorum it has no lease.`,
+		Use: "seed", Short: "Override: start groups without waiting for more nodes", Args: args(0, 0),
+		Long: `Start groups without waiting for the seed count. This still needs quorum; without it,
+see holdfast cluster reseed. Groups may start on other nodes than before. Missing nodes
+have no lease, so they cannot be running them.`,
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			if _, err := call(ctx, c, c.cluster.Seed, &v1.SeedClusterRequest{}); err != nil {
 				return err
@@ -180,17 +180,17 @@ that is missing does not run them, for without a quorum it has no lease.`,
 func (a *app) destroyCommand() *cobra.Command {
 	var name string
 	c := a.withOutput(&cobra.Command{
-		Use: "destroy --yes-destroy NAME", Short: "Stop all groups, and let all nodes forget the cluster", Args: args(0, 0),
-		Long: `Stop all groups, then let all nodes forget the cluster: their keys, certificates
-and logs are removed, and their daemons end. There is no way back but a backup.
-A node that is down keeps what it has: remove its state directory by hand.`,
+		Use: "destroy --yes-destroy NAME", Short: "Stop all groups and delete the cluster from all nodes",
+		Args: args(0, 0),
+		Long: `Stop all groups. Each node then deletes its keys, certificates and logs, and exits. Only
+a backup can undo this. On a node that is down, remove the state directory by hand.`,
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			m, err := call(ctx, c, c.cluster.Show, &v1.ShowClusterRequest{})
 			if err != nil {
 				return err
 			}
 			if have := m.GetCluster().GetName(); name != have {
-				return usage("to destroy this cluster say its name: --yes-destroy %s", have)
+				return usage("this stops all groups and deletes the cluster; confirm with --yes-destroy %s", have)
 			}
 			if err := a.stopGroups(ctx, c); err != nil {
 				return err
@@ -209,26 +209,25 @@ func (a *app) reseedCommand() *cobra.Command {
 	var stateDir string
 	var lineage, sure, despite bool
 	c := &cobra.Command{
-		Use: "reseed --new-lineage --others-are-down", Short: "Override: go on with this node alone when the quorum is lost for good", Args: args(0, 0),
-		Long: `Go on with this node alone when the quorum is lost for good. Run it on the node
-that shall go on, while its daemon is stopped.
+		Use:   "reseed --new-lineage --others-are-down",
+		Short: "Override: continue with this node alone when quorum is lost for good", Args: args(0, 0),
+		Long: `Continue with this node alone when quorum is lost for good. Stop its daemon first.
+Afterwards, start it and run holdfast cluster seed.
 
-This gives up what protects from a split brain. What the other nodes have
-committed and this one has not heard of is lost. If any of them still runs, or is
-started again by a watchdog or a person before it has rejoined, both sides run
-the same groups. Switch them off first, and say so with --others-are-down.
+This overrides split-brain protection. Changes that the other nodes committed without
+this one are lost. If one of them runs or restarts before it has rejoined, both sides
+run the same groups. Switch them off, and confirm that with --others-are-down.
 
-The cluster gets a new lineage and a new heartbeat key. Nodes of the old lineage
-are refused until they rejoin: move their state directory away, and use a new
-token (holdfast node token). Coordination points are forgotten: add them again.
+The cluster gets a new lineage and heartbeat key. To bring an old node back, move its
+state directory aside and use a new token (holdfast node token). Add the coordination
+points again.
 
-The coordination points are asked first. It is refused when another node has been
-there lately, when one of them has sided against this node, and when no majority
-of them can tell; one that has just been started can't (--despite-points goes on
-all the same).`,
+The command checks the coordination points first. It refuses if they have seen another
+node recently, if one has voted against this node, or if no majority can answer; a point
+that has just started cannot. --despite-points overrides that.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if !lineage || !sure {
-				return usage("this gives up what protects from a split brain: read holdfast cluster reseed --help, then give both --new-lineage and --others-are-down")
+				return usage("this risks a split brain: read holdfast cluster reseed --help, then give both --new-lineage and --others-are-down")
 			}
 			id, s, err := identity.LastKnown(stateDir)
 			if err != nil {
@@ -246,13 +245,14 @@ all the same).`,
 				fmt.Fprintf(a.Out, "refused until they rejoin with a token: %s\n", strings.Join(r.Others, ", "))
 			}
 			fmt.Fprintln(a.Out, "start it with: systemctl start holdfast")
+			fmt.Fprintln(a.Out, "then start the groups without the other nodes: holdfast cluster seed")
 			return nil
 		},
 	}
 	c.Flags().StringVar(&stateDir, "state-dir", defaultStateDir, "state directory of this node")
 	c.Flags().BoolVar(&lineage, "new-lineage", false, "make this node the beginning of a new lineage")
 	c.Flags().BoolVar(&sure, "others-are-down", false, "all other nodes are switched off, and stay so until they rejoin")
-	c.Flags().BoolVar(&despite, "despite-points", false, "also when coordination points speak against it, or do not answer")
+	c.Flags().BoolVar(&despite, "despite-points", false, "continue even if coordination points object or do not answer")
 	return c
 }
 
@@ -287,15 +287,15 @@ func judgeOthers(node string, told points.Answers) error {
 	}
 	switch {
 	case len(told.Signs) > 0:
-		return conflict("switch it off, wait until the signs above are old, and try again; if you know better: --despite-points",
+		return conflict("switch it off, wait a minute and retry; if you are sure that it is off: --despite-points",
 			"%s lives: both sides would run the same groups", told.Signs[0].Node)
 	case len(told.Suspecting) > 0:
-		return conflict("begin with a node of the side that went on: it knows more; if there is none left: --despite-points",
+		return conflict("use a node of the side that continued, which has newer state; if none is left: --despite-points",
 			"coordination point %s has sided against %s: the others went on without it, and what they have committed since is not known here", told.Suspecting[0], node)
 	}
 	for _, set := range told.Sets {
 		if set.Points > 0 && set.Told <= set.Points/2 {
-			return conflict("repair the way to more of them, or wait as they say; if you have made sure otherwise: --despite-points",
+			return conflict("make more points reachable, or wait as they say; if you have checked the nodes: --despite-points",
 				"%d of %d coordination points say that the other nodes are gone: that is no majority, and by the others the other side may live", set.Told, set.Points)
 		}
 	}

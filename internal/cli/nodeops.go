@@ -23,9 +23,10 @@ type freezing struct {
 }
 
 func (f *freezing) flags(c *cobra.Command) {
-	c.Flags().BoolVar(&f.temporary, "temporary", false, "no part of the configuration: it ends with --until, or with the cluster")
-	c.Flags().StringVar(&f.reason, "reason", "", "why, for those who find it frozen")
-	c.Flags().DurationVar(&f.until, "until", 0, "it ends by itself after so long; only with --temporary")
+	c.Flags().BoolVar(&f.temporary, "temporary", false,
+		"do not store it in the configuration; it ends with --until, or when the cluster stops")
+	c.Flags().StringVar(&f.reason, "reason", "", "a note for other administrators")
+	c.Flags().DurationVar(&f.until, "until", 0, "unfreeze after this time; needs --temporary")
 	must(c.RegisterFlagCompletionFunc("reason", cobra.NoFileCompletions))
 }
 
@@ -57,9 +58,11 @@ func (a *app) nodeFreezeCommand() *cobra.Command {
 	f, w := &freezing{}, &waiting{}
 	evacuate := false
 	c := a.withOutput(&cobra.Command{
-		Use: "freeze NODE [--temporary [--until TIME]] [--evacuate]", Short: "Let no group come to a node; what runs there stays", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
-		Long: `Let no group come to a node. What runs there stays, and may leave; with --evacuate
-it is moved away first.`,
+		Use:   "freeze NODE [--temporary [--until TIME]] [--evacuate]",
+		Short: "Keep new groups off a node; running ones stay", Args: args(1, 1),
+		ValidArgsFunction: a.complete(nodeNames),
+		Long: `Keep new groups off a node. Running groups stay, and may still leave. --evacuate moves
+them away first.`,
 		Example: "  holdfast node freeze n2 --temporary --until 2h --reason \"new disks\" --evacuate",
 	})
 	c.RunE = a.run(func(ctx context.Context, cl *client, args []string) error {
@@ -87,7 +90,8 @@ it is moved away first.`,
 func (a *app) nodeUnfreezeCommand() *cobra.Command {
 	dry := false
 	c := a.withOutput(&cobra.Command{
-		Use: "unfreeze NODE", Short: "Let groups come to a node again; says what follows", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
+		Use: "unfreeze NODE", Short: "Let a node take groups again, and show the consequences", Args: args(1, 1),
+		ValidArgsFunction: a.complete(nodeNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			return a.unfreeze(ctx, c, &v1.FreezeName{Node: args[0]}, dry, func() error {
 				_, err := call(ctx, c, c.nodes.Unfreeze, &v1.UnfreezeNodeRequest{Node: args[0]})
@@ -138,7 +142,7 @@ func writeFollows(w io.Writer, m *v1.SimulateResponse) {
 }
 
 func dryFlag(c *cobra.Command, dry *bool) {
-	c.Flags().BoolVar(dry, "dry-run", false, "only say what would follow, and change nothing")
+	c.Flags().BoolVar(dry, "dry-run", false, "show the consequences, and change nothing")
 }
 
 // preview says what would follow from steps; nothing is changed.
@@ -155,8 +159,8 @@ func (a *app) nodeEvacuateCommand() *cobra.Command {
 	dry := false
 	c := a.withOutput(&cobra.Command{
 		Use: "evacuate NODE", Short: "Move the groups of a node to other nodes; the node stays", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
-		Long: `Move the groups of a node to other nodes. The node stays a member, and groups may
-come to it again: freeze it (holdfast node freeze NODE --evacuate) if they shall not.`,
+		Long: `Move a node's groups to other nodes. The node stays a member and may get groups again.
+To prevent that, use holdfast node freeze NODE --evacuate.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if dry {
 				return a.preview(ctx, c, &v1.SimulateStep{Step: &v1.SimulateStep_EvacuateNode{EvacuateNode: args[0]}})
@@ -176,12 +180,12 @@ come to it again: freeze it (holdfast node freeze NODE --evacuate) if they shall
 func (a *app) nodeLoadCommand() *cobra.Command {
 	none, life := false, time.Duration(0)
 	c := a.withOutput(&cobra.Command{
-		Use: "load NODE (DIMENSION=AMOUNT... | --none)", Short: "Say what is measured on a node; it takes the place of what groups declare", Args: args(1, 65),
+		Use:   "load NODE (DIMENSION=AMOUNT... | --none)",
+		Short: "Report a node's measured load, which replaces declared load", Args: args(1, 65),
 		ValidArgsFunction: a.complete(nodeNames),
-		Long: `Say what is measured on a node, in the dimensions of its capacity. It takes the
-place of what groups declare for --ttl (10m), or until the node leaves the
-cluster: have a program say it again and again. A dimension that is not named is
-not measured any more.`,
+		Long: `Report a node's measured load, in the dimensions of its capacity. It replaces declared
+load for --ttl (10m) or until the node leaves, so report it periodically. Omitted
+dimensions are no longer measured.`,
 		Example: "  holdfast node load n1 cpu=50 memory=12288\n  holdfast node load n1 --none",
 	})
 	c.RunE = a.run(func(ctx context.Context, cl *client, args []string) error {
@@ -209,7 +213,7 @@ not measured any more.`,
 		return a.did(args[0], "load of "+args[0]+": "+strings.Join(args[1:], " "))
 	})
 	c.Flags().BoolVar(&none, "none", false, "nothing is measured there any more")
-	c.Flags().DurationVar(&life, "ttl", 10*time.Minute, "how long it counts unless it is said again")
+	c.Flags().DurationVar(&life, "ttl", 10*time.Minute, "how long the measurement is valid")
 	return c
 }
 
@@ -275,7 +279,7 @@ With --detach what runs there goes on, without the cluster: nobody watches it,
 and it is started nowhere else, until the node is started again.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if evacuate && detach {
-				return usage("what is detached goes on where it is: give either --evacuate or --detach")
+				return usage("detached groups stay where they are: give either --evacuate or --detach")
 			}
 			if dry {
 				if detach {
@@ -299,7 +303,7 @@ and it is started nowhere else, until the node is started again.`,
 		}),
 	})
 	c.Flags().BoolVar(&evacuate, "evacuate", false, "move its groups to other nodes first")
-	c.Flags().BoolVar(&detach, "detach", false, "leave running what runs there, without the cluster")
+	c.Flags().BoolVar(&detach, "detach", false, "keep its groups running, without the cluster")
 	dryFlag(c, &dry)
 	w.flags(c)
 	return c

@@ -45,7 +45,7 @@ func (a *app) nodeCommand() *cobra.Command {
 		}),
 	})
 	show := a.withOutput(&cobra.Command{
-		Use: "show NODE", Short: "Show all that is known of a node", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
+		Use: "show NODE", Short: "Show a node's details", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			m, err := call(ctx, c, c.nodes.Show, &v1.ShowNodeRequest{Node: args[0]})
 			if err != nil {
@@ -54,7 +54,7 @@ func (a *app) nodeCommand() *cobra.Command {
 			return a.show("node/1", m, func(w io.Writer) { writeNode(w, m) })
 		}),
 	})
-	return grouped(&cobra.Command{Use: "node", Short: "Nodes: the machines of the cluster"},
+	return grouped(&cobra.Command{Use: "node", Short: "Add, stop, evacuate and remove nodes"},
 		append(a.membershipCommands(), list, show, a.nodeFreezeCommand(), a.nodeUnfreezeCommand(), a.nodeEvacuateCommand(), a.nodeLoadCommand(),
 			a.nodeStopCommand(), a.nodeSilenceCommand(), a.nodeConfirmDownCommand())...)
 }
@@ -161,7 +161,7 @@ words what the next failure of a link would do.`,
 			return a.show("links/1", m, func(w io.Writer) { writeLinks(w, m) })
 		}),
 	})
-	return grouped(&cobra.Command{Use: "link", Short: "Links: the paths between nodes"}, list)
+	return grouped(&cobra.Command{Use: "link", Short: "Show the network links between nodes"}, list)
 }
 
 func writeLinks(w io.Writer, m *v1.ListLinksResponse) {

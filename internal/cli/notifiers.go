@@ -16,7 +16,7 @@ import (
 func (a *app) notifierCommand() *cobra.Command {
 	here := false
 	list := a.withOutput(&cobra.Command{
-		Use: "list", Short: "List who is told of events, and how far each is", Args: args(0, 0),
+		Use: "list", Short: "List notifiers and their progress", Args: args(0, 0),
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			m, err := call(ctx, c, c.notifiers.List, &v1.ListNotifiersRequest{Here: here})
 			if err != nil {
@@ -25,27 +25,28 @@ func (a *app) notifierCommand() *cobra.Command {
 			return a.show("notifiers/1", m, func(w io.Writer) { writeNotifiers(w, m) })
 		}),
 	})
-	list.Flags().BoolVar(&here, "here", false, "what the asked node itself knows, instead of the leader")
+	list.Flags().BoolVar(&here, "here", false, "ask this node instead of the leader")
 	there := false
 	test := a.withOutput(&cobra.Command{
-		Use: "test NAME", Short: "Have an event told that exists only for that", Args: args(1, 1), ValidArgsFunction: a.complete(notifierNames),
-		Long: `Have an event of code notifier.test told by a notifier, from the leader, and say what
-came of it. It goes round the queue of real events, and is not in the log.`,
+		Use: "test NAME", Short: "Send a test event", Args: args(1, 1), ValidArgsFunction: a.complete(notifierNames),
+		Long: `Send a notifier.test event from the leader, and report the result. It bypasses the queue
+and is not logged.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			m, err := call(ctx, c, c.notifiers.Test, &v1.TestNotifierRequest{Name: args[0], Here: there})
 			if err != nil {
 				return err
 			}
 			if !m.GetDelivered() {
-				return &failure{code: errcode.Failed, message: fmt.Sprintf("%s could not be told by %s: %s", args[0], m.GetNode(), m.GetError()), next: "mend the cause and test it again"}
+				return &failure{code: errcode.Failed, message: fmt.Sprintf("notifier %s failed on %s: %s", args[0],
+					m.GetNode(), m.GetError()), next: "fix the cause and test it again"}
 			}
 			return a.show("notifier-test/1", m, func(w io.Writer) {
 				fmt.Fprintf(w, "%s was told by %s\n", args[0], m.GetNode())
 			})
 		}),
 	})
-	test.Flags().BoolVar(&there, "here", false, "by the asked node itself, instead of the leader")
-	return grouped(&cobra.Command{Use: "notifier", Short: "Notifiers: who is told of events"}, list, test)
+	test.Flags().BoolVar(&there, "here", false, "send from this node instead of the leader")
+	return grouped(&cobra.Command{Use: "notifier", Short: "List and test event notifiers"}, list, test)
 }
 
 func notifierNames(c *v1.Configuration) []string { return namesOf(c.GetCluster().GetNotifiers()) }

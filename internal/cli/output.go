@@ -19,7 +19,7 @@ import (
 
 // withOutput gives a command the flag -o.
 func (a *app) withOutput(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVarP(&a.output, "output", "o", "table", "form of the result: table, json or yaml")
+	c.Flags().StringVarP(&a.output, "output", "o", "table", "output format: table, json or yaml")
 	must(c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)))
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		switch a.output {
@@ -28,7 +28,7 @@ func (a *app) withOutput(c *cobra.Command) *cobra.Command {
 		}
 		given := a.output
 		a.output = "table" // for the error
-		return usage("-o %s: the forms are table, json and yaml", given).hint(c)
+		return usage("-o %s: use table, json or yaml", given).hint(c)
 	}
 	return c
 }

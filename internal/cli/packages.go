@@ -43,8 +43,8 @@ func (a *app) packageCommand() *cobra.Command {
 		}),
 	})
 	run := a.groupOperation("run PACKAGE", "Run a package", "node", "on this node (default: the first that can)",
-		`Run a package. As with cmrunpkg nothing else is halted or moved for it, and it does
-not switch on that it starts by itself: holdfast package enable does.`, false,
+		`Run a package. Like cmrunpkg, this halts or moves no other package, and does not turn on
+automatic failover. For that, use holdfast package enable.`, false,
 		func(ctx context.Context, c *client, group string, o *operationFlags) (*v1.Operation, error) {
 			m, err := call(ctx, c, c.groups.Online, &v1.OnlineGroupRequest{Group: group, Node: o.node, Propagate: o.propagate})
 			return m.GetOperation(), err
@@ -53,8 +53,8 @@ not switch on that it starts by itself: holdfast package enable does.`, false,
 			return &v1.SimulateStep{Step: &v1.SimulateStep_Online{Online: at}}
 		})
 	halt := a.groupOperation("halt PACKAGE", "Halt a package", "node", "on this node only",
-		`Halt a package. As with cmhaltpkg a package that was made from one of Serviceguard
-neither starts nor moves by itself afterwards, until holdfast package enable.`, true,
+		`Halt a package. Like cmhaltpkg, this turns off automatic start and failover of a
+Serviceguard package until you run holdfast package enable.`, true,
 		func(ctx context.Context, c *client, group string, o *operationFlags) (*v1.Operation, error) {
 			m, err := call(ctx, c, c.groups.Offline, &v1.OfflineGroupRequest{Group: group, Node: o.node, Propagate: o.propagate, Force: o.force})
 			return m.GetOperation(), err
@@ -62,7 +62,7 @@ neither starts nor moves by itself afterwards, until holdfast package enable.`, 
 		func(at *v1.GroupOnNodeName) *v1.SimulateStep {
 			return &v1.SimulateStep{Step: &v1.SimulateStep_Offline{Offline: at}}
 		})
-	return grouped(&cobra.Command{Use: "package", Short: "Packages: groups in the words of Serviceguard"},
+	return grouped(&cobra.Command{Use: "package", Short: "Manage groups as Serviceguard packages"},
 		list, show, run, halt, a.packageSwitch(true), a.packageSwitch(false))
 }
 

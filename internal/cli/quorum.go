@@ -33,7 +33,7 @@ func (a *app) quorumCommand() *cobra.Command {
 			return a.show("quorum/1", m, func(w io.Writer) { writeQuorum(w, m) })
 		}),
 	})
-	return grouped(&cobra.Command{Use: "quorum", Short: "Quorum: who decides, and the coordination points that break ties"},
+	return grouped(&cobra.Command{Use: "quorum", Short: "Show quorum and manage tie-breakers (coordination points)"},
 		show, a.quorumAddCommand(), a.quorumRemoveCommand(), a.quorumReplaceCommand(), a.quorumPathCommand())
 }
 
@@ -177,7 +177,7 @@ func (p *newPoint) spec(name string) (*v1.PointSpec, error) {
 	case p.token != "" && p.disk != "":
 		return nil, usage("%s can be an arbiter or a lock disk, not both", name)
 	case p.token != "" && len(p.paths) > 0:
-		return nil, usage("--path goes with --lock-disk")
+		return nil, usage("--path needs --lock-disk")
 	case p.token != "":
 		token, err := tokenOf(p.token)
 		return &v1.PointSpec{Name: name, Kind: &v1.PointSpec_ArbiterToken{ArbiterToken: token}}, err
@@ -258,13 +258,12 @@ func (a *app) quorumAddCommand() *cobra.Command {
 	var points []string
 	c := a.withOutput(&cobra.Command{
 		Use: "add NAME --arbiter-token TOKEN | --lock-disk PATH", Short: "Add a coordination point, or several at once with --point", Args: args(0, 1),
-		Long: `Add a coordination point. There can be one or three: to go from one to three, or
-to begin with three, name them all with --point.
+		Long: `Add a coordination point. A cluster has one or three; use --point to add several at
+once.
 
-An arbiter gives a token (holdfast arbiter token); a lock disk is prepared first
-(holdfast lockdisk format). Before anything changes all nodes try the new points,
-and what stands against them is told of all nodes at once. The command can be
-repeated at any time.`,
+For an arbiter, get a token first (holdfast arbiter token). For a lock disk, format it
+first (holdfast lockdisk format). All nodes test the new points before anything changes.
+It is safe to repeat the command.`,
 		Example: "  holdfast quorum add arb1 --arbiter-token hfa-AVzq…\n" +
 			"  holdfast quorum add lock --lock-disk /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 --path n3=/dev/disk/by-id/scsi-36001405\n" +
 			"  holdfast quorum add --point arb2=arbiter:hfa-AXbb… --point lock=disk:/dev/mapper/lock",
@@ -297,9 +296,10 @@ repeated at any time.`,
 
 func (a *app) changeFlags(c *cobra.Command, q *v1.ChangeQuorumRequest, w *waiting) {
 	f := c.Flags()
-	f.BoolVar(&q.Force, "force", false, "go on although nodes do not answer; never although one says that it can't use the point")
-	f.BoolVar(&w.no, "no-wait", false, "only have the points wanted; the cluster takes them into use by itself")
-	f.DurationVar(&w.timeout, "timeout", 0, "wait no longer than this; what was begun goes on (default: as long as it takes)")
+	f.BoolVar(&q.Force, "force", false,
+		"skip nodes that do not answer; a node that can't use the point still blocks it")
+	f.BoolVar(&w.no, "no-wait", false, "request the change and return; the cluster completes it")
+	f.DurationVar(&w.timeout, "timeout", 0, "stop waiting after this time; the operation continues (default: no limit)")
 }
 
 func (a *app) quorumRemoveCommand() *cobra.Command {
@@ -319,10 +319,10 @@ func (a *app) quorumRemoveCommand() *cobra.Command {
 func (a *app) quorumReplaceCommand() *cobra.Command {
 	p, w, q := &newPoint{}, &waiting{}, &v1.ChangeQuorumRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "replace OLD NEW --arbiter-token TOKEN | --lock-disk PATH", Short: "Put a coordination point in the place of another", Args: args(2, 2), ValidArgsFunction: a.completePoints(1),
-		Long: `Put a coordination point in the place of one that is dead, or that abstains. NEW
-may be the name of OLD. While the nodes see each other this needs nothing of the
-old one.`,
+		Use: "replace OLD NEW --arbiter-token TOKEN | --lock-disk PATH", Short: "Replace a coordination point",
+		Args: args(2, 2), ValidArgsFunction: a.completePoints(1),
+		Long: `Replace a coordination point that is dead or abstains. NEW may equal OLD. While the
+nodes see each other, the old point need not answer.`,
 		Example: "  holdfast quorum replace arb1 arb9 --arbiter-token hfa-AVzq…",
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			one, err := p.spec(args[1])
@@ -342,11 +342,10 @@ func (a *app) quorumPathCommand() *cobra.Command {
 	q := &v1.SetPointPathsRequest{}
 	var paths []string
 	c := a.withOutput(&cobra.Command{
-		Use: "path NAME [PATH]", Short: "Say where nodes find a lock disk that is in use", Args: args(1, 2), ValidArgsFunction: a.completePoints(1),
-		Long: `Say where nodes find a lock disk that is in use: PATH is for all nodes, --path for
-single ones, also for a node that joins later. The disk stays the same one, and
-votes all the while: each node whose path changes must find there what this one
-has just written.`,
+		Use: "path NAME [PATH]", Short: "Change the path of a lock disk", Args: args(1, 2),
+		ValidArgsFunction: a.completePoints(1),
+		Long: `Change the path of a lock disk: PATH for all nodes, --path for single or future nodes.
+The disk keeps voting. Each affected node must prove that it sees the same disk.`,
 		Example: "  holdfast quorum path lock --path n3=/dev/disk/by-id/scsi-36001405",
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if len(args) == 1 && len(paths) == 0 {
@@ -380,7 +379,8 @@ has just written.`,
 		}),
 	})
 	c.Flags().StringArrayVar(&paths, "path", nil, "NODE=PATH where the disk has another path on a node; NODE= for the path of all; may be given more than once")
-	c.Flags().BoolVar(&q.Force, "force", false, "go on although nodes do not answer; never although one says that it does not find the disk there")
+	c.Flags().BoolVar(&q.Force, "force", false,
+		"skip nodes that do not answer; a node that can't find the disk still blocks it")
 	return c
 }
 
@@ -483,7 +483,7 @@ func (a *app) followPoints(ctx context.Context, c *client, begun *v1.ChangeQuoru
 			stream.Close()
 		}
 		var e *connect.Error
-		const next = "it goes on; holdfast quorum show tells how far it is"
+		const next = "the change continues; holdfast quorum show reports its progress"
 		switch {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) && e.Code() == connect.CodeDeadlineExceeded:
 			return nil, &failure{code: errcode.WaitedTooLong, message: "the coordination points are not in use yet", next: next}

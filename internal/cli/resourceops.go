@@ -17,7 +17,8 @@ func (a *app) actionCommand() *cobra.Command {
 	w := &waiting{}
 	node := ""
 	c := a.withOutput(&cobra.Command{
-		Use: "action RESOURCE ACTION [ARGUMENT...] --node NODE", Short: "Run an action of a resource on a node, and print what it says", Args: args(2, 66),
+		Use:   "action RESOURCE ACTION [ARGUMENT...] --node NODE",
+		Short: "Run a resource's action on a node, and print its output", Args: args(2, 66),
 		ValidArgsFunction: a.actionNames,
 		Long: `Run an action of a resource on a node, wait for its end, and print what it says.
 holdfast type show lists the actions that resources of a type know. Arguments that

@@ -60,12 +60,14 @@ func (a *app) resourceCommand() *cobra.Command {
 			_, err := call(ctx, c, c.resources.Probe, &v1.ProbeResourceRequest{Resource: name, Node: node})
 			return err
 		})
-	clear := a.onNode("clear RESOURCE", "Take the fault off a resource after its cause was mended", resourceNames, "was cleared of its fault, and is looked at",
+	clear := a.onNode("clear RESOURCE", "Clear a resource's fault after a repair", resourceNames,
+		"was cleared of its fault, and is looked at",
 		func(ctx context.Context, c *client, name, node string) error {
 			_, err := call(ctx, c, c.resources.Clear, &v1.ClearResourceRequest{Resource: name, Node: node})
 			return err
 		})
-	return grouped(&cobra.Command{Use: "resource", Short: "Resources: the parts of groups"}, list, show, online, offline, probe, clear,
+	return grouped(&cobra.Command{Use: "resource", Short: "Inspect and control the resources of groups"}, list, show,
+		online, offline, probe, clear,
 		a.actionCommand(), a.adminWaitCommand("clear-admin-wait RESOURCE", false), a.infoCommand())
 }
 
@@ -186,7 +188,8 @@ func (a *app) typeCommand() *cobra.Command {
 			})
 		}),
 	})
-	return grouped(&cobra.Command{Use: "type", Short: "Types: kinds of resources"}, list, show, a.typeImportOCFCommand(), a.typeImportScriptCommand())
+	return grouped(&cobra.Command{Use: "type", Short: "List and import resource types"}, list, show,
+		a.typeImportOCFCommand(), a.typeImportScriptCommand())
 }
 
 func operations(t *v1.ResourceType) string {

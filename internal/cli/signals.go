@@ -31,7 +31,7 @@ func (a *app) signalCommand() *cobra.Command {
 			return a.show("signals/1", m, func(w io.Writer) { writeSignals(w, m) })
 		}),
 	})
-	return grouped(&cobra.Command{Use: "signal", Short: "Signals: what scripts tell the cluster about a node (generic resources)"},
+	return grouped(&cobra.Command{Use: "signal", Short: "Report a node's state from scripts (generic resources)"},
 		list, a.signalSetCommand(), a.signalClearCommand())
 }
 
@@ -101,9 +101,8 @@ func (a *app) signalSetCommand() *cobra.Command {
 			}
 			return a.signalNames(c, have, s)
 		},
-		Long: `Set a signal on a node: up, down or unknown, or a number from 1 to 2147483647. With
---ttl it counts for unknown when it has not been set again for so long, so that a
-script that has died is not believed.`,
+		Long: `Set a signal on a node: up, down, unknown, or a number from 1 to 2147483647. With --ttl
+it becomes unknown unless you set it again in time, which detects a dead script.`,
 		Example: "  holdfast signal set disk_health up --ttl 30s\n  holdfast signal set free_slots 12 --node n2",
 	})
 	c.RunE = a.run(func(ctx context.Context, cl *client, args []string) error {
@@ -132,14 +131,14 @@ script that has died is not believed.`,
 		return a.did(args[0], fmt.Sprintf("%s is %s on %s", args[0], args[1], m.GetNode()))
 	})
 	a.nodeFlag(c, &node, "node", "on this node (default: the one that is asked)")
-	c.Flags().DurationVar(&life, "ttl", 0, "it counts for unknown when it is not set again within this time")
+	c.Flags().DurationVar(&life, "ttl", 0, "make it unknown unless it is set again within this time")
 	return c
 }
 
 func (a *app) signalClearCommand() *cobra.Command {
 	node := ""
 	c := a.withOutput(&cobra.Command{
-		Use: "clear NAME [--node NODE]", Short: "Take a signal out", Args: args(1, 1), ValidArgsFunction: a.signalNames,
+		Use: "clear NAME [--node NODE]", Short: "Remove a signal", Args: args(1, 1), ValidArgsFunction: a.signalNames,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if _, err := call(ctx, c, c.signals.Clear, &v1.ClearSignalRequest{Name: args[0], Node: node}); err != nil {
 				return err

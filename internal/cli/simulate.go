@@ -57,24 +57,24 @@ type simulation struct {
 func (a *app) simulateCommand() *cobra.Command {
 	s := &simulation{}
 	c := a.withOutput(&cobra.Command{
-		Use: "simulate (STEP...) [--snapshot FILE | -f FILE]", Short: "Say what would happen if; nothing is changed", Args: args(0, 0),
-		Long: `Say what would happen if. The steps are taken in the order of the command line on
-a copy of the present state, each after the one before has settled; agents
-succeed at everything, and lost nodes are proven to have stopped.
+		Use:   "simulate (STEP...) [--snapshot FILE | -f FILE]",
+		Short: "Predict the effect of failures and commands; changes nothing", Args: args(0, 0),
+		Long: `Predict the effect of failures and commands. Steps run in order on a copy of the current
+state, each after the previous one has settled. Agents always succeed, and lost nodes
+are proven to have stopped.
 
-With --snapshot no daemon is asked: the file was written by holdfast cluster
-snapshot (or backup). With -f the cluster is one that has just been started with
-that configuration. Both run anywhere, for example where changes of the
-configuration are tested before they are applied.
+--snapshot reads a file from holdfast cluster snapshot, or a backup. -f simulates a
+newly started cluster. Neither needs a daemon, so you can test configuration changes on
+any machine.
 
-GROUP@NODE names a group on a node, NODE/NAME in --freeze a node. An @ is written once.`,
+GROUP@NODE names a group on a node.`,
 		Example: `  holdfast simulate --fail n1
   holdfast simulate --fail n1,n2 --join n1 --switch web@n1
   holdfast simulate --apply new.yaml --fail n1
   holdfast simulate --snapshot prod.yaml --apply new.yaml --fault web-server`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(s.steps) == 0 {
-				return usage("say what happens, for example --fail NODE; holdfast simulate --help lists the steps")
+				return usage("name a step, such as --fail NODE; holdfast simulate --help lists the steps")
 			}
 			m, err := s.run(cmd.Context(), a)
 			if err != nil {
@@ -272,7 +272,7 @@ func writeSimulation(w io.Writer, m *v1.SimulateResponse) {
 
 func (a *app) snapshotCommand() *cobra.Command {
 	return a.withOutput(&cobra.Command{
-		Use: "snapshot FILE", Short: "Write the present state for simulations that need no cluster", Args: args(1, 1),
+		Use: "snapshot FILE", Short: "Save the current state for offline simulation", Args: args(1, 1),
 		Long: `Write the present state into a new file, as text that holdfast simulate --snapshot
 takes anywhere and that may be changed: configuration, members, and what runs
 where. It has no keys, users, invitations, certificates or parameters of fence devices.`,

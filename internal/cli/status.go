@@ -21,12 +21,12 @@ const (
 func (a *app) statusCommand() *cobra.Command {
 	var all, check bool
 	c := &cobra.Command{
-		Use: "status", Short: "Show how the cluster is, on one screen", Args: args(0, 0),
-		Long: `Show how the cluster is, on one screen: one cause for each group that is not as it
-should be. holdfast explain group GROUP has the others, and what to do.
+		Use: "status", Short: "Show the cluster's health on one screen", Args: args(0, 0),
+		Long: `Show the cluster's health on one screen, with one cause for each unhealthy group. For
+the other causes and what to do, run holdfast explain group GROUP.
 
-With --check it prints one line, and its exit status is that of a monitoring plugin:
-0 healthy, 1 degraded, 2 failed, 3 not known, since no daemon answers.`,
+--check prints one line and exits like a monitoring plugin: 0 healthy, 1 degraded, 2
+failed, 3 unknown because no daemon answers.`,
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			m, err := call(ctx, c, c.cluster.Status, &v1.StatusRequest{})
 			if check {
@@ -38,7 +38,7 @@ With --check it prints one line, and its exit status is that of a monitoring plu
 			return a.show("status/1", m, func(w io.Writer) { writeStatus(w, m, all, a.Width) })
 		}),
 	}
-	c.Flags().BoolVar(&all, "all", false, "list also what is well in a large cluster, and all causes and conditions")
+	c.Flags().BoolVar(&all, "all", false, "list all causes and conditions, and healthy objects of a large cluster")
 	c.Flags().BoolVar(&check, "check", false, "print one line, and exit as monitoring plugins do: 0 healthy, 1 degraded, 2 failed, 3 not known")
 	return a.withOutput(c)
 }

@@ -45,11 +45,12 @@ func (a *app) taskCommand() *cobra.Command {
 	var rate sizeValue
 	throttle := &v1.SetTaskRequest{Rate: (*int64)(&rate)}
 	rateCommand := set("rate", "Limit how fast a task copies", throttle)
-	rateCommand.Flags().Var(&rate, "bytes", "bytes per second; 0: what the load leaves")
+	rateCommand.Flags().Var(&rate, "bytes", "bytes per second; 0: use idle bandwidth")
 	on, off := true, false
-	return grouped(&cobra.Command{Use: "task", Short: "Long work on volumes: copies and scrubs"}, list, watch,
-		set("pause", "Let a task rest, over restarts too", &v1.SetTaskRequest{Paused: &on}), set("resume", "Let it go on", &v1.SetTaskRequest{Paused: &off}), rateCommand,
-		set("abort", "Give a scrub up, or take the plex out of service that is copied to", &v1.SetTaskRequest{Abort: true}))
+	return grouped(&cobra.Command{Use: "task", Short: "Follow and control copies and scrubs of volumes"}, list, watch,
+		set("pause", "Pause a task, even across restarts", &v1.SetTaskRequest{Paused: &on}),
+		set("resume", "Resume a paused task", &v1.SetTaskRequest{Paused: &off}), rateCommand,
+		set("abort", "Cancel a scrub, or detach the plex that is being copied to", &v1.SetTaskRequest{Abort: true}))
 }
 
 func writeTasks(w io.Writer, tasks []*v1.TaskInfo) {

@@ -27,7 +27,7 @@ func (a *app) typeImportOCFCommand() *cobra.Command {
 			return a.printType(t, notes, err)
 		},
 	}
-	c.Flags().BoolVar(&plain, "plain", false, "also an agent that can be promoted: it will never be")
+	c.Flags().BoolVar(&plain, "plain", false, "accept a promotable agent; it is never promoted")
 	return c
 }
 

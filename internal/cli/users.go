@@ -41,13 +41,14 @@ func (a *app) userCommand() *cobra.Command {
 			})
 		}),
 	})
-	remove := a.simple("delete USER", "Take a user away; its certificates are refused from then on", noNames, "is no user any more",
+	remove := a.simple("delete USER", "Delete a user and revoke the user's certificates", noNames,
+		"is no user any more",
 		func(ctx context.Context, c *client, name string) error {
 			_, err := call(ctx, c, c.users.Delete, &v1.DeleteUserRequest{Name: name})
 			return err
 		})
 	whoami := a.withOutput(&cobra.Command{
-		Use: "whoami", Short: "Show who the cluster takes you for, and what you may do", Args: args(0, 0),
+		Use: "whoami", Short: "Show your user name and roles", Args: args(0, 0),
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			m, err := call(ctx, c, c.users.Whoami, &v1.WhoamiRequest{})
 			if err != nil {
@@ -62,7 +63,7 @@ func (a *app) userCommand() *cobra.Command {
 			})
 		}),
 	})
-	return grouped(&cobra.Command{Use: "user", Short: "Users: who may do what",
+	return grouped(&cobra.Command{Use: "user", Short: "Manage users and their roles",
 		Long: `Users: who may do what. A user is a system user of that name on any node (known
 by the kernel on the API socket), and the holder of a client certificate of that
 name. root on a node is an administrator always.`},

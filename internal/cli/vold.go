@@ -28,7 +28,8 @@ type volumes struct {
 func (a *app) beside(name string) (string, error) {
 	address := strings.TrimPrefix(cmp.Or(a.api, os.Getenv("HOLDFAST_API"), defaultAPI), "unix:")
 	if strings.HasPrefix(address, "https:") {
-		return "", &failure{code: errcode.Usage, message: "disks and volumes are commanded on their own machine", next: "leave --api out there, or name the path of its unix socket"}
+		return "", &failure{code: errcode.Usage, message: "disk and volume commands work only on the local machine",
+			next: "run the command on that machine, without --api or with the path of its unix socket"}
 	}
 	return filepath.Join(filepath.Dir(address), name), nil
 }
@@ -124,7 +125,7 @@ func parseSize(text string) (int64, error) {
 	}
 	f, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if err != nil || f < 0 || math.IsNaN(f) || f*unit >= math.MaxInt64 {
-		return 0, usage("%q is no size; write 512M, 10G or 1.5T (powers of 1024)", text)
+		return 0, usage("%q is not a size; write 512M, 10G or 1.5T (powers of 1024)", text)
 	}
 	return int64(f * unit), nil
 }

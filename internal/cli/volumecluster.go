@@ -14,7 +14,8 @@ import (
 )
 
 func (a *app) volumeClusterCommand() *cobra.Command {
-	return grouped(&cobra.Command{Use: "cluster", Short: "What the nodes of the cluster share: disk groups, their masters, who uses which volume"}, a.volumeClusterShow())
+	return grouped(&cobra.Command{Use: "cluster", Short: "Show shared disk groups, their masters and their users"},
+		a.volumeClusterShow())
 }
 
 func (a *app) volumeClusterShow() *cobra.Command {
@@ -73,13 +74,14 @@ func activation(u *v1.VolumeUser) string {
 func (a *app) dgMaster() *cobra.Command {
 	q := &v1.SetMasterRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "master GROUP --to NODE", Short: "Have another node of the cluster serve a shared disk group", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
-		Long: `Have another node of the cluster serve a shared disk group. Whoever uses its volumes waits for a
-moment and goes on. A volume is fastest on the node that serves it.`,
+		Use: "master GROUP --to NODE", Short: "Make another node the master of a shared disk group", Args: args(1, 1),
+		ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Long: `Make another node the master of a shared disk group. I/O pauses briefly. A volume is
+fastest on its master.`,
 		Example: "  holdfast dg master data --to n2",
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			if q.Group = args[0]; q.Node == "" {
-				return usage("--to is missing: a node; holdfast volume cluster show has them")
+				return usage("--to NODE is missing; holdfast volume cluster show lists the nodes")
 			}
 			if _, err := call(ctx, v.client, v.groups.SetMaster, q); err != nil {
 				return err
@@ -114,9 +116,14 @@ func (a *app) fieldCommands() []*cobra.Command {
 		return c
 	}
 	return []*cobra.Command{
-		one("vxdctl -c mode", "c", "cluster", "The field's name for the part that this node has in shared disk groups", "Prints whether the cluster functions are active here, and which node is master.", a.vxdctl),
-		one("vxclustadm nidmap|nodestate|setmaster NODE", "v", "verbose", "The field's name for: volume cluster show, dg master", "nidmap lists the nodes with their part, nodestate says what this one is, setmaster has a node serve all shared disk groups.", a.vxclustadm),
-		one("vxdg [-s] list|import GROUP|deport GROUP|init GROUP DISK...", "s", "shared", "The field's name for: dg list, import, deport, create", "With -s only shared disk groups are meant.", a.vxdg),
+		one("vxdctl -c mode", "c", "cluster", "Veritas-style command for this node's role in shared disk groups",
+			"Prints whether the cluster functions are active here, and which node is master.", a.vxdctl),
+		one("vxclustadm nidmap|nodestate|setmaster NODE", "v", "verbose",
+			"Veritas-style command for volume cluster show and dg master",
+			"nidmap lists the nodes with their part, nodestate says what this one is, setmaster has a node serve all shared disk groups.", a.vxclustadm),
+		one("vxdg [-s] list|import GROUP|deport GROUP|init GROUP DISK...", "s", "shared",
+			"Veritas-style command for dg list, import, deport and create",
+			"With -s only shared disk groups are meant.", a.vxdg),
 	}
 }
 

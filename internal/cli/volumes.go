@@ -17,7 +17,7 @@ import (
 )
 
 func (a *app) volumeCommand() *cobra.Command {
-	return grouped(&cobra.Command{Use: "volume", Short: "Volumes: mirrored, striped, checksummed storage on the disks of a group"},
+	return grouped(&cobra.Command{Use: "volume", Short: "Manage mirrored, striped and checksummed volumes"},
 		a.volumeList(), a.volumeShow(), a.volumeCreate(), a.volumeDelete(), a.volumeStart(), a.volumeStop(), a.volumeResize(), a.volumeSet(),
 		a.volumeAttach(), a.volumeDetach(), a.volumeExport(), a.volumeUnexport(), a.volumeScrub(), a.volumeLargest(), a.volumeClusterCommand())
 }
@@ -25,7 +25,8 @@ func (a *app) volumeCommand() *cobra.Command {
 func (a *app) plexCommand() *cobra.Command {
 	add := &v1.AddMirrorRequest{}
 	addCommand := a.withOutput(&cobra.Command{
-		Use: "add VOLUME", Short: "Give a volume another mirror", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(volumeNames),
+		Use: "add VOLUME", Short: "Add a mirror to a volume", Args: args(1, 1),
+		ValidArgsFunction: a.completeVolumes(volumeNames),
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			add.Volume = args[0]
 			m, err := call(ctx, v.client, v.volumes.AddMirror, add)
@@ -38,7 +39,8 @@ func (a *app) plexCommand() *cobra.Command {
 	addCommand.Flags().StringSliceVar(&add.Disks, "disk", nil, `only on these disks or domains; "!NAME": not there`)
 	addCommand.Flags().StringSliceVar(&add.Apart, "apart", nil, "kinds of domains that no two mirrors share: host, rack; disk: none (default host and site, where there are enough)")
 	remove := a.withOutput(&cobra.Command{
-		Use: "remove VOLUME PLEX", Short: "Give up one mirror of a volume and its space", Args: args(2, 2), ValidArgsFunction: a.completeVolumes(volumeNames),
+		Use: "remove VOLUME PLEX", Short: "Remove a mirror and free its space", Args: args(2, 2),
+		ValidArgsFunction: a.completeVolumes(volumeNames),
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			plex, err := plexNumber(args[1])
 			if err != nil {
@@ -67,15 +69,15 @@ func (a *app) plexCommand() *cobra.Command {
 			}),
 		})
 	}
-	return grouped(&cobra.Command{Use: "plex", Short: "Plexes: the copies of a volume"}, addCommand, remove,
-		set("attach", "Take a copy into service again; what it missed is copied", true),
-		set("detach", "Take a copy out of service; what it misses is noted", false))
+	return grouped(&cobra.Command{Use: "plex", Short: "Attach and detach the copies of a volume"}, addCommand, remove,
+		set("attach", "Return a copy to service and resynchronize it", true),
+		set("detach", "Take a copy out of service and track what it misses", false))
 }
 
 func plexNumber(s string) (uint32, error) {
 	n, err := strconv.ParseUint(s, 10, 5)
 	if err != nil {
-		return 0, usage("%q is no number of a plex; holdfast volume show lists them", s)
+		return 0, usage("%q is not a plex number; holdfast volume show lists them", s)
 	}
 	return uint32(n), nil
 }
@@ -250,7 +252,8 @@ func (a *app) forced(use, short, force, done string, do func(ctx context.Context
 }
 
 func (a *app) volumeDelete() *cobra.Command {
-	return a.forced("delete", "Delete a volume and all that is on it", "although it is in use: its users get errors", "is deleted",
+	return a.forced("delete", "Delete a volume and all that is on it", "even if it is in use; its users get errors",
+		"is deleted",
 		func(ctx context.Context, v *volumes, volume string, force bool) error {
 			_, err := call(ctx, v.client, v.volumes.Delete, &v1.DeleteVolumeRequest{Volume: volume, Force: force})
 			return err
@@ -258,7 +261,8 @@ func (a *app) volumeDelete() *cobra.Command {
 }
 
 func (a *app) volumeStart() *cobra.Command {
-	return a.forced("start", "Serve a volume that was stopped", "take what there is for complete, though writes may be missing", "is started",
+	return a.forced("start", "Serve a volume that was stopped",
+		"use the best available copy; writes that it lacks are lost", "is started",
 		func(ctx context.Context, v *volumes, volume string, force bool) error {
 			_, err := call(ctx, v.client, v.volumes.Start, &v1.StartVolumeRequest{Volume: volume, Force: force})
 			return err
@@ -266,7 +270,8 @@ func (a *app) volumeStart() *cobra.Command {
 }
 
 func (a *app) volumeStop() *cobra.Command {
-	return a.forced("stop", "Stop serving a volume, until it is started again", "although it is in use: its users get errors", "is stopped",
+	return a.forced("stop", "Stop serving a volume, until it is started again",
+		"even if it is in use; its users get errors", "is stopped",
 		func(ctx context.Context, v *volumes, volume string, force bool) error {
 			_, err := call(ctx, v.client, v.volumes.Stop, &v1.StopVolumeRequest{Volume: volume, Force: force})
 			return err
@@ -275,12 +280,13 @@ func (a *app) volumeStop() *cobra.Command {
 
 func (a *app) volumeDetach() *cobra.Command {
 	here := false
-	c := a.forced("detach", "Take the block device of a volume away", "although it is mounted or open", "has no block device any more",
+	c := a.forced("detach", "Remove a volume's block device", "even if it is mounted or open",
+		"has no block device any more",
 		func(ctx context.Context, v *volumes, volume string, force bool) error {
 			_, err := call(ctx, v.client, v.volumes.Detach, &v1.DetachVolumeRequest{Volume: volume, Force: force, Here: here})
 			return err
 		})
-	c.Flags().BoolVar(&here, "here", false, "the one that this node has of a volume of the cluster")
+	c.Flags().BoolVar(&here, "here", false, "detach this node's device of a shared volume")
 	return c
 }
 
@@ -312,9 +318,10 @@ group: alone (exclusive-write), beside other writers (--shared, for a cluster fi
 func (a *app) volumeResize() *cobra.Command {
 	q := &v1.ResizeVolumeRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "resize VOLUME SIZE", Short: "Make a volume longer or shorter while it is in use", Args: args(2, 2), ValidArgsFunction: a.completeVolumes(volumeNames),
-		Long: `Make a volume longer or shorter while it is in use. "+10G" adds to what it has.
-The file system on it is resized by its own tools: after growing the volume, before shrinking it.`,
+		Use: "resize VOLUME SIZE", Short: "Grow or shrink a volume while it is in use", Args: args(2, 2),
+		ValidArgsFunction: a.completeVolumes(volumeNames),
+		Long: `Grow or shrink a volume while it is in use. "+10G" adds to its size. Resize the file
+system yourself: after growing the volume, or before shrinking it.`,
 		Example: "  holdfast volume resize data/web +10G && resize2fs /dev/holdfast/data/web",
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			text, more := strings.CutPrefix(args[1], "+")
@@ -337,7 +344,7 @@ The file system on it is resized by its own tools: after growing the volume, bef
 			return a.volume(m.GetVolume())
 		}),
 	})
-	c.Flags().BoolVar(&q.Force, "force", false, "make it shorter: what lies behind the new end is lost")
+	c.Flags().BoolVar(&q.Force, "force", false, "allow shrinking; data beyond the new end is lost")
 	return c
 }
 
@@ -354,10 +361,10 @@ func (a *app) volumeSet() *cobra.Command {
 	f.StringVar(&comment, "comment", "", "for people")
 	f.StringVar(&policy, "read-policy", "", "which copy is read: select, round or prefer:PLEX")
 	f.BoolVar(&readOnly, "read-only", false, "take no writes")
-	f.Var(&rate, "copy-rate", "bytes per second of background copies; 0: what the load leaves")
+	f.Var(&rate, "copy-rate", "bytes per second for background copies; 0: use idle bandwidth")
 	f.Int64Var(&iops, "iops", 0, "requests that its users get in a second; 0: no limit")
 	f.Var(&bandwidth, "bandwidth", "bytes that its users read and write in a second; 0: no limit")
-	f.DurationVar(&burst, "burst", 0, "what was not used for so long may be used later, at once; 0: 100 ms")
+	f.DurationVar(&burst, "burst", 0, "how long unused allowance accumulates; 0: 100 ms")
 	f.StringToStringVar(&tags, "tag", nil, "NAME=VALUE for programs; NAME= removes it")
 	c.RunE = a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 		q := &v1.SetVolumeRequest{Volume: args[0], Tags: tags}
@@ -396,7 +403,8 @@ func (a *app) volumeSet() *cobra.Command {
 
 func (a *app) volumeScrub() *cobra.Command {
 	return a.withOutput(&cobra.Command{
-		Use: "scrub VOLUME", Short: "Read all copies of a volume, compare and mend them", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(volumeNames),
+		Use: "scrub VOLUME", Short: "Read and compare all copies of a volume, and repair bad blocks", Args: args(1, 1),
+		ValidArgsFunction: a.completeVolumes(volumeNames),
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			if _, err := call(ctx, v.client, v.volumes.Scrub, &v1.ScrubVolumeRequest{Volume: args[0]}); err != nil {
 				return err
@@ -410,7 +418,8 @@ func (a *app) volumeLargest() *cobra.Command {
 	q := &v1.LargestVolumeRequest{Rules: &v1.VolumeRules{}}
 	var unit sizeValue
 	c := a.withOutput(&cobra.Command{
-		Use: "largest GROUP", Short: "Say how large a volume could be", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Use: "largest GROUP", Short: "Show the largest volume that would fit", Args: args(1, 1),
+		ValidArgsFunction: a.completeVolumes(diskGroupNames),
 		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 			q.Group, q.Rules.StripeUnit = args[0], uint32(unit)
 			m, err := call(ctx, v.client, v.volumes.Largest, q)

@@ -55,15 +55,17 @@ func (a *app) volumeSetCommand() *cobra.Command {
 			}),
 		})
 		if stop {
-			c.Flags().BoolVar(&q.Force, "force", false, "although they are in use: their users get errors")
+			c.Flags().BoolVar(&q.Force, "force", false, "even if they are in use; their users get errors")
 		}
 		return c
 	}
-	return grouped(&cobra.Command{Use: "volset", Short: "Volume sets: volumes that are started and stopped together"}, list,
-		change("add", "Put volumes into a set; the first ones make it", func(names []string) *v1.ChangeVolumeSetRequest { return &v1.ChangeVolumeSetRequest{Add: names} }),
-		change("remove", "Take volumes out of a set; without any it is gone", func(names []string) *v1.ChangeVolumeSetRequest {
-			return &v1.ChangeVolumeSetRequest{Remove: names}
-		}),
+	return grouped(&cobra.Command{Use: "volset", Short: "Start and stop sets of volumes together"}, list,
+		change("add", "Add volumes to a set, and create it if needed",
+			func(names []string) *v1.ChangeVolumeSetRequest { return &v1.ChangeVolumeSetRequest{Add: names} }),
+		change("remove", "Remove volumes from a set; an empty set is deleted",
+			func(names []string) *v1.ChangeVolumeSetRequest {
+				return &v1.ChangeVolumeSetRequest{Remove: names}
+			}),
 		run("start", "Serve all volumes of a set, or none", false), run("stop", "Stop all volumes of a set, or none", true))
 }
 
@@ -132,6 +134,6 @@ func (a *app) volumeUnexport() *cobra.Command {
 			return a.did(args[0], fmt.Sprintf("volume %s is no longer served at %s", args[0], args[1]))
 		}),
 	})
-	c.Flags().BoolVar(&q.Force, "force", false, "although clients use it: they get errors")
+	c.Flags().BoolVar(&q.Force, "force", false, "even if clients use it; they get errors")
 	return c
 }

@@ -23,8 +23,9 @@ type waiting struct {
 }
 
 func (w *waiting) flags(c *cobra.Command) {
-	c.Flags().BoolVar(&w.no, "no-wait", false, "only begin, and print the number of the operation")
-	c.Flags().DurationVar(&w.timeout, "timeout", 0, "wait no longer than this; what was begun goes on (default: as long as it takes)")
+	c.Flags().BoolVar(&w.no, "no-wait", false, "start the operation, print its number and return")
+	c.Flags().DurationVar(&w.timeout, "timeout", 0,
+		"stop waiting after this time; the operation continues (default: no limit)")
 }
 
 // operationName says in words what an operation is.
@@ -134,9 +135,11 @@ func (a *app) follow(ctx context.Context, c *client, op *v1.Operation, p *progre
 		switch {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) && e.Code() == connect.CodeDeadlineExceeded:
 			return nil, &failure{code: errcode.WaitedTooLong, message: fmt.Sprintf("%s has not ended yet", operationName(op)),
-				next: fmt.Sprintf("it goes on; holdfast operation wait %d follows it", op.GetId())}
+				next: fmt.Sprintf("it continues; follow it with: holdfast operation wait %d", op.GetId())}
 		case ctx.Err() != nil:
-			return nil, &failure{message: "interrupted", next: fmt.Sprintf("%s goes on; holdfast operation wait %d follows it", operationName(op), op.GetId())}
+			return nil, &failure{message: "interrupted",
+				next: fmt.Sprintf("%s continues; follow it with: holdfast operation wait %d", operationName(op),
+					op.GetId())}
 		case errors.As(err, &e) && detailOf(e) != nil && (gone == "" || detailOf(e).GetCode() != errcode.Internal): // else it is ending
 			return nil, c.failed(err)
 		}
@@ -201,7 +204,7 @@ func (a *app) operationCommand() *cobra.Command {
 	number := func(s string) (uint64, error) {
 		n, err := strconv.ParseUint(s, 10, 64)
 		if err != nil || n == 0 {
-			return 0, usage("%q is no number of an operation; holdfast status lists those under way", s)
+			return 0, usage("%q is not an operation number; holdfast operation list shows them", s)
 		}
 		return n, nil
 	}
@@ -254,6 +257,6 @@ func (a *app) operationCommand() *cobra.Command {
 			})
 		}),
 	})
-	list.Flags().BoolVar(&all, "all", false, "list also those that have ended and are kept")
-	return grouped(&cobra.Command{Use: "operation", Short: "What was begun, and how far it is"}, list, show, wait)
+	list.Flags().BoolVar(&all, "all", false, "include finished operations")
+	return grouped(&cobra.Command{Use: "operation", Short: "List and follow running operations"}, list, show, wait)
 }

@@ -31,7 +31,7 @@ const DiskSchema = "inspect-disk/1"
 func Command() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "inspect",
-		Short: "Read what stands on a disk, without any daemon",
+		Short: "Read a disk's records without a daemon",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return usage(c, "there is no command %q", c.CommandPath()+" "+args[0])
@@ -68,12 +68,12 @@ asked, nothing is written. The status is 0 only if the disk is as it should be.`
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if output != "table" && output != "json" {
-				return usage(c, "-o %s: the forms are table and json", output)
+				return usage(c, "-o %s: use table or json", output)
 			}
 			return inspect(c.Context(), c.OutOrStdout(), args[0], output == "json")
 		},
 	}
-	c.Flags().StringVarP(&output, "output", "o", "table", "form of the result: table or json")
+	c.Flags().StringVarP(&output, "output", "o", "table", "output format: table or json")
 	if err := c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)); err != nil {
 		panic(err) // the flag was defined above
 	}

@@ -140,7 +140,7 @@ func TestUsage(t *testing.T) {
 	}{
 		{[]string{"disk"}, errcode.ExitUsage, "name one device"},
 		{[]string{"disk", "/dev/holdfast-none"}, errcode.ExitUsage, "no such file"},
-		{[]string{"disk", "x", "-o", "xml"}, errcode.ExitUsage, "table and json"},
+		{[]string{"disk", "x", "-o", "xml"}, errcode.ExitUsage, "table or json"},
 		{[]string{"volume"}, errcode.ExitUsage, "there is no command"},
 		{[]string{"disk", t.TempDir()}, errcode.ExitError, "neither a block device nor a regular file"},
 	} {

@@ -39,7 +39,7 @@ func Command() *cobra.Command {
 	l := &line{}
 	root := &cobra.Command{
 		Use:   "lockdisk",
-		Short: "Prepare and look at disks that break ties",
+		Short: "Format and check disks that break ties",
 		Long: `Prepare and look at disks that break ties.
 
 A lock disk is a small block device that all nodes of a cluster reach, or a file
@@ -103,7 +103,7 @@ func (l *line) onPath(c *cobra.Command, run func(c *cobra.Command, path string) 
 }
 
 func (l *line) withOutput(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVarP(&l.output, "output", "o", "table", "form of the result: table, json or yaml")
+	c.Flags().StringVarP(&l.output, "output", "o", "table", "output format: table, json or yaml")
 	if err := c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)); err != nil {
 		panic(err) // the flag was defined above
 	}
@@ -112,7 +112,7 @@ func (l *line) withOutput(c *cobra.Command) *cobra.Command {
 		case "table", "json", "yaml":
 			return nil
 		}
-		return usage(c, "-o %s: the forms are table, json and yaml", l.output)
+		return usage(c, "-o %s: use table, json or yaml", l.output)
 	}
 	return c
 }
@@ -170,7 +170,7 @@ func (l *line) show() *cobra.Command {
 	var between time.Duration
 	c := &cobra.Command{
 		Use:   "show",
-		Short: "Show which clusters and nodes use a lock disk, and what stands there",
+		Short: "Show a lock disk's clusters, nodes and records",
 		Long: `Show which clusters and nodes use a lock disk, and what stands there.
 
 It looks twice. A node that has written in between is told as alive; nodes that
@@ -193,7 +193,7 @@ func (l *line) check() *cobra.Command {
 	var o device.CheckOptions
 	c := &cobra.Command{
 		Use:   "check",
-		Short: "Try whether a lock disk can do what a node needs of it",
+		Short: "Check that a lock disk works",
 		Long: `Try whether a lock disk can do what a node needs of it: sizes, damage, the time
 of a read and of a durable write.
 
@@ -235,7 +235,7 @@ func (l *line) free() *cobra.Command {
 	var cluster string
 	c := &cobra.Command{
 		Use:   "free",
-		Short: "Give back the slot of a cluster that does not use a lock disk any more",
+		Short: "Release the slot of a cluster that no longer uses a lock disk",
 		Long: `Give back the slot of a cluster that does not use a lock disk any more, so that
 another one can have it. Take the coordination point out of the cluster first
 (holdfast quorum remove).

@@ -136,7 +136,7 @@ func (d *Decoder) add(f Fault) {
 		d.faults = append(d.faults, f)
 	case !d.full:
 		d.full = true
-		d.faults = append(d.faults, Fault{File: d.file, Problem: "more faults follow", Fix: "mend these first"})
+		d.faults = append(d.faults, Fault{File: d.file, Problem: "more faults follow", Fix: "fix these first"})
 	}
 }
 

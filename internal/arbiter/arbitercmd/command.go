@@ -96,7 +96,7 @@ func explained(err error) error {
 }
 
 func (l *line) withOutput(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVarP(&l.output, "output", "o", "table", "form of the result: table, json or yaml")
+	c.Flags().StringVarP(&l.output, "output", "o", "table", "output format: table, json or yaml")
 	if err := c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)); err != nil {
 		panic(err) // the flag was defined above
 	}
@@ -105,7 +105,7 @@ func (l *line) withOutput(c *cobra.Command) *cobra.Command {
 		case "table", "json", "yaml":
 			return nil
 		}
-		return usage(c, "-o %s: the forms are table, json and yaml", l.output)
+		return usage(c, "-o %s: use table, json or yaml", l.output)
 	}
 	return c
 }
@@ -264,13 +264,13 @@ func (l *line) status() *cobra.Command {
 func (l *line) forget() *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
-		Use: "forget CLUSTER", Short: "Forget a cluster that needs this arbiter no more", Args: exact(1), ValidArgsFunction: l.complete,
-		Long: `Forget a cluster that needs this arbiter no more.
+		Use: "forget CLUSTER", Short: "Delete the records of a cluster that no longer uses this arbiter",
+		Args: exact(1), ValidArgsFunction: l.complete,
+		Long: `Delete the records of a cluster that no longer uses this arbiter.
 
-Take the coordination point out of the cluster first (holdfast quorum remove): a
-cluster that still counts on it has one point less from this moment on. Only the
-number of its register stays here, so that nobody who still believes in it gets a
-second vote. To come back the cluster registers again, with a new token.`,
+Remove the point from the cluster first (holdfast quorum remove), or the cluster loses a
+point that it relies on. The old registration stays refused, so that it cannot get a
+second vote. The cluster can register again with a new token.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if !yes {
 				return usage(c, "forgetting %s can't be undone: say --yes", args[0])
@@ -333,19 +333,20 @@ since. An arbiter that goes back to an older state forgets votes: two halves of 
 cluster may then both win. If in doubt, restore instead (holdfast arbiter restore).`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if !yes {
-				return usage(c, "whoever says so answers for it that nothing has run from the original since: say --yes")
+				return usage(c,
+					"an outdated store can cause a split brain; if nothing has run from the original since the move, say --yes")
 			}
 			return explained(arbiterd.Moved(l.dir))
 		},
 	}
-	c.Flags().BoolVar(&yes, "yes", false, "it is the newest there is")
+	c.Flags().BoolVar(&yes, "yes", false, "confirm that this is the newest copy")
 	return c
 }
 
 func (l *line) bench() *cobra.Command {
 	var o arbiterbench.Options
 	c := &cobra.Command{
-		Use: "bench", Short: "Measure an arbiter of its own, with clusters of its own", Args: exact(0),
+		Use: "bench", Short: "Benchmark a temporary arbiter with simulated clusters", Args: exact(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			program, err := os.Executable()
 			if err != nil {
