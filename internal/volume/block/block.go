@@ -20,7 +20,8 @@
 //	    Only [Info.Ordered] devices leave all copies alike after overlapping writes.
 //	B7  A disk that hangs gives a request back with ErrGone soon after its time, if it can. The request's memory is the
 //	    owner's again, with the same content, whatever the disk still does with it; and what is submitted later for the
-//	    same range of the disk is not overtaken by a write that was given back.
+//	    same range of the disk is not overtaken by a write that was given back. Until the disk has answered that request,
+//	    others that have a time do not wait for theirs: a hang costs one pause.
 //
 // What the caller owes: offsets and lengths are multiples of BlockSize and within
 // Size, and Data of reads and writes begins at a multiple of [Align].

@@ -22,8 +22,10 @@ type Disk struct {
 
 	flight int // system calls on their way
 	// given are writes on their way whose requests were given back, late the requests that must not overtake them.
-	given  []span
-	late   *block.Request
+	given []span
+	late  *block.Request
+	// silent counts calls on their way whose requests were given back.
+	silent int
 	closed func()
 	// revoked: system calls get no descriptor any more.
 	revoked bool
@@ -68,6 +70,7 @@ type transfer struct {
 	begun time.Duration
 	// tries of a call that the kernel wants repeated
 	tries int
+	given bool // a request of it was given back
 	next  *transfer
 }
 
@@ -285,6 +288,10 @@ func (t *transfer) end(err error) {
 	}
 	d.habit.wrote = d.flight == 1 && err == nil && r != nil && r.Op == block.Write && r.Flags&block.FUA == 0
 	took := d.loop.Now() - t.begun
+	if t.given {
+		t.given = false
+		d.silent--
+	}
 	t.release()
 	d.flight--
 	for r != nil {

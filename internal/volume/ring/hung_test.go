@@ -78,13 +78,13 @@ func TestHungDiskIsAlone(t *testing.T) {
 			hang(true)
 			const asked = 24 // of each disk
 			answers := make(chan error, 2*asked)
-			late := time.Duration(0)
+			var until [4]time.Duration // of each disk one is due, and one does not wait for its time then
 			if err := l.Call(func() {
-				late = l.Now()
 				for i := range 2 * asked {
 					r := &asking{done: answers, Request: block.Request{Op: block.Write, Offset: int64(i/2) * block.Align, Data: l.Alloc(block.Align)}}
-					if r.Length, r.Owner = block.Align, r; i < 2 { // the others have no other disk, and wait
-						r.Until = &late
+					if r.Length, r.Owner = block.Align, r; i < len(until) { // the others have no other disk, and wait
+						until[i] = l.Now() + time.Duration(i/2)*time.Hour
+						r.Until = &until[i]
 					}
 					hung[i%2].Submit(&r.Request)
 				}
@@ -110,7 +110,7 @@ func TestHungDiskIsAlone(t *testing.T) {
 					t.Fatal("a disk waits for one that hangs")
 				}
 			}
-			for range hung {
+			for range until {
 				select {
 				case err := <-answers:
 					if !errors.Is(err, block.ErrGone) {
@@ -121,7 +121,7 @@ func TestHungDiskIsAlone(t *testing.T) {
 				}
 			}
 			hang(false)
-			for range 2*asked - len(hung) {
+			for range 2*asked - len(until) {
 				if err := <-answers; err != nil {
 					t.Fatal(err)
 				}

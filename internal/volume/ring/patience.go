@@ -30,21 +30,25 @@ func (l *Loop) look() {
 		}
 		t := o.owner.(*transfer)
 		d := t.disk
-		if t.r != nil && d.flushing != t && l.due(t.r) && l.machine.giveUp(o) {
+		more = true
+		if l.Now()-t.begun < lookEvery {
+			return
+		}
+		hangs = true
+		if t.r != nil && d.flushing != t && d.due(t.r) && l.machine.giveUp(o) {
 			r := t.r
 			t.r = nil
 			if r.Op != block.Read {
 				d.given = append(d.given, span{t, r.Offset, r.End()})
 			}
-			d.giveBack(r, t.begun)
+			t.giveBack(r)
 		}
 		if d.flushing == t {
-			t.r = d.giveBackDue(t.r)
+			t.r, d.flushes = t.giveBackDue(t.r), t.giveBackDue(d.flushes)
 		}
-		d.flushes = d.giveBackDue(d.flushes)
-		d.late = d.giveBackDue(d.late)
-		more = true
-		hangs = hangs || l.Now()-t.begun >= lookEvery
+		if t.given {
+			d.late = t.giveBackDue(d.late)
+		}
 	})
 	l.machine.relieve(hangs)
 	if more {
@@ -52,23 +56,30 @@ func (l *Loop) look() {
 	}
 }
 
-func (l *Loop) due(r *block.Request) bool {
-	return r.Until != nil && *r.Until != 0 && *r.Until <= l.Now()
+// due: the time of a request has come, or it has one and the disk is known to hang (B7).
+func (d *Disk) due(r *block.Request) bool {
+	return r.Until != nil && *r.Until != 0 && (*r.Until <= d.loop.Now() || d.silent > 0)
 }
 
-func (d *Disk) giveBack(r *block.Request, begun time.Duration) {
+// giveBack a request that waits for this call.
+func (t *transfer) giveBack(r *block.Request) {
+	d := t.disk
+	if !t.given {
+		t.given = true
+		d.silent++
+	}
 	err := fmt.Errorf("%w: %s does not answer", block.ErrGone, d.path)
 	r.Next = nil
-	d.counters.Count(r, d.loop.Now()-begun, err)
+	d.counters.Count(r, d.loop.Now()-t.begun, err)
 	d.loop.Complete(r, err)
 }
 
 // giveBackDue requests of a chain, and return the others.
-func (d *Disk) giveBackDue(r *block.Request) (left *block.Request) {
+func (t *transfer) giveBackDue(r *block.Request) (left *block.Request) {
 	for r != nil {
 		next := r.Next
-		if d.loop.due(r) {
-			d.giveBack(r, d.loop.Now())
+		if t.disk.due(r) {
+			t.giveBack(r)
 		} else {
 			r.Next, left = left, r
 		}

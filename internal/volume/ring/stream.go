@@ -187,6 +187,21 @@ func (s *Stream) Close() {
 	s.settle()
 }
 
+// Leave is Close, but ends only this side of the connection: keep gets a socket that shows when the other side has
+// ended, too. Where the machine can't do that, keep is not called.
+func (s *Stream) Leave(keep func(socket int)) {
+	if s.closing || !s.loop.machine.cancel(&s.in) || !s.loop.machine.cancel(&s.out.op) {
+		s.Close()
+		return
+	}
+	if socket, err := unix.FcntlInt(uintptr(s.fd), unix.F_DUPFD_CLOEXEC, 0); err == nil {
+		keep(socket)
+	}
+	s.closing = true
+	_ = unix.Shutdown(s.fd, unix.SHUT_WR)
+	s.settle()
+}
+
 func (s *Stream) settle() {
 	if !s.closing || s.receiving || s.sending || s.fd < 0 {
 		return

@@ -356,10 +356,14 @@ func (l *copyLeg) Completed(*block.Request) {
 	j.c.m.core.release()
 }
 
-// copied: all plexes have it. Where they differed, the checksums are made anew.
+// copied: all plexes have it. Where they differed, the checksums are made anew, but damaged blocks stay damaged.
 func (j *copyJob) copied() {
 	if m := j.c.m; m.sums != nil && m.recovery.has(j.region) {
-		m.sums.write(j.from, j.to, j.source.Data)
+		for at := j.from; at < j.to; at += page {
+			if to := min(at+page, j.to); !m.damage.has(at) || m.sums.wrong(at, at, j.source.Data[at-j.from:to-j.from]) < 0 {
+				m.sums.write(at, to, j.source.Data[at-j.from:])
+			}
+		}
 	}
 	j.end(true)
 }
@@ -420,14 +424,19 @@ func (c *copier) settle() {
 
 // unsummed: some plex in service does not have all checksums, or it is not sure that all have the same.
 func (m *mirror) unsummed() bool {
+	lacks := func(p *plex) bool { return p.inService() && m.summed&(1<<p.number) == 0 }
+	return m.uncompared() || m.sums != nil && slices.ContainsFunc(m.plexes, lacks)
+}
+
+// uncompared: several plexes are in service whose checksums may differ.
+func (m *mirror) uncompared() bool {
 	some := 0
 	for _, p := range m.plexes {
 		if p.inService() {
 			some++
 		}
 	}
-	return m.sums != nil && (some > 1 && m.sums.unsure ||
-		slices.ContainsFunc(m.plexes, func(p *plex) bool { return p.inService() && m.summed&(1<<p.number) == 0 }))
+	return some > 1 && m.sums != nil && m.sums.unsure && !m.sums.compared
 }
 
 func (c *copier) flushEnded(err error) {

@@ -2,7 +2,6 @@ package target
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 )
 
@@ -32,6 +31,7 @@ func (m *mirror) mended(p *plex, wrong []wrongBlock, from, length int64) {
 			continue
 		}
 		m.healed++
+		m.sound(w.at, w.at+page)
 		if e.Length > 0 && w.at == e.Offset+e.Length {
 			e.Length += page
 			continue
@@ -53,7 +53,8 @@ func (m *mirror) mended(p *plex, wrong []wrongBlock, from, length int64) {
 type damage map[int64]uint32
 
 const (
-	// mostDamage is how many blocks are remembered of a mirror, keptDamage how many in its maps, toldDamage how many ranges are told.
+	// mostDamage is how many blocks are remembered of a mirror, keptDamage how many ranges its maps have,
+	// toldDamage how many ranges are reported.
 	mostDamage = 1 << 16
 	keptDamage = 256
 	toldDamage = 64
@@ -82,26 +83,40 @@ func (m *mirror) damaged(at int64, plexes uint32) {
 
 // sound: the blocks of a range are right now.
 func (m *mirror) sound(from, to int64) {
-	if len(m.damage) == 0 {
-		return
-	}
-	before := len(m.damage)
-	first, last := (from+page-1)/page, (to-1)/page
-	if last-first < int64(before) {
-		for b := first; b <= last; b++ {
-			delete(m.damage, b)
-		}
-	} else {
-		for b := range m.damage {
-			if first <= b && b <= last {
-				delete(m.damage, b)
-			}
-		}
-	}
-	if len(m.damage) != before {
+	for _, b := range m.damage.within(from, to) {
+		delete(m.damage, b)
+		m.maps.repairs.made++
 		m.maps.due = true
 		m.maps.kick()
 	}
+}
+
+// has the block with this byte.
+func (d damage) has(at int64) bool {
+	_, has := d[at/page]
+	return has
+}
+
+// within finds the damaged blocks that begin in a range, in any order.
+func (d damage) within(from, to int64) (found []int64) {
+	if len(d) == 0 {
+		return nil
+	}
+	first, last := (from+page-1)/page, (to-1)/page
+	if last-first < int64(len(d)) {
+		for b := first; b <= last; b++ {
+			if d.has(b * page) {
+				found = append(found, b)
+			}
+		}
+		return found
+	}
+	for b := range d {
+		if first <= b && b <= last {
+			found = append(found, b)
+		}
+	}
+	return found
 }
 
 func (d damage) blocks() []int64 {
@@ -113,14 +128,14 @@ func (d damage) blocks() []int64 {
 	return all
 }
 
-// told are the damaged ranges, in order, as far as anybody wants to know.
-func (d damage) told() (all []Damaged) {
+// ranges that are damaged: the first ones, in order.
+func (d damage) ranges(most int) (all []Damaged) {
 	for _, b := range d.blocks() {
 		if n := len(all) - 1; n >= 0 && all[n].Offset+all[n].Length == b*page && all[n].Plexes == d[b] {
 			all[n].Length += page
 			continue
 		}
-		if len(all) == toldDamage {
+		if len(all) == most {
 			break
 		}
 		all = append(all, Damaged{b * page, page, d[b]})
@@ -128,15 +143,17 @@ func (d damage) told() (all []Damaged) {
 	return all
 }
 
-// encode what the maps keep: a number, and a block and plexes of each.
+// runShift is where the length of a range stands above its first block, in the maps.
+const runShift = 48
+
+// encode what the maps keep: a number of ranges, and the blocks and plexes of each.
 func (d damage) encode(b []byte) {
 	le := binary.LittleEndian
-	kept := d.blocks()
-	kept = kept[:min(len(kept), keptDamage)]
+	kept := d.ranges(keptDamage)
 	le.PutUint32(b, uint32(len(kept)))
-	for i, block := range kept {
-		le.PutUint64(b[4+12*i:], uint64(block))
-		le.PutUint32(b[12+12*i:], d[block])
+	for i, r := range kept {
+		le.PutUint64(b[4+12*i:], uint64(r.Offset/page)|uint64(r.Length/page-1)<<runShift)
+		le.PutUint32(b[12+12*i:], r.Plexes)
 	}
 }
 
@@ -148,8 +165,9 @@ func decodeDamage(b []byte) damage {
 	}
 	d := damage{}
 	for i := range int(n) {
-		if block := le.Uint64(b[4+12*i:]); block < math.MaxInt64/page {
-			d[int64(block)] = le.Uint32(b[12+12*i:])
+		run := le.Uint64(b[4+12*i:])
+		for k := range min(int64(run>>runShift)+1, int64(mostDamage-len(d))) {
+			d[int64(run&(1<<runShift-1))+k] = le.Uint32(b[12+12*i:])
 		}
 	}
 	return d

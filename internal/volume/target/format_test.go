@@ -17,7 +17,7 @@ func goldenImage() *image {
 	im.copying[2] = 0xabcdef
 	im.had[1] = 6
 	im.written, im.checked, im.begun[2] = 0b101, 0b001, 9
-	im.damage = damage{7: 0b101, 1 << 33: 0b001}
+	im.damage = damage{7: 0b101, 8: 0b101, 1 << 33: 0b001}
 	for i, plane := range []int{1, planeActive, planeRecovery, planeUnwritten} {
 		im.planes[plane] = newBitmap(130)
 		im.planes[plane].set(int64(i))

@@ -106,7 +106,7 @@ func (j *journal) run() {
 						s.m.summed |= 1 << p.number
 					}
 				}
-				s.unsure = false
+				s.unsure, s.compared, s.unread = s.unsure && s.m.degraded(), true, 0
 				s.m.copy.news = true
 				s.m.copy.kick()
 			}
@@ -261,10 +261,10 @@ func (t *turn) resume() {
 	}
 	for i, n := range t.pages {
 		p := s.pages[n]
-		if p == nil {
+		if p == nil || p.unchecked {
 			p = s.fetch(n)
 		}
-		if p.loading {
+		if p.load != nil {
 			for _, ahead := range t.pages[i+1:] {
 				if s.pages[ahead] == nil {
 					s.fetch(ahead)

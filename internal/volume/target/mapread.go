@@ -3,8 +3,10 @@ package target
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
 // foundMap is what stands in the map of a plex: an image with its log in the
@@ -22,7 +24,7 @@ func (m *mirror) readMaps(of []*plex, found []foundMap, done func([]foundMap, er
 		done(found, nil)
 		return
 	}
-	a := &areaReader{core: m.core, from: of[0].maps, all: make([]byte, of[0].maps.Info().Size), done: func(all []byte, err error) {
+	a := &areaReader{plex: of[0], from: of[0].maps, all: make([]byte, of[0].maps.Info().Size), done: func(all []byte, err error) {
 		f := foundMap{plex: of[0], err: err}
 		if err == nil {
 			f.image, f.err = parseMap(all, m.id)
@@ -39,33 +41,39 @@ func (m *mirror) readMaps(of []*plex, found []foundMap, done func([]foundMap, er
 // areaReader reads an area piece by piece.
 type areaReader struct {
 	block.Request
-	core *core
-	from block.Device
-	all  []byte
-	at   int
-	done func([]byte, error)
+	plex  *plex
+	until time.Duration
+	from  block.Device
+	all   []byte
+	at    int
+	done  func([]byte, error)
 }
 
 func (a *areaReader) next() {
+	m := a.plex.mirror
+	if a.plex.state != tablepb.PlexState_PLEX_STATE_ACTIVE { // the volume is held, and can do without this plex
+		a.until, a.Until = m.due(), &a.until
+	}
 	if a.Data == nil {
-		a.Data = a.core.Loop.Alloc(imageChunk)
+		a.Data = m.core.Loop.Alloc(imageChunk)
 	}
 	n := min(len(a.all)-a.at, imageChunk)
 	a.Op, a.Offset, a.Length, a.Owner = block.Read, int64(a.at), int64(n), a
 	a.Data = a.Data[:n]
-	a.core.busy++
+	m.core.busy++
 	a.from.Submit(&a.Request)
 }
 
 func (a *areaReader) Completed(*block.Request) {
-	defer a.core.release()
+	core := a.plex.mirror.core
+	defer core.release()
 	copy(a.all[a.at:], a.Data)
 	a.at += len(a.Data)
 	if a.Err == nil && a.at < len(a.all) {
 		a.next()
 		return
 	}
-	a.core.Loop.Free(a.Data[:imageChunk])
+	core.Loop.Free(a.Data[:imageChunk])
 	a.done(a.all, a.Err)
 }
 
@@ -141,6 +149,9 @@ func parseImage(all []byte, mirror ID, slot uint64) (*image, error) {
 
 // readJournals of the checksums of plexes that come into service and have all of them. Each goes with the pages beside it.
 func (m *mirror) readJournals(of []*plex, done func()) {
+	if len(of) > 0 {
+		m.sums.compareAgain()
+	}
 	first := uint32(0) // plexes that say what the first one does
 	var said []sumEntry
 	var from func(i int)
@@ -152,10 +163,11 @@ func (m *mirror) readJournals(of []*plex, done func()) {
 			done()
 			return
 		}
-		a := &areaReader{core: m.core, from: of[i].sums, all: make([]byte, sumsJournal), done: func(all []byte, err error) {
+		a := &areaReader{plex: of[i], from: of[i].sums, all: make([]byte, sumsJournal), done: func(all []byte, err error) {
 			bit := uint32(1) << of[i].number
 			if err != nil {
 				m.summed &^= bit // what its pages lack is not known
+				m.sums.unread |= bit
 				from(i + 1)
 				return
 			}

@@ -2,7 +2,6 @@ package target
 
 import (
 	"hash/crc32"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -25,6 +24,7 @@ type mapWriter struct {
 	due      bool        // an image comes next
 	sealed   bool        // the log has begun: this proves that all have the image
 	then     func(error) // after an image that Prepare wants
+	first    bool        // that table is the first since the start
 	closing  func(error) // after the last image
 	timer    block.Timer
 
@@ -34,6 +34,8 @@ type mapWriter struct {
 	says image
 	// had is the last image that each plex has got whole.
 	had [maxPlexes]uint64
+	// repairs of damaged blocks: how many there were, how many the image on its way has, and how many the maps have.
+	repairs struct{ made, sent, noted uint64 }
 }
 
 // logBatch is how many regions must be pending for each log write that is on its way before another one begins: each is work
@@ -160,6 +162,7 @@ func (o *mapWrite) free() {
 // writeImage begins the log again. What it has on its way counts for nothing: whoever waits for that is in the next one.
 func (w *mapWriter) writeImage() {
 	w.due, w.sealed = false, false
+	w.repairs.sent = w.repairs.made
 	w.seq++
 	w.restart()
 	im := w.m.snapshot()
@@ -313,9 +316,11 @@ func (w *mapWriter) imaged() {
 	w.m.dirty.cleaned()
 	if then := w.then; then != nil {
 		w.then = nil
+		w.due = w.due || w.repairs.noted != w.repairs.made // it is not decided yet that these maps count
 		then(nil)
 		return
 	}
+	w.repairs.noted = w.repairs.sent
 	w.m.copy.noted()
 	if w.closing != nil {
 		w.m.dirty.clean()
@@ -333,7 +338,7 @@ func (w *mapWriter) lost(o *mapWrite) (ok bool) {
 				w.seq = seq + 1
 			}
 		}(w.seq)
-		if then := w.then; then != nil && slices.ContainsFunc(w.m.plexes, func(p *plex) bool { return o.failed&(1<<p.number) != 0 && p.active() }) {
+		if then := w.then; then != nil && w.refuses(o.failed) {
 			w.then = nil
 			then(o.why)
 			return false
@@ -360,6 +365,17 @@ func (w *mapWriter) lost(o *mapWrite) (ok bool) {
 		return false
 	}
 	return true
+}
+
+// refuses says whether a table is refused whose image some plexes have not got. The first one has none to go back to:
+// if a whole plex has the image, the others fail as they would a moment later.
+func (w *mapWriter) refuses(failed uint32) bool {
+	lost, kept := false, false
+	for _, p := range w.m.plexes {
+		got := failed&(1<<p.number) == 0
+		lost, kept = lost || !got && p.active(), kept || got && p.whole() && p.maps != nil
+	}
+	return lost && !(w.first && kept && !final(w.image.why))
 }
 
 // change of the table, or not after all.

@@ -3,6 +3,7 @@ package target
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
@@ -17,9 +18,11 @@ type mend struct {
 	plex   *plex
 	lapses int // of the plex when its read began, without those that were open
 	tried  uint32
-	rotten uint32 // plexes that have something else than the checksum says
-	wrong  []wrongBlock
-	unread error // of a plex that may have what it says
+	until  time.Duration
+	// salvage: the plex lacks the range, and is not to blame for what it has there.
+	salvage bool
+	wrong   []wrongBlock
+	unread  error // of a plex that may have what it says
 	// tolerant: after a crash a checksum may be older than the data. What no plex matches stays as it is.
 	tolerant bool
 	then     func(rotten uint32, wrong []wrongBlock, err error)
@@ -39,7 +42,6 @@ func (m *mirror) mend(from int64, data []byte, plex *plex, tolerant bool, then f
 // compare what the plex has said with the checksums.
 func (h *mend) compare(data []byte) {
 	for at := h.m.sums.wrong(h.from, h.from, data); at >= 0; at = h.m.sums.wrong(at+page, h.from, data) {
-		h.rotten |= 1 << h.plex.number
 		h.wrong = lied(h.wrong, at, h.plex.number)
 	}
 }
@@ -52,6 +54,12 @@ func (h *mend) next() {
 		return
 	}
 	h.plex = m.choose(h.from, int64(len(h.data)), h.tried)
+	if h.plex == nil && !h.tolerant && !m.sums.unsure {
+		// A plex that returns lacks whole regions, but most blocks in them have not changed: the checksum proves which.
+		if i := slices.IndexFunc(m.plexes, func(p *plex) bool { return p.inService() && h.tried&(1<<p.number) == 0 }); i >= 0 {
+			h.plex, h.salvage = m.plexes[i], true
+		}
+	}
 	if h.plex == nil {
 		h.end()
 		return
@@ -62,6 +70,7 @@ func (h *mend) next() {
 		h.Data = m.core.Loop.Alloc(len(h.data))
 	}
 	h.Op, h.Offset, h.Length, h.Owner = block.Read, h.from, int64(len(h.data)), h
+	h.until, h.Until = m.due(), &h.until
 	m.core.busy++
 	h.plex.data.Submit(&h.Request)
 }
@@ -70,11 +79,15 @@ func (h *mend) Completed(*block.Request) {
 	s := h.m.sums
 	switch {
 	case h.Err != nil:
-		h.unread = h.Err
+		if h.m.gone(h.plex, h.Err); !h.salvage {
+			h.unread = h.Err
+		}
 	case h.tolerant && h.plex.lapses != h.lapses:
 		// Its disk may have forgotten what others have, and what it had before is what an old checksum says.
 	default:
-		h.compare(h.Data)
+		if !h.salvage {
+			h.compare(h.Data)
+		}
 		for at := s.wrong(h.from, h.from, h.data); at >= 0; at = s.wrong(at+page, h.from, h.data) {
 			if other := h.Data[at-h.from : at-h.from+page]; s.wrong(at, at, other) < 0 {
 				copy(h.data[at-h.from:], other)
@@ -99,14 +112,20 @@ func (h *mend) end() {
 	m := h.m
 	h.free()
 	var err error
-	if !h.tolerant {
-		for at := m.sums.wrong(h.from, h.from, h.data); at >= 0; at = m.sums.wrong(at+page, h.from, h.data) {
-			if err = h.unread; err != nil {
-				break
-			}
-			err = fmt.Errorf("%w: 4096 bytes at %d of mirror %s", errRotten, at, m.id)
-			m.damaged(at, h.wrong[slices.IndexFunc(h.wrong, func(w wrongBlock) bool { return w.at == at })].plexes)
+	for at := m.sums.wrong(h.from, h.from, h.data); at >= 0; at = m.sums.wrong(at+page, h.from, h.data) {
+		if h.tolerant && !m.damage.has(at) {
+			continue
 		}
+		i := slices.IndexFunc(h.wrong, func(w wrongBlock) bool { return w.at == at })
+		if err = h.unread; err == nil {
+			err = fmt.Errorf("%w: 4096 bytes at %d of mirror %s", errRotten, at, m.id)
+			m.damaged(at, h.wrong[i].plexes)
+		}
+		h.wrong = slices.Delete(h.wrong, i, i+1) // rewriting it repairs nothing
 	}
-	h.then(h.rotten, h.wrong, err)
+	rotten := uint32(0)
+	for _, w := range h.wrong {
+		rotten |= w.plexes
+	}
+	h.then(rotten, h.wrong, err)
 }

@@ -213,7 +213,7 @@ func (m *mirror) fail(p *plex, err error) {
 
 // gone: a plex whose disk can't be reached need not be rewritten to know that it has failed.
 func (m *mirror) gone(p *plex, err error) {
-	if errors.Is(err, block.ErrGone) && (m.wholes() > 1 || m.wholes() == 1 && !p.whole()) {
+	if errors.Is(err, block.ErrGone) && !final(err) && (m.wholes() > 1 || m.wholes() == 1 && !p.whole()) {
 		m.fail(p, err)
 	}
 }
@@ -301,7 +301,7 @@ func (m *mirror) refuse(err error) {
 }
 
 func (m *mirror) state() MirrorState {
-	s := MirrorState{ID: m.id, Regions: m.regions, Dirty: int64(m.dirty.used), Healed: m.healed, Lost: int64(len(m.damage)), Damaged: m.damage.told(), Scrub: m.scrub.state}
+	s := MirrorState{ID: m.id, Regions: m.regions, Dirty: int64(m.dirty.used), Healed: m.healed, Lost: int64(len(m.damage)), Damaged: m.damage.ranges(toldDamage), Scrub: m.scrub.state}
 	s.Recovering = (m.recovery.count() - m.unwritten.count()) << m.shift
 	for _, p := range m.plexes {
 		progress := PlexProgress{Number: p.number, State: p.state, Slow: p.pace.slow}

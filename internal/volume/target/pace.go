@@ -11,7 +11,8 @@ import (
 
 const (
 	// muchSlower is how many times as long as the best one a plex takes, for slowFor; below slowLeast nobody cares.
-	muchSlower = 10
+	// It is below ten, as the measurement of a disk that is ten times slower wavers.
+	muchSlower = 8
 	slowLeast  = 5 * time.Millisecond
 	slowFor    = 5 * time.Second
 	// probeEvery is the pause between reads that all plexes get, as long as somebody uses them: readers are not sent to one that seems slow.
@@ -118,7 +119,7 @@ func (r *paceRead) Completed(*block.Request) {
 	m, p := r.m, r.plex
 	m.probing--
 	m.core.Loop.Free(r.Data[:page])
-	if r.Err == nil {
+	if m.gone(p, r.Err); r.Err == nil {
 		took := m.core.Loop.Now() - m.probed
 		smooth(&p.pace.read, took)
 		p.latency += (int64(took) - p.latency) / 8

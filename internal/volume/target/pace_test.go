@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// TestSlowDisk: a disk that does everything, but twenty times slower than its twin, is told once and read last, whether its users
+// TestSlowDisk: a disk that does everything, but ten times slower than its twin, is told once and read last, whether its users
 // read or write, and whatever they prefer. When it is as before, that is told, too. A moment is not.
 func TestSlowDisk(t *testing.T) {
 	for _, op := range []block.Op{block.Read, block.Write} {
@@ -32,14 +32,14 @@ func TestSlowDisk(t *testing.T) {
 			}
 		}
 		use(op, 10*time.Second)
-		disk.Latency = 20 * time.Millisecond
+		disk.Latency = 10 * time.Millisecond
 		use(op, 2*time.Second)
 		disk.Latency = time.Millisecond
 		use(op, 10*time.Second)
 		if n := count[PlexSlow](b); n != 0 {
 			t.Errorf("%s: a slow moment is told: %+v", op, b.events)
 		}
-		disk.Latency = 20 * time.Millisecond
+		disk.Latency = 10 * time.Millisecond
 		use(op, 40*time.Second)
 		if n := count[PlexSlow](b); n != 1 || !b.volume.State().Mirrors[0].Plexes[1].Slow {
 			t.Fatalf("%s: told %d times: %+v", op, n, b.events)

@@ -76,7 +76,7 @@ func (b *builder) mirror(conf *tablepb.Mirror, info block.Info, depth int) (bloc
 }
 
 func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
-	info.FastZero = true
+	info.FastZero, info.ReadOnly = true, true
 	seen, active := uint32(0), 0
 	for _, t := range plan.conf.GetPlexes() {
 		if t.GetNumber() >= maxPlexes || seen&(1<<t.GetNumber()) != 0 {
@@ -106,7 +106,8 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 		if have.Size != plan.size {
 			return fmt.Errorf("plex %d has %d bytes, the mirror %d", p.number, have.Size, plan.size)
 		}
-		info.ReadOnly = info.ReadOnly || have.ReadOnly
+		// A plex that takes no writes fails at the first one, if another one takes it.
+		info.ReadOnly = info.ReadOnly && (have.ReadOnly || !p.active())
 		info.Rotating = info.Rotating || have.Rotating
 		info.FastZero = info.FastZero && have.FastZero
 		if plan.conf.GetChecksums() {
@@ -201,7 +202,7 @@ func (p *mirrorPlan) note(done func(error)) {
 	}
 	m := p.mirror
 	// From here on the maps of the new table say what it needs, whichever table it will be (M7).
-	m.maps.then = done
+	m.maps.then, m.maps.first = done, !p.begun
 	m.maps.writeImage()
 }
 
@@ -219,6 +220,13 @@ func (p *mirrorPlan) apply(found []foundMap) error {
 	m := p.mirror
 	if !p.begun {
 		return p.begin(found)
+	}
+	for _, old := range m.plexes {
+		stays := slices.ContainsFunc(p.plexes, func(q *plex) bool { return q.number == old.number })
+		if !stays && old.whole() && m.uncompared() {
+			return fmt.Errorf("plex %d may be the only one with the right checksums, which are compared once after an "+
+				"upgrade: resume copying if it is paused, and try again in a minute", old.number)
+		}
 	}
 	grown := p.regions > m.regions
 	if p.regions != m.regions {
@@ -447,6 +455,7 @@ func (m *mirror) says(f foundMap) {
 		}
 	}
 	lack.andNot(m.unwritten)
+	lack.trim(m.regions) // the mirror may have shrunk since
 }
 
 // truth is what the maps of the ACTIVE plexes say, with the regions that were

@@ -2,6 +2,7 @@ package target
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
@@ -30,6 +31,7 @@ type scrub struct {
 	legs     []scrubLeg
 	left     int
 	bad      uint32
+	spared   uint32 // plexes that could not be read, and may have a block that no other one has
 	good     *scrubLeg
 	until    time.Duration
 }
@@ -38,6 +40,7 @@ type scrubLeg struct {
 	block.Request
 	s      *scrub
 	plex   *plex
+	lapses int // of the plex when its read began, without those that were open
 	buffer []byte
 }
 
@@ -116,8 +119,7 @@ func (s *scrub) locked() { s.resume() }
 func (s *scrub) resume() {
 	m := s.m
 	if s.to > m.size || m.suspended {
-		s.to = s.from // again, in the next table
-		s.end()
+		s.again()
 		return
 	}
 	if m.recovery.has(s.from >> m.shift) {
@@ -138,14 +140,14 @@ func (s *scrub) resume() {
 		if n == len(s.legs) {
 			s.legs = append(s.legs, scrubLeg{s: s, buffer: m.core.Loop.Alloc(scrubPiece)})
 		}
-		s.legs[n].plex = p
+		s.legs[n].plex, s.legs[n].lapses = p, p.lapses-p.lapsed
 		n++
 	}
 	if s.left = n; n == 0 {
 		s.end()
 		return
 	}
-	s.bad, s.good, s.until, s.wrong = 0, nil, 0, nil
+	s.bad, s.spared, s.good, s.until, s.wrong = 0, 0, nil, 0, nil
 	m.core.busy += n
 	for i := range s.legs[:n] {
 		l := &s.legs[i]
@@ -189,17 +191,20 @@ func (s *scrub) compare() {
 			s.good = l
 		}
 	}
-	if s.good == nil || m.suspended {
-		if m.suspended {
-			s.to = s.from
-		}
+	// A disk that has failed a flush meanwhile may have forgotten what the others have.
+	outdated := func(l scrubLeg) bool { return l.plex != nil && (l.plex.lapses != l.lapses || !l.plex.active()) }
+	if m.suspended || m.refusal != nil || m.doubtful(s.from, s.to) || slices.ContainsFunc(s.legs, outdated) {
+		s.again()
+		return
+	}
+	if s.good == nil {
 		s.end()
 		return
 	}
 	for at := s.from; at < s.to; at += page {
 		s.compareBlock(at, min(at+page, s.to))
 	}
-	if s.bad == 0 {
+	if s.bad &^= s.spared; s.bad == 0 {
 		s.end()
 		return
 	}
@@ -245,12 +250,14 @@ func (s *scrub) compareBlock(at, to int64) {
 				switch l := &s.legs[i]; {
 				case l.plex == nil:
 				case l.Err != nil:
-					return // who can't be read may have it
+					s.spared |= 1 << l.plex.number
 				default:
 					all |= 1 << l.plex.number
 				}
 			}
-			m.damaged(at, all)
+			if s.spared == 0 {
+				m.damaged(at, all)
+			}
 			return // nobody has it: whoever reads it is told
 		}
 	}
@@ -292,11 +299,17 @@ func (s *scrub) written() {
 	s.end()
 }
 
+// again: the piece is read once more.
+func (s *scrub) again() {
+	s.end()
+	s.to = s.from
+}
+
 func (s *scrub) end() {
 	m := s.m
 	if s.pinned {
 		s.pinned = false
-		m.sums.release(s.from, max(s.to, s.from+1))
+		m.sums.release(s.from, s.to)
 	}
 	s.busy = false
 	m.lock.release(s)

@@ -252,6 +252,10 @@ func (w *world) change(table *tablepb.Table, mayAbort bool) {
 		default:
 			w.say("table %d: %s", table.Generation, states(table))
 			w.table = table
+			if m := w.volume.next.mirrors[0]; !m.begun && w.sums && w.rand.IntN(4) == 0 {
+				w.seen["start.upgrade"]++
+				m.mirror.sums.unsure = true
+			}
 			w.volume.Resume(false)
 		}
 	})
@@ -524,6 +528,8 @@ func (w *world) run(d time.Duration, chaos bool) {
 			w.hang(i, !w.disks[i].Hung)
 		case p < 30:
 			w.save(w.rand.IntN(len(w.disks)))
+		case p < 36 && w.volume.Scrub(false, 0) == nil:
+			w.seen["scrub"]++
 		}
 	}
 }
@@ -588,6 +594,9 @@ func (w *world) compare() {
 		}
 	}
 	w.compareSums()
+	if len(m.damage) > 0 {
+		w.fail("blocks count as damaged on sound disks: %v", m.damage)
+	}
 	for range 2 {
 		for at := 0; at < simBlocks; at += 8 {
 			u := w.users[0]
@@ -631,7 +640,7 @@ func TestMirrorUnderChaos(t *testing.T) {
 	}
 	t.Log(seen)
 	for _, k := range []string{"crash.true", "crash.false", "target.PlexFailed", "target.PlexReady", "target.Healed", "fault.read", "fault.write", "fault.flush", "ok.flush", "hang",
-		"start.away", "start.returning", "start.new", "start.reused", "start.old", "forgotten"} {
+		"start.away", "start.returning", "start.new", "start.reused", "start.old", "forgotten", "scrub", "start.upgrade"} {
 		if seen[k] == 0 {
 			t.Errorf("%s has never happened: the simulation proves nothing about it", k)
 		}

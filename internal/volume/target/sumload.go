@@ -7,8 +7,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// sumLoad reads a page from the plexes whose sums are whole, one after the other, until one can be read. While it is not sure who has
-// them all, it asks everybody, and has their data decide.
+// sumLoad reads a page from the plexes whose sums are whole, one after the other, until one can be read. While it is
+// not sure who has them all, it asks everybody, and has their data decide.
 type sumLoad struct {
 	block.Request
 	s       *sums
@@ -16,71 +16,100 @@ type sumLoad struct {
 	plex    *plex
 	tried   uint32
 	until   time.Duration
-	damaged bool      // somewhere: it is written again
-	said    []sumSaid // while it is not sure
+	damaged bool // somewhere: it is written again
+	found   bool // the page has the first answer
+
+	// While it is not sure: all answers, whether one could not be read, and the blocks that were written meanwhile.
+	said    []sumSaid
+	blind   bool
+	written [(sumsPerPage + 63) / 64]uint64
 }
 
 // sumSaid is what one plex says of a page.
-type sumSaid [sumsPerPage]uint32
+type sumSaid = [sumsPerPage]uint32
+
+// recheck a page in memory against a plex that has come since it was read.
+func (s *sums) recheck(p *sumPage) {
+	p.unchecked = false
+	p.load = &sumLoad{s: s, p: p, found: true, said: []sumSaid{*p.sums}}
+	p.load.next()
+}
+
+// source is the next plex to ask, one with all checksums first; nil: none.
+func (l *sumLoad) source() (other *plex) {
+	for _, p := range l.s.m.plexes {
+		switch bit := uint32(1) << p.number; {
+		case !p.inService() || l.tried&bit != 0:
+		case l.s.m.summed&bit != 0:
+			return p
+		case l.s.unsure:
+			other = p
+		}
+	}
+	return other
+}
 
 func (l *sumLoad) next() {
 	m := l.s.m
-	for _, p := range m.plexes {
-		if p.inService() && p.sums != nil && l.tried&(1<<p.number) == 0 && (m.summed&(1<<p.number) != 0 || l.s.unsure) {
-			l.plex = p
-			l.tried |= 1 << p.number
-			if l.Data == nil {
-				l.Data = m.core.Loop.Alloc(page)
-			}
-			if l.until = 0; l.summed(m.summed &^ l.tried) {
-				l.until = m.due()
-			}
-			l.Op, l.Offset, l.Length, l.Owner, l.Until = block.Read, sumsJournal+l.p.number*page, page, l, &l.until
-			m.core.busy++
-			p.sums.Submit(&l.Request)
-			return
+	if l.plex = l.source(); l.plex != nil {
+		l.tried |= 1 << l.plex.number
+		if l.Data == nil {
+			l.Data = m.core.Loop.Alloc(page)
 		}
+		if l.until = 0; l.found || l.source() != nil {
+			l.until = m.due()
+		}
+		l.Op, l.Offset, l.Length, l.Owner, l.Until = block.Read, sumsJournal+l.p.number*page, page, l, &l.until
+		m.core.busy++
+		l.plex.sums.Submit(&l.Request)
+		return
 	}
-	switch len(l.said) {
-	case 0:
-		clear(l.p.sums[:]) // nobody knows
-		l.replay(^uint32(0))
-		l.damaged = false
-		l.end()
-	case 1:
-		l.end()
-	default:
+	if l.found {
 		l.judge()
+		return
 	}
-}
-
-// summed: a plex in service is among some.
-func (l *sumLoad) summed(some uint32) bool {
-	return slices.ContainsFunc(l.s.m.plexes, func(p *plex) bool { return p.inService() && some&(1<<p.number) != 0 })
+	clear(l.p.sums[:]) // nobody knows
+	if !l.s.unsure {
+		l.replay(l.p, ^uint32(0))
+	}
+	l.damaged = l.blind // what could not be compared must not count later
+	l.end()
 }
 
 // Completed implements [block.Owner].
 func (l *sumLoad) Completed(*block.Request) {
-	switch {
-	case l.Err != nil || !l.p.decode(l.Data, l.s.m.id):
-		l.damaged = l.damaged || l.Err == nil
-		l.next()
-	case l.s.unsure:
-		l.replay(1 << l.plex.number)
-		l.said = append(l.said, sumSaid(*l.p.sums))
-		l.next()
-	default:
-		l.replay(1 << l.plex.number)
-		l.end()
+	m, bit, into := l.s.m, uint32(1)<<l.plex.number, l.p
+	defer m.core.release()
+	if l.found {
+		into = &sumPage{number: l.p.number, sums: new(sumSaid)}
 	}
-	l.s.m.core.release()
+	switch {
+	case l.Err != nil:
+		m.gone(l.plex, l.Err)
+	case !into.decode(l.Data, m.id):
+		l.damaged = true
+		if !l.s.unsure || !slices.ContainsFunc(l.s.overlay[l.p.number], func(e sumEntry) bool { return e.from&bit != 0 }) {
+			break
+		}
+		clear(into.sums[:]) // so far its sums stand in the journal only
+		fallthrough
+	default:
+		l.replay(into, bit)
+		if !l.s.unsure && !l.found {
+			l.end()
+			return
+		}
+		l.found, l.said = true, append(l.said, *into.sums)
+	}
+	l.blind = l.blind || l.s.unsure && l.plex.inService() && (l.Err != nil || l.s.unread&bit != 0)
+	l.next()
 }
 
 // replay what the journals of some plexes say over a page of one of them.
-func (l *sumLoad) replay(from uint32) {
-	for _, e := range l.s.overlay[l.p.number] {
+func (l *sumLoad) replay(p *sumPage, from uint32) {
+	for _, e := range l.s.overlay[p.number] {
 		if e.from&from != 0 {
-			l.p.sums[e.block%sumsPerPage] = e.sum
+			p.sums[e.block%sumsPerPage] = e.sum
 		}
 	}
 }
@@ -95,65 +124,84 @@ func (l *sumLoad) end() {
 	}
 	s.cache.waiting -= len(s.overlay[p.number])
 	delete(s.overlay, p.number)
-	p.loading = false
+	p.load = nil
 	p.waiting.resume()
 }
 
-// judge between plexes that say different things of some blocks: right is what the data of a whole plex confirm. Nobody writes
-// there: a write waits for the page.
+// judge between plexes that say different things of some blocks: right is what the data of a whole plex confirm.
 func (l *sumLoad) judge() {
 	j := &sumJudge{l: l}
-	for i := range l.p.sums {
-		if l.p.sums[i] = l.said[0][i]; slices.ContainsFunc(l.said[1:], func(s sumSaid) bool { return s[i] != l.said[0][i] }) {
+	for i, first := range &l.said[0] {
+		differs := l.blind && first != 0
+		for k := range l.said {
+			differs = differs || l.said[k][i] != first
+		}
+		if differs {
 			j.open = append(j.open, int64(i))
 		}
 	}
-	if len(j.open) == 0 {
-		l.end()
-		return
-	}
-	l.p.changed()
-	j.Data = l.s.m.core.Loop.Alloc(page)
+	l.damaged = l.damaged || l.blind || len(j.open) > 0
+	j.Data = l.Data
 	j.next()
 }
 
 // sumJudge reads one block after the other from one plex after the other.
 type sumJudge struct {
 	block.Request
-	l     *sumLoad
-	open  []int64 // blocks of the page
-	tried uint32
-	until time.Duration
+	l      *sumLoad
+	open   []int64 // blocks of the page
+	plex   *plex
+	tried  uint32
+	unread bool // on some plex
+	until  time.Duration
 }
+
+// at is the offset of the block in work.
+func (j *sumJudge) at() int64 { return (j.l.p.number*sumsPerPage + j.open[0]) * page }
 
 func (j *sumJudge) next() {
 	m := j.l.s.m
 	for len(j.open) > 0 {
-		at := (j.l.p.number*sumsPerPage + j.open[0]) * page
-		if at+page <= m.size {
-			if p := m.choose(at, page, j.tried); p != nil {
-				j.tried |= 1 << p.number
-				if j.until = 0; m.choose(at, page, j.tried) != nil {
+		if at := j.at(); at+page <= m.size {
+			if j.plex = m.choose(at, page, j.tried); j.plex != nil {
+				j.tried |= 1 << j.plex.number
+				if j.until = 0; m.wholes() > 1 {
 					j.until = m.due()
 				}
 				j.Op, j.Offset, j.Length, j.Owner, j.Until = block.Read, at, page, j, &j.until
 				m.core.busy++
-				p.data.Submit(&j.Request)
+				j.plex.data.Submit(&j.Request)
 				return
 			}
 		}
-		j.open, j.tried = j.open[1:], 0 // nobody confirms any: it stays what the first one says
+		if j.unread || j.l.blind {
+			j.decide(0) // the proof may be what could not be read, and an old checksum would cost a good block
+		} else {
+			j.decide(j.l.said[0][j.open[0]]) // the block is damaged
+		}
 	}
-	m.core.Loop.Free(j.Data)
 	j.l.end()
+}
+
+// decide the checksum of the block in work.
+func (j *sumJudge) decide(sum uint32) {
+	if i := j.open[0]; !bitmap(j.l.written[:]).has(i) {
+		j.l.p.sums[i] = sum
+	}
+	j.open, j.tried, j.unread = j.open[1:], 0, false
 }
 
 // Completed implements [block.Owner].
 func (j *sumJudge) Completed(*block.Request) {
-	if sum, i := sumOf(j.Data), j.open[0]; j.Err == nil && slices.ContainsFunc(j.l.said, func(s sumSaid) bool { return s[i] == sum }) {
-		j.l.p.sums[i] = sum
-		j.open, j.tried = j.open[1:], 0
+	m := j.l.s.m
+	switch sum, i := sumOf(j.Data), j.open[0]; {
+	case j.Err != nil:
+		j.unread = true
+		m.gone(j.plex, j.Err)
+	case slices.ContainsFunc(j.l.said, func(s sumSaid) bool { return s[i] == sum }):
+		m.sound(j.at(), j.at()+page)
+		j.decide(sum)
 	}
 	j.next()
-	j.l.s.m.core.release()
+	m.core.release()
 }

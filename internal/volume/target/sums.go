@@ -26,20 +26,25 @@ type sums struct {
 	// unsure: an older program has written the maps, and could say of a plex that it had all checksums when it had not. What plexes
 	// say is compared until all have the same.
 	unsure bool
+	// While it is unsure: compared says that the plexes in service agree, unread whose journals could not be read.
+	compared bool
+	unread   uint32
 }
 
 // A sum of 0 says nothing.
 type sumPage struct {
-	of      *sums
-	number  int64
-	sums    *[sumsPerPage]uint32
-	stale   bool // newer than its place on the disks, for all that is known
-	sent    bool // as it is now
-	loading bool
-	pins    int // requests that need it
-	waiting queue
-	older   *sumPage
-	newer   *sumPage
+	of     *sums
+	number int64
+	sums   *[sumsPerPage]uint32
+	stale  bool     // newer than its place on the disks, for all that is known
+	sent   bool     // as it is now
+	load   *sumLoad // nil: it is ready
+	// unchecked: it is not sure, and a plex has come since it was read.
+	unchecked bool
+	pins      int // requests that need it
+	waiting   queue
+	older     *sumPage
+	newer     *sumPage
 }
 
 type sumEntry struct {
@@ -93,14 +98,14 @@ func (s *sums) ensure(from, to int64, who step) bool {
 	first, last := from/page/sumsPerPage, (to-1)/page/sumsPerPage
 	for n := first; n <= last; n++ {
 		p := s.pages[n]
-		if p == nil {
+		if p == nil || p.unchecked {
 			if s.m.suspended {
 				s.m.wait(&s.m.deferred, who)
 				return false
 			}
 			p = s.fetch(n)
 		}
-		if p.loading {
+		if p.load != nil {
 			for ahead := n + 1; ahead <= min(last, n+32) && !s.m.suspended; ahead++ {
 				if s.pages[ahead] == nil {
 					s.fetch(ahead)
@@ -162,7 +167,7 @@ func (c *SumCache) room() {
 		switch {
 		case p.stale:
 			p.of.relieve()
-		case !p.loading && p.pins == 0:
+		case p.load == nil && p.pins == 0:
 			c.drop(p)
 		}
 		p = next
@@ -193,7 +198,7 @@ func (s *sums) close() {
 		delete(s.overlay, n)
 	}
 	for _, p := range s.pages {
-		if p.pins == 0 && !p.loading {
+		if p.pins == 0 && p.load == nil {
 			s.cache.drop(p)
 		} else {
 			p.settled() // so that it can go later
@@ -218,20 +223,24 @@ func (p *sumPage) settled() {
 	}
 }
 
-// fetch a page that is not in memory, and make room for it.
+// fetch a page that is unchecked, or not in memory: then make room for it.
 func (s *sums) fetch(n int64) *sumPage {
+	if p := s.pages[n]; p != nil {
+		s.recheck(p)
+		return p
+	}
 	c := s.cache
 	c.room()
 	p := c.spare
 	if c.spare = nil; p == nil {
 		p = &sumPage{sums: new([sumsPerPage]uint32)}
 	}
-	p.of, p.number, p.loading, p.stale, p.pins = s, n, true, false, 0
+	p.of, p.number, p.unchecked, p.stale, p.pins = s, n, false, false, 0
 	s.pages[n] = p
 	c.used++
 	c.link(p)
-	l := &sumLoad{s: s, p: p}
-	l.next()
+	p.load = &sumLoad{s: s, p: p}
+	p.load.next()
 	return p
 }
 
@@ -249,11 +258,14 @@ func (s *sums) write(from, to int64, data []byte) {
 }
 
 // set the checksum of a block. Where plexes may differ since a crash, their checksums may, too: then it is written although it is
-// what was read from one of them.
+// what was read from one of them. So is 0, which a page that could not be read has, too.
 func (s *sums) set(b int64, sum uint32) {
 	s.m.sound(b*page, b*page+1)
 	p := s.pages[b/sumsPerPage]
-	if p.sums[b%sumsPerPage] == sum && !s.m.recovery.has(b*page>>s.m.shift) {
+	if p.load != nil { // the write has had the page since before it was checked again
+		bitmap(p.load.written[:]).set(b % sumsPerPage)
+	}
+	if p.sums[b%sumsPerPage] == sum && sum != 0 && !s.m.recovery.has(b*page>>s.m.shift) {
 		return
 	}
 	p.sums[b%sumsPerPage] = sum
@@ -295,6 +307,14 @@ func (p *sumPage) decode(b []byte, mirror ID) bool {
 		p.sums[i] = le.Uint32(b[32+4*i:])
 	}
 	return true
+}
+
+// compareAgain with a plex that comes into service, if it is not sure: it may be the one that is right.
+func (s *sums) compareAgain() {
+	s.compared = false
+	for _, p := range s.pages {
+		p.unchecked = s.unsure
+	}
 }
 
 // resize after the mirror has grown or shrunk: what is known beyond its end is not.

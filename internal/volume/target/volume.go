@@ -32,7 +32,8 @@ type Config struct {
 	// Event is told what only somebody outside can end, or wants to know. It is called within the loop and must not
 	// call the volume. Events() repeats those that still wait.
 	Event func(Event)
-	// Patience with a plex that does not answer although another one has. 0: 30 s.
+	// Patience with a plex that does not answer although another one has. 0: 28 s, so that the pause ends
+	// within 30 s, detach included.
 	Patience time.Duration
 	// Sums is shared by the volumes of a loop; nil: this one has 24 MiB of its own.
 	Sums *SumCache
@@ -147,7 +148,7 @@ func New(config Config) *Volume {
 		config.Sums = NewSumCache(24 << 20)
 	}
 	if config.Patience == 0 {
-		config.Patience = 30 * time.Second
+		config.Patience = 28 * time.Second
 	}
 	v := &Volume{core: core{Config: config}, held: true, heldSince: config.Loop.Now(), told: map[ID]bool{}}
 	v.limits.timer.Fire = v.admit

@@ -23,7 +23,8 @@ type write struct {
 	err      error
 	until    time.Duration
 	sent     time.Duration
-	asked    bool // for the rest of blocks of which it has a part
+	repairs  uint64 // of damaged blocks, which the maps must have before it is acknowledged
+	asked    bool   // for the rest of blocks of which it has a part
 	ends     [2]rest
 	next     *write
 }
@@ -133,6 +134,10 @@ func (w *write) resume() {
 				return
 			}
 		}
+		if w.from%page != 0 && m.damage.has(w.from) || w.to%page != 0 && m.damage.has(w.to) {
+			w.done(errRotten) // the same, where the rest was not read
+			return
+		}
 		w.stage = wantsDisks
 		fallthrough
 	case wantsDisks:
@@ -142,7 +147,14 @@ func (w *write) resume() {
 		}
 		w.send()
 	case wantsDetach:
-		w.done(nil)
+		switch {
+		case m.failing():
+			m.hold(w)
+		case m.maps.repairs.noted < w.repairs: // after a crash its blocks could count as damaged
+			m.wait(&m.maps.waiting, w)
+		default:
+			w.done(nil)
+		}
 	}
 }
 
@@ -168,6 +180,10 @@ func (w *write) send() {
 		return
 	}
 	m.used(w.first, w.last)
+	flags := w.user.Flags
+	if len(m.damage.within(w.from, w.to)) > 0 {
+		flags |= block.FUA // the maps forget the damage next
+	}
 	if cap(w.legs) < len(m.plexes) {
 		w.legs = make([]writeLeg, len(m.plexes))
 	}
@@ -179,7 +195,7 @@ func (w *write) send() {
 		w.legs = w.legs[:len(w.legs)+1]
 		l := &w.legs[len(w.legs)-1]
 		l.w, l.plex, l.Owner, l.Until = w, p, l, &w.until
-		l.Op, l.Flags, l.Offset, l.Length = w.user.Op, w.user.Flags, w.from, w.to-w.from
+		l.Op, l.Flags, l.Offset, l.Length = w.user.Op, flags, w.from, w.to-w.from
 		if w.user.Data != nil {
 			l.Data = w.user.Data[w.from-w.user.Offset : w.to-w.user.Offset : w.to-w.user.Offset]
 		}
@@ -237,12 +253,8 @@ func (w *write) settle() {
 	if w.missed == 0 {
 		m.copy.covered(w.from, w.to)
 	}
-	w.stage = wantsDetach
-	if m.failing() {
-		m.hold(w)
-		return
-	}
-	w.done(nil)
+	w.stage, w.repairs = wantsDetach, m.maps.repairs.made
+	w.resume()
 }
 
 // settle an operation that some plexes have done and others not: those have

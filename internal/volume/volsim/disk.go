@@ -69,7 +69,11 @@ const lookAgain = time.Millisecond
 // giveBack a request if its time has come, but not what the disk does with it.
 func (t *transfer) giveBack() {
 	d, r := t.disk, t.r
-	if t.given || r.Until == nil || *r.Until == 0 || *r.Until > d.loop.now {
+	if t.given || r.Until == nil || *r.Until == 0 {
+		return
+	}
+	silent := d.Hung && slices.ContainsFunc(d.flight, func(t *transfer) bool { return t.given })
+	if *r.Until > d.loop.now && !silent {
 		return
 	}
 	own := *r
