@@ -35,6 +35,7 @@ type Client struct {
 	phase       clientPhase
 	secure      bool // the server is a node of the cluster
 	fenced      bool
+	silent      bool // a request was given back, and none was answered since
 	known       bool // info and description are those of a former connection
 	info        block.Info
 	description string
@@ -51,6 +52,8 @@ type Client struct {
 	next, sending *batch
 	told          bool // Ready was called
 	gone          error
+	// cached counts answered writes without FUA, flushed those of them that a flush has covered.
+	cached, flushed uint64
 }
 
 type clientPhase uint8
@@ -70,6 +73,7 @@ type asked struct {
 	// at is the offset within the request up to which the server has done or is doing it; filled, the data that has come.
 	at, length int64
 	filled     int
+	covers     uint64 // writes before it
 }
 
 var (
@@ -199,7 +203,7 @@ func (c *Client) Overdue() bool {
 }
 
 func (c *Client) overdue(r *block.Request) bool {
-	return r.Until != nil && *r.Until != 0 && *r.Until <= c.Loop.Now()
+	return r.Until != nil && *r.Until != 0 && (*r.Until <= c.Loop.Now() || c.silent)
 }
 
 // GiveBack what is overdue. There is no connection; the others wait for the next one.
@@ -207,6 +211,7 @@ func (c *Client) GiveBack(err error) {
 	if c.phase != clientIdle {
 		panic("nbd: a client gives back what a connection may use")
 	}
+	c.silent = c.silent || c.Overdue()
 	r := c.waiting
 	for c.waiting, c.last = nil, nil; r != nil; {
 		next := r.Next
@@ -221,6 +226,9 @@ func (c *Client) GiveBack(err error) {
 
 // Fenced: the server has said that another one has the disk. It will say so to whatever is asked, as long as the connection lasts.
 func (c *Client) Fenced() bool { return c.fenced }
+
+// Unflushed: the server has acknowledged writes that it may still forget.
+func (c *Client) Unflushed() bool { return c.flushed < c.cached }
 
 // Busy: there are requests without an answer.
 func (c *Client) Busy() bool { return c.waiting != nil || len(c.free) < len(c.slots) }
@@ -273,7 +281,7 @@ func (c *Client) send() {
 		r.Next = nil
 		slot := c.free[len(c.free)-1]
 		c.free = c.free[:len(c.free)-1]
-		c.slots[slot] = asked{r: r, slot: slot}
+		c.slots[slot] = asked{r: r, slot: slot, covers: c.cached}
 		c.request(slot)
 	}
 }
@@ -414,7 +422,7 @@ func (c *Client) option(b []byte) (int, error) {
 	switch {
 	case kind == repAck:
 		return header, c.opened()
-	case kind == repUnknown:
+	case kind == repUnknown, kind == repShutdown:
 		return 0, fmt.Errorf("%w: %.200q", ErrUnknown, data)
 	case kind&repError != 0:
 		return 0, fmt.Errorf("%w: %.200q", ErrRefused, data)
@@ -483,6 +491,8 @@ func (c *Client) reply(b []byte) (int, error) {
 	switch {
 	case e == errShutdown && !c.secure: // it ends in order, and may be back soon. A node says so to whom it has fenced.
 		return 0, errors.New("the server shuts down")
+	case e == errUnsupported && a.r.Flags&block.Fast == 0: // a fault of the disk, which a mirror can do without
+		c.finish(a, fmt.Errorf("%w: the server does not support %s", block.ErrIO, a.r.Op))
 	case e != 0:
 		err := failed(e)
 		c.fenced = c.fenced || err == block.ErrFenced
@@ -525,8 +535,15 @@ func (c *Client) fill(n int) {
 
 func (c *Client) finish(a *asked, err error) {
 	r := a.r
+	switch {
+	case err != nil, r.Op == block.Read:
+	case r.Op == block.Flush:
+		c.flushed = max(c.flushed, a.covers)
+	case r.Flags&block.FUA == 0:
+		c.cached++
+	}
 	c.free = append(c.free, a.slot)
-	*a = asked{}
+	*a, c.silent = asked{}, false
 	c.Loop.Complete(r, err)
 	c.send()
 }

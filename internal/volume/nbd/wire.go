@@ -42,6 +42,7 @@ const (
 	repInvalid     = repError | 3
 	repTLSRequired = repError | 5
 	repUnknown     = repError | 6
+	repShutdown    = repError | 7
 	repExtended    = repError | 10
 
 	infoExport      = 0

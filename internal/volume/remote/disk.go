@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -45,7 +47,8 @@ type Disk struct {
 	// Of the loop.
 	stream             *ring.Stream
 	receiving, sending bool
-	ending             bool // the stream: what is on its way is still answered, and nothing else begins
+	ending             bool     // the stream: what is on its way is still answered, and nothing else begins
+	left               *os.File // the last connection, until its server has ended it
 	flush, patience    block.Timer
 	heard              time.Duration // when the server was last known to do something
 	begun, pause       time.Duration // of the connection; before the next one
@@ -89,13 +92,23 @@ func (d *Disk) Gone() bool { return d.ctx.Err() != nil }
 
 // Submit implements [block.Device].
 func (d *Disk) Submit(r *block.Request) {
-	if !d.client.Busy() {
+	if !d.awaited() {
 		d.heard = d.loop.Now()
 	}
+	d.watch()
+	d.client.Submit(r)
+}
+
+// awaited: requests wait for the server, or it has left with writes in its cache. A node says whether it was restarted
+// meanwhile (F4); of another server only the length of its absence tells.
+func (d *Disk) awaited() bool {
+	return d.client.Busy() || d.o.network != "" && d.stream == nil && d.client.Unflushed()
+}
+
+func (d *Disk) watch() {
 	if d.patience.Index == 0 {
 		d.loop.Set(&d.patience, min(d.heard+d.o.Patience, d.loop.Now()+lookEvery))
 	}
-	d.client.Submit(r)
 }
 
 // Info implements [block.Device].
@@ -103,10 +116,10 @@ func (d *Disk) Info() block.Info { return d.client.Info() }
 
 // look whether the server still does something.
 func (d *Disk) look() {
-	if !d.client.Busy() {
+	if !d.awaited() {
 		return
 	}
-	if d.o.network != "" && d.stream != nil {
+	if d.o.network != "" && (d.stream != nil || d.left != nil) {
 		d.heard = d.loop.Now() // it is slow, as disks may be: of a dead one the socket tells
 	}
 	if d.client.Overdue() {
@@ -125,11 +138,30 @@ func (d *Disk) look() {
 // giveBack what somebody has waited for long enough: its memory is free when the connection has ended. What has no other copy is asked again on
 // the next one.
 func (d *Disk) giveBack() {
-	if d.stream != nil {
+	switch {
+	case d.stream == nil:
+		d.client.GiveBack(fmt.Errorf("%w: %v does not answer", block.ErrGone, d.o.Addresses))
+	case d.o.network == "":
 		d.hangUp() // Closed goes on
-		return
+	default:
+		d.ending = true
+		d.stream.Leave(func(socket int) {
+			_ = unix.SetNonblock(socket, true) // so that Close ends a read
+			d.left = os.NewFile(uintptr(socket), d.o.Name)
+		})
 	}
-	d.client.GiveBack(fmt.Errorf("%w: %v does not answer", block.ErrGone, d.o.Addresses))
+}
+
+// outwait the last connection, and connect again. A node orders its connections itself (N6). Another server may still
+// carry out an old write, on top of a newer one, until it has closed the connection that brought it.
+func (d *Disk) outwait(left *os.File) {
+	stop := context.AfterFunc(d.ctx, func() { _ = left.Close() })
+	_, _ = io.Copy(io.Discard, left) // an error is an end, too
+	stop()
+	_ = left.Close()
+	if d.loop.Do(func() { d.left, d.heard = nil, d.loop.Now() }) == nil && d.ctx.Err() == nil {
+		d.connect(0)
+	}
 }
 
 // fail what is asked, until the server is there again.
@@ -243,6 +275,8 @@ func (d *Disk) negotiated(err error) {
 	switch {
 	case errors.Is(err, nbd.ErrUnknown) && d.opened == nil:
 		return // it has just started, and has the disk soon
+	case errors.Is(err, nbd.ErrRefused) && d.o.network != "": // only nodes fence: a mirror goes on without this disk
+		err = fmt.Errorf("%w: %w", block.ErrGone, err)
 	case errors.Is(err, nbd.ErrRefused):
 		err = fmt.Errorf("%w: %w", block.ErrFenced, err)
 	}
@@ -323,6 +357,9 @@ func (d *Disk) Closed() {
 	if d.o.network != "" {
 		d.heard = d.loop.Now()
 	}
+	if d.left != nil {
+		go d.outwait(d.left)
+	}
 	switch {
 	case d.closed != nil:
 		d.end()
@@ -330,10 +367,11 @@ func (d *Disk) Closed() {
 	case d.over != nil:
 		d.fail(d.over)
 	}
+	d.watch()
 	if d.pause = min(max(2*d.pause, pauseFirst), pauseMost); d.loop.Now()-d.begun > pauseMost {
 		d.pause = 0 // it was of use
 	}
-	if d.ctx.Err() == nil {
+	if d.ctx.Err() == nil && d.left == nil {
 		go d.connect(d.pause)
 	}
 }
