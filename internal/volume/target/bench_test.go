@@ -18,8 +18,6 @@ type timed struct {
 	latency  time.Duration
 	perByte  float64 // ns
 	flush    time.Duration
-	writes   int
-	flushes  int
 	free     []*delay
 }
 
@@ -41,11 +39,6 @@ func (d *timed) Submit(r *block.Request) {
 	took := d.latency + time.Duration(float64(r.Length)*d.perByte)
 	if r.Op == block.Flush || r.Flags&block.FUA != 0 {
 		took += d.flush
-	}
-	if r.Op == block.Flush {
-		d.flushes++
-	} else if r.Op == block.Write {
-		d.writes++
 	}
 	at := max(d.channels[first], d.loop.Now()) + took
 	d.channels[first] = at
@@ -94,32 +87,30 @@ func (t *thought) Completed(*block.Request) {
 	w.v.Submit(&w.Request)
 }
 
-// throughput of random writes at a depth, per second of virtual time.
-func throughput(tb testing.TB, maps, sums bool, depth, channels int) float64 {
-	const regions, size = 65536, 65536 * 65536
+// timedMirror of so many regions of 64 KiB, all of them written before.
+func timedMirror(tb testing.TB, regions int64, bare bool) (*Volume, *volsim.Loop) {
+	size := regions * region
 	loop := volsim.NewLoop(0)
 	disks := map[ID]block.Device{}
 	v := New(Config{Loop: loop, Event: func(Event) {}, Disk: func(id ID) block.Device {
 		if disks[id] == nil {
-			disks[id] = &timed{loop: loop, size: 2 * size, channels: make([]time.Duration, channels), latency: 80 * time.Microsecond, perByte: 0.5, flush: 100 * time.Microsecond}
+			disks[id] = &timed{loop: loop, size: 2 * size, channels: make([]time.Duration, 8), latency: 80 * time.Microsecond, perByte: 0.5, flush: 100 * time.Microsecond}
 		}
 		return disks[id]
 	}})
 	id := ID{15: 1}
-	m := &tablepb.Mirror{Id: id[:], Region: size / regions}
+	m := &tablepb.Mirror{Id: id[:], Region: region}
 	for i := range 2 {
 		p := &tablepb.Plex{Number: uint32(i), State: tablepb.PlexState_PLEX_STATE_ACTIVE, Data: extentOf(i, 0, size)}
-		if maps {
-			p.Map = extentOf(i, size, MapLength(size, size/regions))
-		}
-		if sums {
+		if !bare {
+			p.Map = extentOf(i, size, MapLength(size, region))
 			m.Checksums = true
 			p.Sums = extentOf(i, size+size/2, SumsLength(size))
 		}
 		m.Plexes = append(m.Plexes, p)
 	}
-	if !maps {
-		v.DirtyRegions = regions
+	if bare {
+		v.DirtyRegions = 2 * int(regions)
 	}
 	table := tableOf(&tablepb.Target{Length: size, Kind: &tablepb.Target_Mirror{Mirror: m}})
 	table.BlockSize = 4096
@@ -130,27 +121,73 @@ func throughput(tb testing.TB, maps, sums bool, depth, channels int) float64 {
 	})
 	loop.RunFor(time.Second)
 	v.Resume(false)
+	clear(v.mirrors[0].unwritten)
+	clear(v.mirrors[0].recovery)
+	return v, loop
+}
+
+// throughput of random writes over 16 times the usual budget, per second of virtual time, after so many writes.
+func throughput(tb testing.TB, bare bool, depth, after int) float64 {
+	v, loop := timedMirror(tb, 65536, bare)
 	done, r := 0, rand.New(rand.NewPCG(1, 1))
-	cpu := &timed{loop: loop, channels: make([]time.Duration, 1), latency: 20 * time.Microsecond}
+	cpu := &timed{loop: loop, channels: make([]time.Duration, 1), latency: 5 * time.Microsecond}
 	for range depth {
 		w := &writer{v: v, rand: r, cpu: cpu, done: &done}
 		w.Op, w.Length, w.Data, w.Owner = block.Write, 4096, make([]byte, 4096), w
 		w.Completed(nil)
 	}
-	loop.RunFor(500 * time.Millisecond)
+	loop.RunUntil(func() bool { return done >= after }, time.Minute)
 	done = 0
 	loop.RunFor(time.Second)
-	d := disks[diskID(0)].(*timed)
-	tb.Logf("maps %t, sums %t, depth %d: %d writes a second; disk a: %d writes, %d flushes in all", maps, sums, depth, done, d.writes, d.flushes)
 	return float64(done)
 }
 
-// TestCostOfTheMap: random writes over 16 times more regions than may be dirty keep
-// 85 % of their throughput, with map and checksums, at 50,000 requests a second.
+// TestCostOfTheMap: random writes that wait for the disks keep 85 % of their throughput with maps and checksums.
 func TestCostOfTheMap(t *testing.T) {
-	without, with := throughput(t, false, false, 32, 8), throughput(t, true, true, 32, 8)
-	if with < 0.85*without {
-		t.Errorf("%.0f writes a second with map and checksums, %.0f without", with, without)
+	for _, depth := range []int{1, 32} {
+		without, with := throughput(t, true, depth, 6000), throughput(t, false, depth, 6000)
+		if with < 0.85*without {
+			t.Errorf("depth %d: %.0f writes a second with map and checksums, %.0f without", depth, with, without)
+		}
+	}
+}
+
+// TestBudget of dirty regions: only the load that gains from a wide one gets it, and only while it lasts.
+func TestBudget(t *testing.T) {
+	const usual, most, regions = 4096, 4096 + 65536, 1 << 18
+	r := rand.New(rand.NewPCG(1, 1))
+	for name, c := range map[string]struct {
+		region func(i int64) int64
+		pause  time.Duration
+		most   int
+		wide   bool // in the end
+	}{
+		"random":        {func(int64) int64 { return r.Int64N(20480) }, 0, 20480, true},
+		"in order":      {func(i int64) int64 { return i }, 0, usual, false},
+		"slow":          {func(int64) int64 { return r.Int64N(20480) }, 2 * time.Millisecond, usual, false},
+		"too far apart": {func(int64) int64 { return r.Int64N(regions) }, 0, usual, false},
+		"outgrown":      {func(i int64) int64 { return r.Int64N(min(20480+i/6000*regions, regions)) }, 0, most, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v, loop := timedMirror(t, regions, false)
+			b, d, data := &bench{t: t, loop: loop, volume: v}, &v.mirrors[0].dirty, make([]byte, page)
+			for i := range int64(16000) {
+				b.must(block.Write, c.region(i)*region, data)
+				if loop.RunFor(c.pause); d.used > c.most {
+					t.Fatalf("%d regions are dirty after %d writes", d.used, i)
+				}
+			}
+			if d.used > usual != c.wide {
+				t.Errorf("%d regions are dirty", d.used)
+			}
+			for range 124 { // a light load does not keep it wide
+				b.must(block.Write, 0, data)
+				loop.RunFor(time.Second / 2)
+			}
+			if loop.RunFor(2 * idle); d.used != 0 {
+				t.Errorf("%d regions are dirty a minute later", d.used)
+			}
+		})
 	}
 }
 

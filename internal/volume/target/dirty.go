@@ -10,8 +10,10 @@ import (
 // number is bounded: it is what a crash costs. A region stays dirty for a while
 // after its last write, so that the next one there needs no write of the map.
 type dirty struct {
-	m      *mirror
-	limit  int     // how many there may be
+	m     *mirror
+	usual int // how many there may be, unless writes spread
+	spread
+	zones  bitmap  // room for fits
 	slotOf []int32 // of each region, 1 + its slot; 0: clean
 	slots  []slot  // enough for all regions, or for the limit
 	unused []int32
@@ -26,6 +28,7 @@ type dirty struct {
 	leaving        []int32 // what the image on its way leaves out
 	timer          block.Timer
 	lastWrite      time.Duration
+	lastStamp      uint64
 }
 
 type slot struct {
@@ -42,8 +45,8 @@ const none = -1
 // idle is how long nothing is written until everything is cleaned.
 const idle = time.Second
 
-func (d *dirty) init(m *mirror, limit int) {
-	d.m, d.limit = m, limit
+func (d *dirty) init(m *mirror, usual int) {
+	d.m, d.usual = m, usual
 	d.oldest, d.newest = none, none
 	d.epoch = 1
 	d.timer.Fire = d.tick
@@ -58,25 +61,37 @@ func (d *dirty) take(first, last int64) bool {
 			want++
 		}
 	}
-	if want > len(d.unused) {
+	if want > 0 && d.used+want > d.limit() {
 		return false
+	}
+	if d.used == 0 {
+		d.spread = spread{since: d.m.core.Loop.Now()}
 	}
 	for r := first; r <= last; r++ {
 		i := d.slotOf[r] - 1
 		if i < 0 {
-			i = d.unused[len(d.unused)-1]
-			d.unused = d.unused[:len(d.unused)-1]
-			d.used++
-			d.slotOf[r] = i + 1
-			d.slots[i] = slot{region: r, older: none, newer: none}
-			d.m.maps.pending = append(d.m.maps.pending, uint32(r))
+			i = d.add(r)
 		} else {
 			d.unlink(i)
 		}
 		d.link(i)
 		d.slots[i].writes++
 	}
+	if want > 0 {
+		d.missed(first)
+	}
 	return true
+}
+
+// add a clean region, which is logged next. It returns its slot.
+func (d *dirty) add(region int64) int32 {
+	i := d.unused[len(d.unused)-1]
+	d.unused = d.unused[:len(d.unused)-1]
+	d.used++
+	d.slotOf[region] = i + 1
+	d.slots[i] = slot{region: region, older: none, newer: none}
+	d.m.maps.pending = append(d.m.maps.pending, uint32(region))
+	return i
 }
 
 func (d *dirty) link(i int32) {
@@ -121,7 +136,7 @@ func (d *dirty) put(first, last int64) {
 		s.writes--
 		s.stamp = d.epoch
 	}
-	d.lastWrite = d.m.core.Loop.Now()
+	d.lastWrite, d.lastStamp = d.m.core.Loop.Now(), d.epoch
 	if d.timer.Index == 0 {
 		d.m.core.Loop.Set(&d.timer, d.lastWrite+idle)
 	}
@@ -147,7 +162,7 @@ func (d *dirty) beside(b bitmap) (n int64) {
 	return n
 }
 
-func (d *dirty) pressed() bool { return d.wanting.any() || d.limit-d.used < d.limit/8 }
+func (d *dirty) pressed() bool { return d.wanting.any() || d.limit()-d.used < d.usual/8 }
 
 func (d *dirty) quiet() bool { return d.m.core.Loop.Now() >= d.lastWrite+idle }
 
@@ -155,8 +170,10 @@ func (d *dirty) tick() {
 	if d.used == 0 {
 		return
 	}
-	if d.quiet() {
+	if d.sweepDue() || d.quiet() && (!d.wide || d.lastStamp >= d.flushed) {
 		d.clean()
+	}
+	if d.quiet() {
 		d.m.core.Loop.Set(&d.timer, d.m.core.Loop.Now()+idle)
 	} else {
 		d.m.core.Loop.Set(&d.timer, d.lastWrite+idle)
@@ -167,6 +184,10 @@ func (d *dirty) tick() {
 // forgotten afterwards (M5).
 func (d *dirty) clean() {
 	if d.cleaning || d.m.suspended || d.m.failing() || d.used == 0 {
+		return
+	}
+	if d.pressed() && d.m.maps.closing == nil && d.adapt() {
+		d.wanting.resume()
 		return
 	}
 	d.cleaning = true
@@ -185,13 +206,10 @@ func (d *dirty) flushEnded(err error) {
 		return
 	}
 	d.m.copy.durable()
-	keep := d.limit / 2
-	if d.quiet() || d.m.maps.closing != nil {
-		keep = 0
-	}
+	before, keep := d.forgettable()
 	d.leaving = d.leaving[:0]
 	for i := d.oldest; i != none && d.used-len(d.leaving) > keep; i = d.slots[i].newer {
-		if s := &d.slots[i]; s.writes == 0 && s.stamp < d.flushed {
+		if s := &d.slots[i]; s.writes == 0 && s.stamp < before {
 			s.leaving = true
 			d.leaving = append(d.leaving, i)
 		}
@@ -248,6 +266,7 @@ func (d *dirty) cleaned() {
 	}
 	if len(d.leaving) > 0 { // else the image was not this cycle's
 		d.leaving, d.cleaning = d.leaving[:0], false
+		d.wide = d.wide && d.used > d.usual/2
 	}
 	d.resume()
 }
@@ -273,8 +292,13 @@ func (d *dirty) resize(regions int64) {
 	}
 	slotOf := make([]int32, regions)
 	copy(slotOf, d.slotOf)
-	d.slotOf = slotOf
-	if more := int(min(int64(d.limit), regions)) - len(d.slots); more > 0 {
+	d.slotOf, d.zones = slotOf, newBitmap(regions/d.zone()+1)
+	d.grow()
+}
+
+// grow the slots to what the budget needs.
+func (d *dirty) grow() {
+	if more := min(d.limit(), len(d.slotOf)) - len(d.slots); more > 0 {
 		for i := len(d.slots) + more - 1; i >= len(d.slots); i-- {
 			d.unused = append(d.unused, int32(i))
 		}

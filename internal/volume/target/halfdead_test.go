@@ -94,3 +94,18 @@ func TestStartWithADiskThatRefusesWrites(t *testing.T) {
 	b.loop.RunFor(time.Minute)
 	b.alone(t, table, 1, want)
 }
+
+// TestForgottenAfterARestart: the disk forgets what the last process had acknowledged, and the user's next flush says so.
+func TestForgottenAfterARestart(t *testing.T) {
+	b, table := mirrorBench(t)
+	table = next(table, active, detached)
+	b.load(table)
+	b.must(block.Write, 0, pattern(page, 9))
+	b.crash(false)
+	b.disk(0).fails(flushes)
+	b.load(table)
+	b.loop.RunFor(time.Second)
+	if b.disk(0).fails(nil); b.do(block.Flush, 0, 0, nil) == nil {
+		t.Error("the flush succeeds")
+	}
+}

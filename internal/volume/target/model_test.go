@@ -18,6 +18,8 @@ type model struct {
 	// forgot is when the only disk has forgotten something.
 	forgot  int
 	reading []int // when reads in flight began: they may still find what was there then
+	// past is the blocks as they were when the disk first forgot something during such a read.
+	past map[int][]history
 }
 
 // history of a block: writes of which one is the last.
@@ -38,7 +40,7 @@ type version struct {
 }
 
 func newModel(blocks int) *model {
-	m := &model{blocks: make([]history, blocks), clock: 1}
+	m := &model{blocks: make([]history, blocks), clock: 1, past: map[int][]history{}}
 	for i := range m.blocks {
 		m.blocks[i] = history{{wild: true, begun: 0, ended: 1, ok: true, fua: true, media: true}}
 	}
@@ -124,6 +126,11 @@ func (m *model) crash(power bool) {
 func (m *model) forget() (owed bool) {
 	now := m.tick()
 	m.forgot = now
+	for _, begun := range m.reading {
+		if m.past[begun] == nil {
+			m.past[begun] = slices.Clone(m.blocks)
+		}
+	}
 	for i, h := range m.blocks {
 		var next history
 		for _, v := range h {
@@ -154,6 +161,7 @@ func (m *model) ask() int {
 
 // answered, whatever it was.
 func (m *model) answered(begun int) {
+	delete(m.past, begun)
 	if i := slices.Index(m.reading, begun); i >= 0 {
 		m.reading = slices.Delete(m.reading, i, i+1)
 	}
@@ -177,14 +185,21 @@ func (m *model) read(first, begun int, data []byte, blockSize int) error {
 	return nil
 }
 
-func (m *model) see(i, begun, now int, value uint64) error {
-	h := m.blocks[i]
-	// It may be any version that no other had replaced when the read began.
-	j := slices.IndexFunc(h, func(v version) bool {
+// find what a read has seen: any version that no other had replaced when it began. -1: none.
+func (h history) find(begun int, value uint64) int {
+	return slices.IndexFunc(h, func(v version) bool {
 		return (v.wild || v.value == value) && !slices.ContainsFunc(h, func(w version) bool {
 			return w.ok && v.ended != 0 && w.begun > v.ended && w.ended != 0 && w.ended < begun
 		})
 	})
+}
+
+func (m *model) see(i, begun, now int, value uint64) error {
+	h := m.blocks[i]
+	if past := m.past[begun]; past != nil && past[i].find(begun, value) >= 0 {
+		return nil
+	}
+	j := h.find(begun, value)
 	if j < 0 {
 		return fmt.Errorf("block %d reads %x; it may be %+v", i, value, h)
 	}

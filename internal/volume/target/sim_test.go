@@ -217,6 +217,9 @@ func (w *world) boot() {
 		}
 		return nil
 	}})
+	if w.seed%7 < 4 { // some budgets hold the whole load, some are outgrown
+		w.volume.SpreadRegions, w.volume.sweep = 24+12*int(w.seed%7), 20*time.Millisecond
+	}
 	if w.size == wide {
 		w.volume.Sums.limit = 1
 	}
@@ -464,6 +467,7 @@ func (w *world) crash(power bool) {
 	// one that was decided.
 	forgot := false
 	for _, m := range w.volume.mirrors {
+		w.seen[fmt.Sprintf("crash.spread.%t", m.dirty.wide)]++
 		unreadable := slices.ContainsFunc(w.trouble, func(t trouble) bool { return t.reads > 0 })
 		failing := slices.ContainsFunc(w.table.Root.GetMirror().Plexes, func(p *tablepb.Plex) bool {
 			return p.State == tablepb.PlexState_PLEX_STATE_ACTIVE && m.missing[p.Number] != nil
@@ -635,12 +639,14 @@ func TestMirrorUnderChaos(t *testing.T) {
 		return
 	}
 	seen := map[string]int{}
-	for seed := range fixedseed.Seeds(*seedsFlag) {
-		simulate(t, seed, false, seen)
+	// The first ones have a returning plex with old checksums, and a read while the only disk forgets.
+	for _, seed := range slices.AppendSeq([]uint64{260, 396}, fixedseed.Seeds(*seedsFlag)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, false, seen) })
 	}
 	t.Log(seen)
 	for _, k := range []string{"crash.true", "crash.false", "target.PlexFailed", "target.PlexReady", "target.Healed", "fault.read", "fault.write", "fault.flush", "ok.flush", "hang",
-		"start.away", "start.returning", "start.new", "start.reused", "start.old", "forgotten", "scrub", "start.upgrade"} {
+		"start.away", "start.returning", "start.new", "start.reused", "start.old", "forgotten", "scrub", "start.upgrade",
+		"crash.spread.true", "crash.spread.false"} {
 		if seen[k] == 0 {
 			t.Errorf("%s has never happened: the simulation proves nothing about it", k)
 		}

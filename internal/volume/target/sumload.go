@@ -19,7 +19,8 @@ type sumLoad struct {
 	damaged bool // somewhere: it is written again
 	found   bool // the page has the first answer
 
-	// While it is not sure: all answers, whether one could not be read, and the blocks that were written meanwhile.
+	// While it is not sure: all answers, and the blocks that were written meanwhile. blind: an answer that matters
+	// is missing, so only what the data confirm counts.
 	said    []sumSaid
 	blind   bool
 	written [(sumsPerPage + 63) / 64]uint64
@@ -99,6 +100,7 @@ func (l *sumLoad) Completed(*block.Request) {
 			l.end()
 			return
 		}
+		l.blind = l.blind || !l.found && m.summed&bit == 0
 		l.found, l.said = true, append(l.said, *into.sums)
 	}
 	l.blind = l.blind || l.s.unsure && l.plex.inService() && (l.Err != nil || l.s.unread&bit != 0)

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -41,6 +42,8 @@ type Config struct {
 	Epoch time.Duration
 	// DirtyRegions is how many regions of one mirror may be dirty at a time: what a crash costs. 0: 4,096.
 	DirtyRegions int
+	// SpreadRegions is how many more may be dirty while fast random writes need them. If both are 0: 65,536.
+	SpreadRegions int
 }
 
 // core is what the targets of one volume share.
@@ -51,6 +54,7 @@ type core struct {
 	busy   int
 	idle   func() // called once when busy is zero
 	splits *split
+	sweep  time.Duration // see spread
 	// changes that were acknowledged so far, and how many of them users have asked to be durable. lapse is what the next one who
 	// asks is told.
 	changes, flushed uint64
@@ -142,7 +146,7 @@ func (q *line) pop() *op {
 // New volume without a table: it holds what it is asked until it has one.
 func New(config Config) *Volume {
 	if config.DirtyRegions == 0 {
-		config.DirtyRegions = 4096
+		config.DirtyRegions, config.SpreadRegions = 4096, cmp.Or(config.SpreadRegions, 65536)
 	}
 	if config.Sums == nil {
 		config.Sums = NewSumCache(24 << 20)
@@ -150,7 +154,8 @@ func New(config Config) *Volume {
 	if config.Patience == 0 {
 		config.Patience = 28 * time.Second
 	}
-	v := &Volume{core: core{Config: config}, held: true, heldSince: config.Loop.Now(), told: map[ID]bool{}}
+	v := &Volume{core: core{Config: config, sweep: usualSweep}, told: map[ID]bool{}}
+	v.hold()
 	v.limits.timer.Fire = v.admit
 	return v
 }

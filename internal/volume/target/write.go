@@ -87,7 +87,7 @@ func (w *write) piece(from int64) {
 }
 
 // most regions that one request may span.
-func (m *mirror) most() int64 { return int64(m.dirty.limit) / 4 }
+func (m *mirror) most() int64 { return int64(m.dirty.usual) / 4 }
 
 func (w *write) locked() {
 	w.stage = wantsSlots

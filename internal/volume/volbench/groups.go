@@ -47,10 +47,11 @@ func groups(o options) []group {
 			{"qemu-nbd native", qemu("native")},
 			{"qemu-nbd io_uring", qemu("io_uring")},
 		}},
-		{name: "mirror", files: 8, fresh: true, servers: []server{
+		{name: "mirror", files: 10, fresh: true, servers: []server{
 			{"holdfast", own("mirror")},
 			{"holdfast without sums", own("mirror without sums")},
 			{"holdfast without sums and maps", own("mirror without maps")},
+			{"holdfast with regions of 1 MiB", own("usual mirror")},
 			{"qemu-nbd quorum", []string{"qemu-nbd", "--cache=none", "-t", "-e", "8", "-k", "SOCKET", quorum("FILE2", "FILE3")}},
 		}},
 		{name: "device", fresh: true, servers: []server{

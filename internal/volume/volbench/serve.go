@@ -36,6 +36,8 @@ func serveUntil(ctx context.Context, kind, socket string, o options, profile str
 		device, err = loop.Open(ctx, filepath.Join(o.dir, "file-0.img"), ring.DiskOptions{})
 	case "mirror":
 		device, err = mirror(ctx, loop, o, mirrorOptions{first: 0, maps: true, sums: true, region: small})
+	case "usual mirror":
+		device, err = mirror(ctx, loop, o, mirrorOptions{first: 8, maps: true, sums: true, region: usual})
 	case "mirror without sums":
 		device, err = mirror(ctx, loop, o, mirrorOptions{first: 4, maps: true, region: small})
 	case "mirror without maps":
