@@ -39,7 +39,7 @@ func replace(path string, content []byte, mode fs.FileMode, sync func(*os.File) 
 	return nil
 }
 
-// Rename gives a file another name in the same directory, durably. The caller has synced its content.
+// Rename renames a file and makes the new name durable. The caller has synced its content.
 func Rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err

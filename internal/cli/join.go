@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -176,12 +175,16 @@ func joinFailure(err error) error {
 		f = &failure{code: errcode.Usage, message: err.Error(), next: "holdfast node token NODE on a member makes one"}
 	case errors.Is(err, peer.ErrRefused):
 		f = &failure{code: errcode.Conflict, message: err.Error()}
+	case errors.Is(err, errTokenSpent):
+		f.message, f.next = err.Error(), "fix that, and make a new token with holdfast node token NODE on a member"
 	case errors.Is(err, errNotEmpty):
 		f = &failure{code: errcode.Conflict, message: err.Error(),
 			next: "if this machine has left its cluster, move the directory aside and retry"}
 	}
 	return f
 }
+
+var errTokenSpent = errors.New("the token is used up, but the state directory could not be written")
 
 var errNotEmpty = errors.New("is not empty: this machine may be a node already; nothing was changed")
 
@@ -191,7 +194,7 @@ func JoinCluster(ctx context.Context, token, stateDir string) (node, cluster str
 	if err != nil {
 		return "", "", err
 	}
-	if list, err := os.ReadDir(stateDir); err == nil && len(list) > 0 {
+	if identity.Occupied(stateDir) {
 		return "", "", fmt.Errorf("%s %w", stateDir, errNotEmpty)
 	}
 	applicant, err := identity.NewApplicant()
@@ -208,8 +211,7 @@ func JoinCluster(ctx context.Context, token, stateDir string) (node, cluster str
 		Key: identity.Key{Generation: r.GetHeartbeatKeyGeneration(), Secret: r.GetHeartbeatKey()}, Nodes: r.GetNodes(), GuardIncarnation: r.GetGuardIncarnation(),
 	})
 	if err != nil {
-		return "", "",
-			fmt.Errorf("the token is used up, but the state directory could not be written: %w; fix that and make a new token", err)
+		return "", "", fmt.Errorf("%w: %w", errTokenSpent, err)
 	}
 	return r.GetNode(), r.GetClusterName(), nil
 }

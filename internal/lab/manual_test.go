@@ -53,7 +53,8 @@ func TestManual(t *testing.T) {
 					t.Logf("%s: %s", page, step.line)
 					r.follow(step)
 				}
-				r.await(settled(nil)) // every page leaves the services running
+				_, err = r.AwaitStatus(r.ctx, settled(nil)) // every page leaves the services running
+				r.must(err)
 			}
 		})
 	}
@@ -118,9 +119,24 @@ func newReader(t *testing.T, o Options) *reader {
 	return r
 }
 
+// await waits until nothing is missing as each running node sees it: the next command may go to any of them.
 func (r *reader) await(missing func(*v1.StatusResponse) string) {
-	_, err := r.AwaitStatus(r.ctx, missing)
-	r.must(err)
+	for _, node := range r.Nodes() {
+		if state, _ := r.State(node); state != Running {
+			continue
+		}
+		c, err := r.Client(node)
+		r.must(err)
+		for {
+			s, err := c.Status(r.ctx)
+			if err == nil && missing(s) == "" {
+				break
+			}
+			if pause(r.ctx, 20*time.Millisecond) != nil {
+				r.t.Fatalf("%s has not settled: %v, %s", node, err, s.GetVerdict())
+			}
+		}
+	}
 }
 
 func (r *reader) follow(step manualStep) {
@@ -172,12 +188,12 @@ func (r *reader) breakNode(step string) {
 				return node + " is not proven to have stopped"
 			}
 		}
-		return ""
+		return settled(nil)(s)
 	})
 	p, err := r.rec.Plan.node(node)
 	r.must(err)
 	r.must(os.RemoveAll(p.StateDir()))
-	r.must(os.Mkdir(p.StateDir(), 0o700))
+	r.must(os.MkdirAll(filepath.Join(p.StateDir(), "lost+found"), 0o700)) // a new file system, mounted there
 	r.must(r.Start(node))
 }
 

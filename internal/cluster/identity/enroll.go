@@ -91,7 +91,7 @@ func (a *Applicant) Write(dir string, e Enrolled) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist) { // only an empty one can be
+	if Occupied(dir) {
 		return fmt.Errorf("%s is not empty: this machine may be a node already; nothing was changed", dir)
 	}
 	files := map[string][]byte{
@@ -102,7 +102,11 @@ func (a *Applicant) Write(dir string, e Enrolled) error {
 	if more := e.Authority[len(firstPEM(e.Authority)):]; len(more) > 0 {
 		files[fileOldAuthority] = more // trusted, while they are being replaced
 	}
-	return writeDir(dir, files, func(tmp string) error {
+	write := writeDir
+	if err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist) {
+		write = fillDir
+	}
+	return write(dir, files, func(tmp string) error {
 		_, err := Load(tmp)
 		return err
 	})
