@@ -115,6 +115,23 @@ func Enroll(ctx context.Context, i *peerpb.Invitation, a *identity.Applicant) (*
 var errElsewhere = errors.New("no answer")
 
 func enrollAt(ctx context.Context, address string, i *peerpb.Invitation, a *identity.Applicant) (*peerpb.EnrollReply, error) {
+	r := &peerpb.EnrollRequest{Id: i.GetId(), Secret: i.GetSecret(), ProtocolMin: ProtocolMin, ProtocolMax: ProtocolMax}
+	reply, err := exchange(ctx, address, i, a, r)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetElsewhere() {
+		return nil, fmt.Errorf("%s: %w: %s", address, errElsewhere, reply.GetRefused())
+	}
+	if why := reply.GetRefused(); why != "" {
+		return nil, fmt.Errorf("%w: the member at %s says: %s", ErrRefused, address, why)
+	}
+	return reply, nil
+}
+
+// exchange sends one request to a member that proves to be of the invitation's cluster.
+func exchange(ctx context.Context, address string, i *peerpb.Invitation, a *identity.Applicant,
+	r *peerpb.EnrollRequest) (*peerpb.EnrollReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, enrollLimit+handshakeLimit)
 	defer cancel()
 	elsewhere := func(err error) error { return fmt.Errorf("%s: %w: %w", address, errElsewhere, err) }
@@ -131,19 +148,12 @@ func enrollAt(ctx context.Context, address string, i *peerpb.Invitation, a *iden
 	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, elsewhere(err)
 	}
-	r := &peerpb.EnrollRequest{Id: i.GetId(), Secret: i.GetSecret(), ProtocolMin: ProtocolMin, ProtocolMax: ProtocolMax}
 	if err := wire.WriteFrame(c, r); err != nil {
 		return nil, elsewhere(err)
 	}
 	reply := new(peerpb.EnrollReply)
 	if err := wire.ReadFrame(bufio.NewReader(c), reply, enrollMax); err != nil {
 		return nil, elsewhere(err)
-	}
-	if reply.GetElsewhere() {
-		return nil, elsewhere(errors.New(reply.GetRefused()))
-	}
-	if why := reply.GetRefused(); why != "" {
-		return nil, fmt.Errorf("%w: the member at %s says: %s", ErrRefused, address, why)
 	}
 	return reply, nil
 }

@@ -147,6 +147,9 @@ func (n *node) wiped() error {
 
 // enroll makes a machine a node, if it was invited.
 func (b *backend) enroll(ctx context.Context, own *x509.Certificate, r *peerpb.EnrollRequest) *peerpb.EnrollReply {
+	if r.GetProbe() != nil {
+		return &peerpb.EnrollReply{Probe: b.probe(ctx, r.GetProbe())}
+	}
 	reply, err := b.enrolled(ctx, own, r)
 	if err == nil {
 		return reply

@@ -676,11 +676,13 @@ func (x *Invitation) GetExpiresMs() int64 {
 // EnrollRequest is the one frame of a machine that wants to become a node. Its
 // certificate is its own work; the node's certificate is issued for the key in it.
 type EnrollRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Secret        []byte                 `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
-	ProtocolMin   uint32                 `protobuf:"varint,3,opt,name=protocol_min,json=protocolMin,proto3" json:"protocol_min,omitempty"`
-	ProtocolMax   uint32                 `protobuf:"varint,4,opt,name=protocol_max,json=protocolMax,proto3" json:"protocol_max,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Secret      []byte                 `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	ProtocolMin uint32                 `protobuf:"varint,3,opt,name=protocol_min,json=protocolMin,proto3" json:"protocol_min,omitempty"`
+	ProtocolMax uint32                 `protobuf:"varint,4,opt,name=protocol_max,json=protocolMax,proto3" json:"protocol_max,omitempty"`
+	// In place of all other fields. A release without probes sees no token, and so uses none up.
+	Probe         *Probe `protobuf:"bytes,5,opt,name=probe,proto3" json:"probe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -743,9 +745,160 @@ func (x *EnrollRequest) GetProtocolMax() uint32 {
 	return 0
 }
 
-// EnrollReply answers it, and the connection ends.
+func (x *EnrollRequest) GetProbe() *Probe {
+	if x != nil {
+		return x.Probe
+	}
+	return nil
+}
+
+// Probe checks the network of an invited machine, and changes nothing.
+type Probe struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Secret []byte                 `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	// 16 bytes that the member sends to the invited node's links over UDP. Empty: it tries no link.
+	Nonce         []byte `protobuf:"bytes,3,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Probe) Reset() {
+	*x = Probe{}
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Probe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Probe) ProtoMessage() {}
+
+func (x *Probe) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Probe.ProtoReflect.Descriptor instead.
+func (*Probe) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Probe) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Probe) GetSecret() []byte {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+func (x *Probe) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
+}
+
+type ProbeReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Not empty: the token is not good.
+	Refused string `protobuf:"bytes,1,opt,name=refused,proto3" json:"refused,omitempty"`
+	Member  string `protobuf:"bytes,2,opt,name=member,proto3" json:"member,omitempty"`
+	// The member's time of day.
+	TimeMs int64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// Of the invited node, "ip:port".
+	Links []string `protobuf:"bytes,4,rep,name=links,proto3" json:"links,omitempty"`
+	// TCP endpoints of the invited node that the member could not connect to.
+	Unreachable   []string `protobuf:"bytes,5,rep,name=unreachable,proto3" json:"unreachable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeReply) Reset() {
+	*x = ProbeReply{}
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeReply) ProtoMessage() {}
+
+func (x *ProbeReply) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeReply.ProtoReflect.Descriptor instead.
+func (*ProbeReply) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ProbeReply) GetRefused() string {
+	if x != nil {
+		return x.Refused
+	}
+	return ""
+}
+
+func (x *ProbeReply) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *ProbeReply) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *ProbeReply) GetLinks() []string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *ProbeReply) GetUnreachable() []string {
+	if x != nil {
+		return x.Unreachable
+	}
+	return nil
+}
+
+// EnrollReply answers an EnrollRequest, and the connection ends.
 type EnrollReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
+	// In place of all other fields.
+	Probe *ProbeReply `protobuf:"bytes,15,opt,name=probe,proto3" json:"probe,omitempty"`
 	// Not empty: refused.
 	Refused string `protobuf:"bytes,1,opt,name=refused,proto3" json:"refused,omitempty"`
 	// Refused by this member only: another one may do it.
@@ -772,7 +925,7 @@ type EnrollReply struct {
 
 func (x *EnrollReply) Reset() {
 	*x = EnrollReply{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[6]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -784,7 +937,7 @@ func (x *EnrollReply) String() string {
 func (*EnrollReply) ProtoMessage() {}
 
 func (x *EnrollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[6]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -797,7 +950,14 @@ func (x *EnrollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollReply.ProtoReflect.Descriptor instead.
 func (*EnrollReply) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *EnrollReply) GetProbe() *ProbeReply {
+	if x != nil {
+		return x.Probe
+	}
+	return nil
 }
 
 func (x *EnrollReply) GetRefused() string {
@@ -910,7 +1070,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[7]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +1082,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[7]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1095,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Suspicion) GetStatement() *statepb.Statement {
@@ -970,7 +1130,7 @@ type HeardAgain struct {
 
 func (x *HeardAgain) Reset() {
 	*x = HeardAgain{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[8]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1142,7 @@ func (x *HeardAgain) String() string {
 func (*HeardAgain) ProtoMessage() {}
 
 func (x *HeardAgain) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[8]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1155,7 @@ func (x *HeardAgain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeardAgain.ProtoReflect.Descriptor instead.
 func (*HeardAgain) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *HeardAgain) GetNode() string {
@@ -1024,7 +1184,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[9]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1196,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[9]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1209,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Proposal) GetCommand() []byte {
@@ -1077,7 +1237,7 @@ type ProposalResult struct {
 
 func (x *ProposalResult) Reset() {
 	*x = ProposalResult{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[10]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1089,7 +1249,7 @@ func (x *ProposalResult) String() string {
 func (*ProposalResult) ProtoMessage() {}
 
 func (x *ProposalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[10]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1102,7 +1262,7 @@ func (x *ProposalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResult.ProtoReflect.Descriptor instead.
 func (*ProposalResult) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ProposalResult) GetRequest() uint64 {
@@ -1138,7 +1298,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[11]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1150,7 +1310,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[11]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1163,7 +1323,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JoinRequest) GetGuardIncarnation() uint64 {
@@ -1212,7 +1372,7 @@ type StillKnown struct {
 
 func (x *StillKnown) Reset() {
 	*x = StillKnown{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[12]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1384,7 @@ func (x *StillKnown) String() string {
 func (*StillKnown) ProtoMessage() {}
 
 func (x *StillKnown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[12]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1397,7 @@ func (x *StillKnown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StillKnown.ProtoReflect.Descriptor instead.
 func (*StillKnown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StillKnown) GetRaftId() uint64 {
@@ -1260,7 +1420,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[13]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1432,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[13]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1445,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *JoinReply) GetRaftId() uint64 {
@@ -1322,7 +1482,7 @@ type NotMember struct {
 
 func (x *NotMember) Reset() {
 	*x = NotMember{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[14]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1494,7 @@ func (x *NotMember) String() string {
 func (*NotMember) ProtoMessage() {}
 
 func (x *NotMember) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[14]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1507,7 @@ func (x *NotMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotMember.ProtoReflect.Descriptor instead.
 func (*NotMember) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NotMember) GetRaftId() uint64 {
@@ -1384,7 +1544,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[15]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1396,7 +1556,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[15]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1409,7 +1569,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{15}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Applied) GetEpoch() uint64 {
@@ -1497,13 +1657,26 @@ const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\taddresses\x18\x05 \x03(\tR\taddresses\x12\x1c\n" +
 	"\tauthority\x18\x06 \x01(\fR\tauthority\x12\x1d\n" +
 	"\n" +
-	"expires_ms\x18\a \x01(\x03R\texpiresMs\"}\n" +
+	"expires_ms\x18\a \x01(\x03R\texpiresMs\"\xac\x01\n" +
 	"\rEnrollRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12!\n" +
 	"\fprotocol_min\x18\x03 \x01(\rR\vprotocolMin\x12!\n" +
-	"\fprotocol_max\x18\x04 \x01(\rR\vprotocolMax\"\xf3\x03\n" +
-	"\vEnrollReply\x12\x18\n" +
+	"\fprotocol_max\x18\x04 \x01(\rR\vprotocolMax\x12-\n" +
+	"\x05probe\x18\x05 \x01(\v2\x17.holdfast.peer.v1.ProbeR\x05probe\"E\n" +
+	"\x05Probe\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x14\n" +
+	"\x05nonce\x18\x03 \x01(\fR\x05nonce\"\x8f\x01\n" +
+	"\n" +
+	"ProbeReply\x12\x18\n" +
+	"\arefused\x18\x01 \x01(\tR\arefused\x12\x16\n" +
+	"\x06member\x18\x02 \x01(\tR\x06member\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12\x14\n" +
+	"\x05links\x18\x04 \x03(\tR\x05links\x12 \n" +
+	"\vunreachable\x18\x05 \x03(\tR\vunreachable\"\xa7\x04\n" +
+	"\vEnrollReply\x122\n" +
+	"\x05probe\x18\x0f \x01(\v2\x1c.holdfast.peer.v1.ProbeReplyR\x05probe\x12\x18\n" +
 	"\arefused\x18\x01 \x01(\tR\arefused\x12\x1c\n" +
 	"\telsewhere\x18\x0e \x01(\bR\telsewhere\x12!\n" +
 	"\fcluster_name\x18\x02 \x01(\tR\vclusterName\x12!\n" +
@@ -1575,7 +1748,7 @@ func file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_peer_peerpb_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_internal_cluster_peer_peerpb_peer_proto_goTypes = []any{
 	(SecretKind)(0),           // 0: holdfast.peer.v1.SecretKind
 	(*Message)(nil),           // 1: holdfast.peer.v1.Message
@@ -1584,39 +1757,43 @@ var file_internal_cluster_peer_peerpb_peer_proto_goTypes = []any{
 	(*SecretReply)(nil),       // 4: holdfast.peer.v1.SecretReply
 	(*Invitation)(nil),        // 5: holdfast.peer.v1.Invitation
 	(*EnrollRequest)(nil),     // 6: holdfast.peer.v1.EnrollRequest
-	(*EnrollReply)(nil),       // 7: holdfast.peer.v1.EnrollReply
-	(*Suspicion)(nil),         // 8: holdfast.peer.v1.Suspicion
-	(*HeardAgain)(nil),        // 9: holdfast.peer.v1.HeardAgain
-	(*Proposal)(nil),          // 10: holdfast.peer.v1.Proposal
-	(*ProposalResult)(nil),    // 11: holdfast.peer.v1.ProposalResult
-	(*JoinRequest)(nil),       // 12: holdfast.peer.v1.JoinRequest
-	(*StillKnown)(nil),        // 13: holdfast.peer.v1.StillKnown
-	(*JoinReply)(nil),         // 14: holdfast.peer.v1.JoinReply
-	(*NotMember)(nil),         // 15: holdfast.peer.v1.NotMember
-	(*Applied)(nil),           // 16: holdfast.peer.v1.Applied
-	(*statepb.Statement)(nil), // 17: holdfast.state.v1.Statement
+	(*Probe)(nil),             // 7: holdfast.peer.v1.Probe
+	(*ProbeReply)(nil),        // 8: holdfast.peer.v1.ProbeReply
+	(*EnrollReply)(nil),       // 9: holdfast.peer.v1.EnrollReply
+	(*Suspicion)(nil),         // 10: holdfast.peer.v1.Suspicion
+	(*HeardAgain)(nil),        // 11: holdfast.peer.v1.HeardAgain
+	(*Proposal)(nil),          // 12: holdfast.peer.v1.Proposal
+	(*ProposalResult)(nil),    // 13: holdfast.peer.v1.ProposalResult
+	(*JoinRequest)(nil),       // 14: holdfast.peer.v1.JoinRequest
+	(*StillKnown)(nil),        // 15: holdfast.peer.v1.StillKnown
+	(*JoinReply)(nil),         // 16: holdfast.peer.v1.JoinReply
+	(*NotMember)(nil),         // 17: holdfast.peer.v1.NotMember
+	(*Applied)(nil),           // 18: holdfast.peer.v1.Applied
+	(*statepb.Statement)(nil), // 19: holdfast.state.v1.Statement
 }
 var file_internal_cluster_peer_peerpb_peer_proto_depIdxs = []int32{
 	2,  // 0: holdfast.peer.v1.Message.hello:type_name -> holdfast.peer.v1.Hello
-	8,  // 1: holdfast.peer.v1.Message.suspicion:type_name -> holdfast.peer.v1.Suspicion
-	10, // 2: holdfast.peer.v1.Message.proposal:type_name -> holdfast.peer.v1.Proposal
-	11, // 3: holdfast.peer.v1.Message.proposal_result:type_name -> holdfast.peer.v1.ProposalResult
-	12, // 4: holdfast.peer.v1.Message.join_request:type_name -> holdfast.peer.v1.JoinRequest
-	14, // 5: holdfast.peer.v1.Message.join_reply:type_name -> holdfast.peer.v1.JoinReply
-	15, // 6: holdfast.peer.v1.Message.not_member:type_name -> holdfast.peer.v1.NotMember
-	9,  // 7: holdfast.peer.v1.Message.heard_again:type_name -> holdfast.peer.v1.HeardAgain
-	16, // 8: holdfast.peer.v1.Message.applied:type_name -> holdfast.peer.v1.Applied
-	13, // 9: holdfast.peer.v1.Message.still_known:type_name -> holdfast.peer.v1.StillKnown
+	10, // 1: holdfast.peer.v1.Message.suspicion:type_name -> holdfast.peer.v1.Suspicion
+	12, // 2: holdfast.peer.v1.Message.proposal:type_name -> holdfast.peer.v1.Proposal
+	13, // 3: holdfast.peer.v1.Message.proposal_result:type_name -> holdfast.peer.v1.ProposalResult
+	14, // 4: holdfast.peer.v1.Message.join_request:type_name -> holdfast.peer.v1.JoinRequest
+	16, // 5: holdfast.peer.v1.Message.join_reply:type_name -> holdfast.peer.v1.JoinReply
+	17, // 6: holdfast.peer.v1.Message.not_member:type_name -> holdfast.peer.v1.NotMember
+	11, // 7: holdfast.peer.v1.Message.heard_again:type_name -> holdfast.peer.v1.HeardAgain
+	18, // 8: holdfast.peer.v1.Message.applied:type_name -> holdfast.peer.v1.Applied
+	15, // 9: holdfast.peer.v1.Message.still_known:type_name -> holdfast.peer.v1.StillKnown
 	3,  // 10: holdfast.peer.v1.Message.secret_request:type_name -> holdfast.peer.v1.SecretRequest
 	4,  // 11: holdfast.peer.v1.Message.secret_reply:type_name -> holdfast.peer.v1.SecretReply
 	0,  // 12: holdfast.peer.v1.SecretRequest.kind:type_name -> holdfast.peer.v1.SecretKind
 	0,  // 13: holdfast.peer.v1.SecretReply.kind:type_name -> holdfast.peer.v1.SecretKind
-	17, // 14: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	7,  // 14: holdfast.peer.v1.EnrollRequest.probe:type_name -> holdfast.peer.v1.Probe
+	8,  // 15: holdfast.peer.v1.EnrollReply.probe:type_name -> holdfast.peer.v1.ProbeReply
+	19, // 16: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_peer_peerpb_peer_proto_init() }
@@ -1645,7 +1822,7 @@ func file_internal_cluster_peer_peerpb_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_peer_peerpb_peer_proto_rawDesc), len(file_internal_cluster_peer_peerpb_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
