@@ -1,15 +1,24 @@
-# Everything is a Go program: this file only gives the programs short names.
+# This file only gives programs short names.
 
 GO ?= go
 SEEDS ?= 200
 SEED ?=
 RUNS ?= 5
 VOLUMES ?=
+DESTDIR ?=
+FROM ?= all
 
 .PHONY: build demo demo-web demo-volume test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
+.PHONY: package install test-install test-upgrade tidy-check
 
 build: ## bin/holdfast
 	$(GO) build -trimpath -o bin/holdfast ./cmd/holdfast
+
+package: ## a .deb, an .rpm and a tar in dist/
+	GO=$(GO) packaging/build package dist
+
+install: ## the files of the packages, on this machine or below DESTDIR
+	GO=$(GO) packaging/build install "$(DESTDIR)"
 
 demo: build ## a database on a mirror over the disks of two nodes, and one loses its power; leaves the cluster to play with
 	./bin/holdfast lab demo
@@ -25,6 +34,20 @@ test: ## everything that must hold; as root nothing may be skipped
 
 test-vm: ## what needs a kernel of its own: reservations, resets by a watchdog; in QEMU, at most 10 minutes
 	$(GO) run ./internal/vmtest
+
+INSTALLTEST = $(GO) test -trimpath -tags machines -count=1 -v ./internal/installtest
+
+test-install: ## as root: the pages on install, set-up, a database and an upgrade, on three booted Debian systems
+	$(GO) run ./internal/testrun -only needs
+	$(INSTALLTEST) -timeout 20m
+
+test-upgrade: ## as root: upgrades under load, from the release and from each later format; or FROM="COMMIT ..."
+	$(GO) run ./internal/testrun -only needs
+	$(INSTALLTEST) -timeout 3h -run TestUpgrade -from "$(FROM)"
+
+tidy-check: ## go.mod is tidy, and has nothing that go install refuses
+	$(GO) mod tidy -diff
+	! grep -E '^(replace|exclude)' go.mod
 
 explore: ## fresh seeds for property tests and the simulator, which test runs with the same ones each time
 	$(GO) run ./internal/testrun -only explore -sim 10m

@@ -1,3 +1,5 @@
+//go:build !manual
+
 // Command holdfast is everything: the daemons of a node, the command line that
 // talks to them, and the lab. It only puts parts together; each part says in
 // its own package what it does.
@@ -8,14 +10,9 @@ import (
 	"os"
 	"os/signal"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-ha/holdfast/internal/arbiter/arbitercmd"
 	"github.com/holdfast-ha/holdfast/internal/cli"
-	"github.com/holdfast-ha/holdfast/internal/inspectcmd"
-	"github.com/holdfast-ha/holdfast/internal/lab"
-	"github.com/holdfast-ha/holdfast/internal/lockdiskcmd"
 )
 
 func main() {
@@ -24,9 +21,4 @@ func main() {
 	status := cli.Main(ctx, streams, os.Args[1:], commands()...)
 	stop()
 	os.Exit(status)
-}
-
-// commands are those beside the command line of a cluster.
-func commands() []*cobra.Command {
-	return append(daemons(), arbitercmd.Command(), lockdiskcmd.Command(), inspectcmd.Command(), lab.Command())
 }

@@ -109,6 +109,8 @@ var floors = []floor{
 		why: "bundled agents and configuration files describe what planner and runtime use"},
 	{packages: []string{"internal/setup", "internal/setup/..."},
 		why: "a response file is judged as a configuration is, with tokens, before anything is done", inside: true},
+	{packages: []string{"internal/upgrade", "internal/systemctl"},
+		why: "an upgrade is judged from answers of the API, and units are known by their names"},
 	{packages: []string{"internal/node/engine"},
 		why: "the engine joins the cores; it is a core itself"},
 	{packages: []string{"internal/api"},
@@ -131,6 +133,8 @@ var floors = []floor{
 		why: "the simulator runs every core; nothing runs the simulator", inside: true},
 	{packages: []string{"internal/vmtest", "internal/vmtest/..."},
 		why: "virtual machines run the tests of other packages as they are"},
+	{packages: []string{"internal/installtest"},
+		why: "booted machines get the packages as users do"},
 	{packages: []string{"cmd/holdfast"},
 		why: "the one binary holds everything"},
 }

@@ -5,7 +5,7 @@
 //	C1  results go to standard output, everything else to standard error
 //	C2  with -o json or yaml the first key is "schema", whose number is raised when a field changes its meaning or goes
 //	C3  an error says what to do next, if anything can be done
-//	C4  nothing is asked: a command does what its line says, or fails
+//	C4  only holdfast setup asks questions: every other command does what its line says, or fails
 //
 // The daemons and the lab are commands of the same binary; cmd/holdfast adds
 // them, so that this package needs to know none of them.
@@ -17,7 +17,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -86,8 +85,9 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
   holdfast apply -f cluster.yaml
   holdfast group switch web --to n2
   holdfast explain group web`,
-		SilenceUsage: true, SilenceErrors: true,
+		SilenceUsage: true, SilenceErrors: true, Version: longVersion(),
 	}
+	root.SetVersionTemplate("holdfast {{.Version}}\n")
 	grouped(root)
 	f := root.PersistentFlags()
 	f.StringVar(&a.api, "api", "", "API of a node: the path of its unix socket, or https://HOST:PORT (default $HOLDFAST_API, else "+defaultAPI+")")
@@ -104,6 +104,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 		a.diskCommand(), a.diskGroupCommand(), a.volumeCommand(), a.plexCommand(), a.volumeSetCommand(), a.taskCommand(), a.setupCommand(), a.versionCommand(),
 	)
 	root.AddCommand(a.fieldCommands()...)
+	root.AddCommand(a.upgradeCommand())
 	for _, c := range more {
 		strict(c)
 	}
@@ -253,34 +254,6 @@ func explain(err error) *failure {
 		return &failure{code: "", message: "interrupted"}
 	}
 	return &failure{message: strings.TrimSpace(err.Error())}
-}
-
-// Version of this binary.
-func Version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	v := info.Main.Version
-	if v == "" || v == "(devel)" {
-		v = "devel"
-		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-				v += "-" + s.Value[:12]
-			}
-		}
-	}
-	return v
-}
-
-func (a *app) versionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Short: "Print the version of this program", Args: args(0, 0),
-		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintln(a.Out, "holdfast "+Version())
-			return err
-		},
-	}
 }
 
 // Columns of a terminal; 0: f is none.

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,55 +18,84 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/setup"
 )
 
-func (a *app) setupCommand() *cobra.Command {
-	var file string
-	var example, check, noWait bool
-	c := &cobra.Command{
-		Use: "setup -r FILE", Short: "Set up this node unattended, as a response file says", Args: args(0, 0),
-		Long: `Set up this node unattended, as a response file says: make the cluster or join
-it, start the daemon, and on the first node apply a configuration, make tokens
-for the others, and add coordination points and users.
+// setupOptions are the flags of holdfast setup.
+type setupOptions struct {
+	file, join, preflight string
+	check, noWait         bool
+}
 
-All faults of the file are reported at once, and then nothing is changed. Each
-step sees whether it is done already, so the command can be interrupted and
-repeated at any time: it goes on where it ended.`,
-		Example: "  holdfast setup --example > n1.yaml\n  holdfast setup -r n1.yaml --check\n  holdfast setup -r n1.yaml",
+// guided: a person runs the command, and it makes the response file itself.
+func (o setupOptions) guided() bool { return o.file == "" }
+
+func (a *app) setupCommand() *cobra.Command {
+	var o setupOptions
+	var example bool
+	c := &cobra.Command{
+		Use: "setup [--join FILE | -r FILE]", Short: "Make a cluster on this machine, or join one", Args: args(0, 0),
+		Long: `Make a cluster on this machine, or join one. The node starts now and at boot.
+
+On the first machine, run it without options. It asks for names, addresses and
+a tie-breaker, checks the machine, shows its plan, and prints a token for each
+other machine. There, run it with --join.
+
+The answers become a response file, ` + savedResponse + `. With -r the
+command asks nothing, and can also apply a configuration and add users.
+
+Each step sees whether it is done already: after an interruption, run the
+command again.`,
+		Example: "  holdfast setup\n  holdfast setup --join -\n  holdfast setup --example > n1.yaml\n" +
+			"  holdfast setup -r n1.yaml --check\n  holdfast setup -r n1.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
-			case example && (file != "" || check):
+			case example && (o.file != "" || o.join != "" || o.check):
 				return usage("--example stands alone").hint(cmd)
 			case example:
 				_, err := fmt.Fprint(a.Out, setup.Example)
 				return err
-			case file == "":
-				return usage("name the response file with -r").hint(cmd)
+			case o.file != "" && o.join != "":
+				return usage("give either --join or -r").hint(cmd)
+			case !slices.Contains([]string{"", "stop", "warn", "skip"}, o.preflight):
+				return usage("--preflight %s: write stop, warn or skip", o.preflight)
+			case o.guided():
+				o.preflight = cmp.Or(o.preflight, "stop")
+				return a.guideSetup(cmd.Context(), o)
 			}
-			s, err := a.readSetup(cmd.Context(), file)
-			if err != nil {
-				return err
-			}
-			s.noWait = noWait
-			if check {
-				return s.tell()
-			}
-			return s.run(cmd.Context())
+			return a.setupFromFile(cmd.Context(), o.file, o)
 		},
 	}
 	f := c.Flags()
-	f.StringVarP(&file, "response", "r", "", "the response file, - for standard input")
-	f.BoolVar(&check, "check", false, "only report faults, and what there is to do")
+	f.StringVarP(&o.file, "response", "r", "", "the response file, - for standard input")
+	f.StringVar(&o.join, "join", "", "join a cluster with the token in this file, - to paste it")
+	f.StringVar(&o.preflight, "preflight", "",
+		"checks of machine and network: stop at a failure, warn, or skip them (default stop; with -r warn)")
+	f.BoolVar(&o.check, "check", false, "only report faults, and what there is to do")
 	f.BoolVar(&example, "example", false, "print a response file that explains itself")
-	f.BoolVar(&noWait, "no-wait", false, "do not wait for other nodes: leave what needs them to the next run")
+	f.BoolVar(&o.noWait, "no-wait", false, "do not wait for other nodes: leave what needs them to the next run")
 	must(c.MarkFlagFilename("response", "yaml", "yml"))
 	return c
+}
+
+func (a *app) setupFromFile(ctx context.Context, name string, o setupOptions) error {
+	f, err := a.readSetup(name)
+	if err != nil {
+		return err
+	}
+	s, err := a.planSetup(ctx, f, o)
+	if err != nil {
+		return err
+	}
+	if o.check {
+		return s.tell()
+	}
+	return s.run(ctx)
 }
 
 // setupRun carries a plan out.
 type setupRun struct {
 	*app
 	*setup.Plan
-	c      *client
-	noWait bool
+	setupOptions
+	c *client
 	// Steps begun, and changes made.
 	step, changes int
 }
@@ -72,8 +103,8 @@ type setupRun struct {
 // errLater ends a run that leaves the rest to the next one.
 var errLater = errors.New("later")
 
-// readSetup reads and checks a response file.
-func (a *app) readSetup(ctx context.Context, name string) (*setupRun, error) {
+// readSetup reads a response file.
+func (a *app) readSetup(name string) (*setup.File, error) {
 	var text []byte
 	var err error
 	shown, dir := name, filepath.Dir(name)
@@ -93,7 +124,11 @@ func (a *app) readSetup(ctx context.Context, name string) (*setupRun, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := setup.Read(shown, text, dir, host)
+	return setup.Read(shown, text, dir, host), nil
+}
+
+// planSetup checks a response file, and the machine.
+func (a *app) planSetup(ctx context.Context, f *setup.File, o setupOptions) (*setupRun, error) {
 	local := *a
 	local.api = filepath.Join(f.Response.GetRunDir(), filepath.Base(defaultAPI))
 	c, err := local.dial()
@@ -108,7 +143,8 @@ func (a *app) readSetup(ctx context.Context, name string) (*setupRun, error) {
 	if len(faults) > 0 {
 		return nil, badConfig(faults)
 	}
-	return &setupRun{app: &local, Plan: plan, c: c}, nil
+	s := &setupRun{app: &local, Plan: plan, setupOptions: o, c: c}
+	return s, s.checkMachine(ctx)
 }
 
 // knownOf the node, if it answers.
@@ -189,6 +225,11 @@ func (s *setupRun) run(ctx context.Context) error {
 		}
 		if err != nil {
 			return afterwards(err)
+		}
+	}
+	if s.Defaults() {
+		if err := os.RemoveAll(unfinishedSetup); err != nil {
+			return err
 		}
 	}
 	if s.changes == 0 {

@@ -19,11 +19,11 @@ func TestSetupStartsTheUnit(t *testing.T) {
 		want, asked     string
 		err             string
 	}{
-		{"a unit", "exit 0", defaultStateDir, nil, "started: systemctl start holdfast.service", "cat holdfast.service\nstart holdfast.service\n", ""},
+		{"a unit", "exit 0", defaultStateDir, nil, "started: systemctl enable --now holdfast.service", "cat holdfast.service\nenable --now holdfast.service\n", ""},
 		{"no unit", "exit 1", defaultStateDir, nil, "start it with: holdfast guard --state-dir /var/lib/holdfast --run-dir /run/holdfast", "cat holdfast.service\n", ""},
 		{"other directories", "exit 0", "/elsewhere", nil, "start it with: holdfast guard --state-dir /elsewhere", "", ""},
-		{"not wanted", "exit 0", defaultStateDir, new(bool), "start it with: systemctl start holdfast.service", "cat holdfast.service\n", "later"},
-		{"failure", "[ $1 = cat ] || { echo Job failed; exit 3; }", defaultStateDir, nil, "", "cat holdfast.service\nstart holdfast.service\n", "exit status 3: Job failed"},
+		{"not wanted", "exit 0", defaultStateDir, new(bool), "start it with: systemctl enable --now holdfast.service", "cat holdfast.service\n", "later"},
+		{"failure", "[ $1 = cat ] || { echo Job failed; exit 3; }", defaultStateDir, nil, "", "cat holdfast.service\nenable --now holdfast.service\n", "exit status 3: Job failed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -62,6 +62,10 @@ func TestSetupExampleAndUsage(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"name the response file with -r":             nil,
+		"give either":                                {"-r", "x", "--join", "-"},
+		"write stop, warn or skip":                   {"--preflight", "no"},
+		"this is no join token":                      {"--join", "-"},
+		"--join takes a file":                        {"--join", "holdfast-join-1.abc"},
 		"no such file":                               {"-r", "nowhere"},
 		"stands alone":                               {"--example", "-r", "x"},
 		"standard input:1:8: nodes: is the number 7": {"-r", "-"},

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,18 +21,15 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/setup"
+	"github.com/holdfast-ha/holdfast/internal/systemctl"
 )
 
-const (
-	unit = "holdfast.service"
-	// askAgain is how long to wait before a node that is not ready is asked again.
-	askAgain = 200 * time.Millisecond
-	// startLimit is how long systemd may take.
-	startLimit = time.Minute
-)
+// askAgain is how long to wait before a node that is not ready is asked again.
+const askAgain = 200 * time.Millisecond
 
 // makeState makes this machine a node.
 func (s *setupRun) makeState(ctx context.Context) error {
@@ -132,11 +128,10 @@ func (s *setupRun) startDaemon(ctx context.Context) error {
 		return err
 	}
 	command := fmt.Sprintf("holdfast guard --state-dir %s --run-dir %s", s.GetStateDir(), s.GetRunDir())
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
-	hasUnit := s.Defaults() && exec.CommandContext(ctx, "systemctl", "cat", unit).Run() == nil
+	const unit = systemctl.Node
+	hasUnit := s.Defaults() && systemctl.Run(ctx, "cat", unit) == nil
 	if hasUnit {
-		command = "systemctl start " + unit
+		command = "systemctl enable --now " + unit
 	}
 	switch {
 	case s.Start != nil && !s.GetStart():
@@ -146,8 +141,8 @@ func (s *setupRun) startDaemon(ctx context.Context) error {
 		s.say("there is no unit %s for these directories; start it with: %s", unit, command)
 		return nil
 	}
-	if out, err := exec.CommandContext(ctx, "systemctl", "start", unit).CombinedOutput(); err != nil {
-		return &failure{code: api.CodeFailed, message: fmt.Sprintf("%s: %v: %s", command, err, clipped(strings.TrimSpace(string(out)), 500)), next: "journalctl -u " + unit + " says more"}
+	if err := systemctl.Run(ctx, "enable", "--now", unit); err != nil {
+		return &failure{code: errcode.Failed, message: err.Error(), next: "journalctl -u " + unit + " says more"}
 	}
 	s.done("started: %s", command)
 	return nil
@@ -193,6 +188,8 @@ func (s *setupRun) awaitMember(ctx context.Context) error {
 	err := s.await(ctx, func(m *v1.StatusResponse) string {
 		i := slices.IndexFunc(m.GetNodes(), func(n *v1.NodeInfo) bool { return n.GetName() == s.GetNode() })
 		switch {
+		case s.preflight == "stop" && linksDown(m) != "":
+			return linksDown(m)
 		case !m.GetSource().GetQuorum():
 			return "the node is not part of a quorum yet: start the other nodes"
 		case i < 0 || m.GetNodes()[i].GetPhase() != v1.NodePhase_NODE_PHASE_RUNNING:
@@ -348,6 +345,7 @@ func (s *setupRun) makeTokens(ctx context.Context) error {
 			continue
 		case i >= 0 && m.GetInvitations()[i].GetExpiresMs() > now:
 			s.say("%s is there, good until %s", file, moment(m.GetInvitations()[i].GetExpiresMs()))
+			s.showToken(name, file)
 			continue
 		}
 		r, err := call(ctx, s.c, s.c.nodes.Invite, &v1.InviteNodeRequest{Node: &v1.Node{Name: name}})
@@ -358,6 +356,7 @@ func (s *setupRun) makeTokens(ctx context.Context) error {
 			return err // the next run makes another token, and this one void
 		}
 		s.done("%s: bring it to %s; good once until %s", file, name, moment(r.GetExpiresMs()))
+		s.showToken(name, file)
 	}
 	return nil
 }

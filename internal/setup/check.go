@@ -183,7 +183,7 @@ func (f *File) join(p *Plan) {
 	if f.Own != nil { // S2
 		return
 	}
-	token, err := readToken(r.GetJoin().GetTokenFile())
+	token, err := f.readToken(r.GetJoin().GetTokenFile())
 	if err != nil {
 		f.in(at, err.Error(), "bring the token here, which the first node has written or holdfast node token prints there")
 		return
@@ -198,9 +198,12 @@ func (f *File) join(p *Plan) {
 	p.JoinToken = token
 }
 
-func readToken(path string) (string, error) {
+func (f *File) readToken(path string) (string, error) {
+	if token, ok := f.unsaved[filepath.Base(path)]; ok {
+		return token, nil
+	}
 	raw, err := readSome(path, maxToken)
-	return strings.TrimSpace(string(raw)), err
+	return trim(string(raw)), err
 }
 
 // configuration reads the file that is to be applied; its own faults are returned.
@@ -281,7 +284,7 @@ var pointName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$`)
 
 func (f *File) arbiter(point *setuppb.Point, at protoyaml.Path) string {
 	at = at.Field("arbiter-token-file")
-	token, err := readToken(point.GetArbiterTokenFile())
+	token, err := f.readToken(point.GetArbiterTokenFile())
 	if err != nil {
 		f.in(at, err.Error(), "write there what holdfast arbiter token prints on the arbiter")
 		return ""

@@ -51,8 +51,8 @@ users:
 # state-dir: /var/lib/holdfast
 # run-dir: /run/holdfast
 
-# The daemon is started by systemd. false: leave it; what needs it is done by the
-# run after it was started.
+# systemd starts the node, now and at every boot. false: do not start it; the next
+# run does the steps that need the daemon.
 # start: true
 
 # How long to wait for this node, and then for the others.

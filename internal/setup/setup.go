@@ -1,7 +1,5 @@
-// Package setup reads and judges response files: what an unattended set-up of
-// a node shall do. It carries nothing out (holdfast setup does, in package
-// cli) and changes nothing on the machine, which it looks at: the state
-// directory and the files that a response names.
+// Package setup makes, reads and judges response files: what the set-up of a node shall do. It carries nothing out
+// (holdfast setup does, in package cli). It checks the machine and its network, and changes neither.
 //
 //	S1  all faults are found in one go, each with file, line, and what to write instead
 //	S2  what is done already needs nothing: a token that was used may be gone
@@ -53,6 +51,8 @@ type File struct {
 	dec  protoyaml.Decoder
 	// unread: there is no document to judge.
 	unread bool
+	// unsaved are the tokens of a draft.
+	unsaved map[string]string
 }
 
 // Own identity of this machine, from its state directory.

@@ -17,6 +17,7 @@ type need struct{ program, pkg string }
 var programs = []need{
 	{"gcc", "gcc libc6-dev"}, // the race detector links with it, and models are compiled
 	{"spin", "spin"},
+	{"mmdebstrap", "mmdebstrap"}, // of make test-install
 	{"ip", "iproute2"},
 	{"arping", "iputils-arping"},
 	{"ping", "iputils-ping"},

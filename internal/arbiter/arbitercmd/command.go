@@ -141,6 +141,9 @@ func (l *line) init() *cobra.Command {
 			}
 			fmt.Fprint(c.OutOrStdout(), describe(made))
 			fmt.Fprintf(c.OutOrStdout(), "\nNext: holdfast arbiter serve --dir %s\n", l.dir)
+			if l.dir == defaultDir {
+				fmt.Fprintln(c.OutOrStdout(), "or, to start it now and at every boot: systemctl enable --now holdfast-arbiter")
+			}
 			return nil
 		},
 	}

@@ -3,6 +3,7 @@
 package keeper
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
+	"github.com/holdfast-ha/holdfast/internal/systemctl"
 )
 
 // Vold returns the number of the process of vold; 0: it does not run.
@@ -31,6 +33,10 @@ func Orphans(runDir string) bool {
 func Begin(stateDir, runDir string) error {
 	if Runs(runDir) {
 		return nil
+	}
+	// holdfast.service names the unit, so that systemd stops the volumes after the groups that use them.
+	if unit := os.Getenv("HOLDFAST_VOLUMES_UNIT"); unit != "" {
+		return systemctl.Run(context.Background(), "start", "--no-block", unit)
 	}
 	self, err := os.Executable()
 	if err != nil {

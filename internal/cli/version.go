@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+
+	"github.com/spf13/cobra"
+)
+
+// packaging/build sets these. Other builds report what the go command has recorded.
+var buildVersion, buildCommit, buildDate string
+
+// Version of this binary.
+func Version() string {
+	if buildVersion != "" {
+		return buildVersion
+	}
+	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
+		return info.Main.Version
+	}
+	if commit := buildSetting("vcs.revision"); commit != "" {
+		return fmt.Sprintf("devel-%.12s", commit)
+	}
+	return "devel"
+}
+
+// longVersion is what --version prints. The date is the commit's, so that a build can be reproduced.
+func longVersion() string {
+	return fmt.Sprintf("%s (commit %.12s, date %s, %s %s/%s)", Version(),
+		cmp.Or(buildCommit, buildSetting("vcs.revision"), "unknown"),
+		cmp.Or(buildDate, buildSetting("vcs.time"), "unknown"), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+}
+
+func buildSetting(key string) string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			if s.Key == key {
+				return s.Value
+			}
+		}
+	}
+	return ""
+}
+
+func (a *app) versionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Print the version of this program", Args: args(0, 0),
+		RunE: func(*cobra.Command, []string) error {
+			_, err := fmt.Fprintln(a.Out, "holdfast "+Version())
+			return err
+		},
+	}
+}

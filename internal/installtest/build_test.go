@@ -1,0 +1,114 @@
+//go:build machines
+
+package installtest
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+const checkout = "../.."
+
+// work holds what all tests share.
+var work string
+
+func TestMain(m *testing.M) {
+	if os.Geteuid() != 0 {
+		log.Fatal("these tests boot machines in namespaces: run them as root")
+	}
+	var err error
+	if work, err = os.MkdirTemp("", "holdfast-install-"); err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(work)
+	var early sync.WaitGroup
+	early.Go(func() { _, _ = image() }) // mostly waits, so it runs beside the compiler
+	m.Run()
+	early.Wait()
+}
+
+// host runs a script in the checkout, outside of all machines.
+func host(script string, args ...string) (string, error) {
+	cmd := exec.Command("sh", append([]string{"-euc", script, "sh"}, args...)...)
+	var errs strings.Builder
+	cmd.Dir, cmd.Stderr = checkout, &errs
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s %q: %w\n%s%s", script, args, err, out, &errs)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+func onHost(t *testing.T, script string, args ...string) string {
+	t.Helper()
+	out, err := host(script, args...)
+	check(t, err)
+	return out
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// image is a fresh Debian system, kept in the user's cache. Machines reach no mirror, so it has PostgreSQL already.
+var image = sync.OnceValues(func() (string, error) {
+	const script = `[ ! -d "$1" ] || exit 0
+		mkdir -p "$(dirname "$1")"
+		new=$(mktemp -d "$1.new-XXXXXX")
+		chmod 755 "$new"
+		mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | head -1)
+		LC_ALL=C unshare --mount mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --aptopt='Acquire::Retries "5"' \
+			--include=systemd-sysv,dbus,iproute2,procps,e2fsprogs,postgresql,rpm bookworm "$new" $mirror
+		rm -f "$new"/etc/systemd/system/timers.target.wants/* "$new"/etc/systemd/system/*/e2scrub*
+		ln -s /dev/null "$new/etc/systemd/system/console-getty.service"
+		mv -T "$new" "$1"`
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = work
+	}
+	dir := filepath.Join(cache, "holdfast", fmt.Sprintf("debian-%.4x", sha256.Sum256([]byte(script))))
+	_, err = host(script, dir)
+	return dir, err
+})
+
+// packages is the directory with what make package builds.
+var packages = sync.OnceValues(func() (string, error) {
+	dir := filepath.Join(work, "dist")
+	_, err := host(`packaging/build package "$1"`, dir)
+	return dir, err
+})
+
+func TestPackagesAreReproducible(t *testing.T) {
+	first, err := packages()
+	check(t, err)
+	onHost(t, `umask 077; TZ=Asia/Tokyo packaging/build package "$2"; diff "$1/SHA256SUMS" "$2/SHA256SUMS"`,
+		first, t.TempDir())
+}
+
+func TestMakeInstallHasTheFilesOfThePackages(t *testing.T) {
+	dist, err := packages()
+	check(t, err)
+	onHost(t, `mkdir -p "$2/with blank/etc/default" "$2/tar"
+		echo mine >"$2/with blank/etc/default/holdfast"
+		make install DESTDIR="$2/with blank"
+		cd "$2"
+		grep -x mine "with blank/etc/default/holdfast"
+		dpkg-deb -x "$1"/*.deb deb
+		tar -C tar -xf "$1"/*.tar.gz
+		diff -r deb tar
+		diff -r deb/usr "with blank/usr"
+		cd deb/usr/share
+		zgrep -q in-place man/man8/holdfast-upgrade.8.gz
+		bash -n bash-completion/completions/holdfast
+		ls snmp/mibs/HOLDFAST-MIB.txt holdfast/monitoring/*.json holdfast/monitoring/*.y*ml`, dist, t.TempDir())
+}

@@ -1,0 +1,114 @@
+//go:build machines
+
+package installtest
+
+import "testing"
+
+// relax gives the cluster timers that a busy test machine can keep.
+func (s *site) relax() {
+	s.n1.run("holdfast apply -f - <<<'{kind: Cluster, name: shop, timers: {peerinact: 5s}}'")
+}
+
+func TestDatabase(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.follow("install.md", "Install")
+	s.follow("first-cluster.md", "Two nodes and an arbiter", "Without questions")
+	s.relax()
+	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
+	s.n1.run("systemctl is-active holdfast-volumes")
+	load := s.startLoad()
+	s.follow("database.md", "Cut the power")
+	load.goesOn()
+	s.n1.powerOn()
+	s.follow("database.md", "Bring the node back")
+	load.goesOn()
+
+	t.Log("a shutdown moves the database, and is no failure")
+	s.n1.do(&step{command: "poweroff"})
+	s.n2.await("holdfast status", "degraded: node n1 is stopped…")
+	load.goesOn()
+	s.n1.powerOn()
+	s.n1.run("journalctl -b -1 -o cat", "Stopped holdfast.service…", "Stopping holdfast-volumes.service…")
+	s.n2.await("holdfast status", "healthy: …")
+
+	s.follow("install.md", "Remove")
+	load.verify()
+}
+
+func TestThreeNodes(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.follow("install.md", "Install")
+	if out := s.n1.run("systemd-analyze verify --man=no /usr/lib/systemd/system/holdfast*"); out != "" {
+		t.Error(out)
+	}
+	s.n1.refuses("holdfast status", "make or join one with holdfast setup…")
+	s.n1.refuses("systemctl start holdfast")
+
+	page := steps(t, "first-cluster.md", "Three nodes")
+	s.n1.do(page[0])
+	s.relax()
+	s.blockedJoin()
+	s.n2.do(page[1])
+	s.n3.do(page[1])
+	s.n1.do(page[2])
+	s.n2.refuses("holdfast setup", "…this machine is a node already…")
+	s.upgradeInPlace()
+
+	t.Log("a removal refuses under a mounted volume, and leaves no process")
+	s.n1.refuses("apt-get remove -y holdfast", "/dev/holdfast/own/files is mounted at /mnt…")
+	s.n1.run("umount /mnt; apt-get purge -y holdfast; ! pgrep -a holdfast")
+
+	t.Log("the RPM brings the node and its volume back")
+	s.n1.run("rpm -i --nodeps holdfast-*.rpm; systemctl enable --now holdfast holdfast-volumes")
+	s.n1.await("holdfast node list", "n1 …running…")
+	s.n1.await("mount /dev/holdfast/own/files /mnt")
+	s.n1.run("cat /mnt/note; umount /mnt", "before", "after")
+	s.n1.run("rpm -V --nodeps holdfast; rpm -e holdfast; ! pgrep -a holdfast", "Holdfast is removed. …")
+}
+
+// blockedJoin tries n2's token where it must not work. It stays good.
+func (s *site) blockedJoin() {
+	join := "holdfast setup --join - <<<" + s.n1.run("cat /etc/holdfast/tokens/n2.token")
+	s.n3.refuses(join, "FAILED  n2 has the address 10.0.1.2, but this machine does not…")
+	const rules = `ip rule $op to 10.0.1.2 ipproto udp dport 7946 prohibit
+		ip rule $op to 10.0.2.2 ipproto tcp dport 7946-7947 prohibit`
+	s.n1.run("op=add\n" + rules)
+	s.n2.refuses(join, "FAILED  UDP from n1 to 10.0.1.2:7946 is blocked…",
+		"FAILED  TCP from n1 to 10.0.2.2:7946 is blocked…", "warning TCP from n1 to 10.0.2.2:7947 is blocked…")
+	s.n1.run("op=delete\n" + rules)
+	s.n2.run("test ! -e /var/lib/holdfast; test ! -e /etc/holdfast")
+}
+
+// upgradeInPlace has a service that can run nowhere else, and a mounted volume.
+func (s *site) upgradeInPlace() {
+	s.n1.run(`systemctl start holdfast-volumes
+		holdfast apply -f - <<<'{kind: Group, name: lone, systemList: [n1],
+  resources: [{name: nap, type: Process, attributes: {PathName: /usr/bin/sleep, Arguments: 1d}}]}'`)
+	s.n1.await("holdfast group online lone")
+	s.n1.await("holdfast dg list")
+	s.n1.run(`holdfast dg create own --init /dev/sdb; holdfast volume create own/files --size 32M
+		holdfast volume attach own/files; mkfs.ext4 -q /dev/holdfast/own/files; mount /dev/holdfast/own/files /mnt
+		echo before >/mnt/note`)
+	service := s.n1.run("pgrep -fx '/usr/bin/sleep 1d'")
+	s.follow("upgrade.md", "Without moving services")
+	s.n1.allRun("/usr/bin/holdfast", 5)
+	s.n1.run("echo after >>/mnt/note; sync /mnt/note; holdfast upgrade", "…there is nothing to do")
+
+	s.t.Log("an upgrade refuses to stop the service, and to leave together with another node")
+	s.n1.run("dpkg -i holdfast_*.deb")
+	s.n1.await("holdfast status", "…guard, clusterd, volumed, iod, vold of n1 still run another program…")
+	s.n1.refuses("holdfast upgrade --timeout 1ms", "group lone would stop…")
+	s.n2.run("holdfast signal set holdfast-upgrade up")
+	s.n1.refuses("holdfast upgrade --in-place", "…n2 is being upgraded…")
+	s.n2.run("holdfast signal clear holdfast-upgrade")
+	s.n1.run("pgrep -fx '/usr/bin/sleep 1d'", service)
+
+	s.t.Log("a second run ends a forced upgrade that has failed half-way")
+	const dropIn = "/etc/systemd/system/holdfast.service.d"
+	s.n1.run("mkdir " + dropIn + `; printf '[Unit]\nAssertPathExists=/root/repaired\n' >` + dropIn + "/broken.conf")
+	s.n1.refuses("systemctl daemon-reload; holdfast upgrade --force", "starting the node", "…repeat this command")
+	s.n1.run("touch repaired; holdfast upgrade; pgrep -fx '/usr/bin/sleep 1d'")
+	s.n1.allRun("/usr/bin/holdfast", 5)
+}

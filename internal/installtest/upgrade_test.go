@@ -1,0 +1,133 @@
+//go:build machines
+
+package installtest
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// released is the oldest commit from which clusters upgrade.
+const released = "d5e8bfb"
+
+var from = flag.String("from", released, `commits to upgrade from; "all": the release and each later change of a format`)
+
+func TestUpgrade(t *testing.T) {
+	if _, err := host(`git cat-file -e "$1"`, released); err != nil && *from == released &&
+		onHost(t, "git rev-parse --is-shallow-repository") == "true" {
+		t.Skip("this shallow clone lacks the release: git fetch --unshallow")
+	}
+	commits := *from
+	if commits == "all" {
+		// Every format has a page, which changes with it.
+		commits = released + " " + onHost(t, `git log --reverse --format=%h "$1..HEAD" -- docs/formats`, released)
+	}
+	for _, commit := range strings.Fields(commits) {
+		t.Run(commit, func(t *testing.T) { upgradeFrom(t, commit) })
+	}
+}
+
+func upgradeFrom(t *testing.T, commit string) {
+	dir := t.TempDir()
+	onHost(t, `git archive "$1" | tar -C "$2" -x; go -C "$2" build -trimpath -ldflags '-s -w' -o old ./cmd/holdfast`, commit, dir)
+	s := newSite(t)
+	s.setUpByHand(dir + "/old")
+	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
+	load := s.startLoad()
+	s.n1.await("holdfast status", "healthy: …")
+	script := s.n1.run("./old-script")
+	s.n1.run("holdfast export >before.yaml")
+	history := s.n1.run("holdfast events --limit 1000 -o json")
+
+	s.follow("upgrade.md", "Before you begin", "If you wrote the units yourself", "The first node")
+	s.n1.allRun("/usr/bin/holdfast", 5)
+	s.n2.allRun("/root/old", 5)
+	load.goesOn()
+	s.follow("upgrade.md", "The way back")
+	s.n1.allRun("/root/old", 5)
+	load.goesOn()
+	s.follow("upgrade.md", "The first node", "The other machines")
+	s.n1.allRun("/usr/bin/holdfast", 5)
+	s.n2.allRun("/usr/bin/holdfast", 5)
+	s.n3.allRun("/usr/bin/holdfast", 1)
+	if commit == released {
+		s.n1.refuses("holdfast upgrade --back", "…there is no way back: the cluster uses protocol…")
+	}
+
+	s.n1.run("holdfast export | diff before.yaml -")
+	if now := s.n1.run("./old-script"); now != script {
+		t.Errorf("the old script has printed\n%s\nand now prints\n%s", script, now)
+	}
+	s.n1.await("./old status", "healthy: …")
+	check(t, kept("events", events(t, history), events(t, s.n1.run("holdfast events --limit 1000 -o json"))))
+
+	s.follow("database.md", "Cut the power")
+	load.verify()
+}
+
+// setUpByHand makes the cluster of first-cluster.md with the means of the first release.
+func (s *site) setUpByHand(program string) {
+	for _, m := range s.machines() {
+		onHost(s.t, `cp "$1" "$2"`, program, m.path("/root/old"))
+		m.run("./by-hand")
+	}
+	s.n3.await("holdfast arbiter token >token")
+	s.n1.run("umask 077; echo " + s.n3.run("cat token") + ` >arb1.token
+		holdfast setup --example >n1.yaml; holdfast setup -r n1.yaml --no-wait`)
+	s.relax()
+	s.n2.run("umask 077; echo " + s.n1.run("cat holdfast-tokens/n2.token") + ` >token
+		holdfast setup -r - <<<'join: {token-file: token}'`)
+	s.n1.run("holdfast setup -r n1.yaml")
+}
+
+// allRun checks that the machine has so many daemons, and that each runs this program.
+func (m *machine) allRun(program string, daemons int) {
+	m.t.Helper()
+	same := "cmp /proc/$pid/exe " + program
+	if program == "/usr/bin/holdfast" {
+		same = "test /proc/$pid/exe -ef " + program
+	}
+	m.await(`all=$(pgrep -f '^[^ ]*holdfast (guard|clusterd|volumed|iod|vold|arbiter serve)( |$)')
+		for pid in $all; do `+same+`; done; wc -w <<<$all`, strconv.Itoa(daemons))
+}
+
+func events(t *testing.T, text string) []any {
+	var answer struct{ Events []any }
+	check(t, json.Unmarshal([]byte(text), &answer))
+	if len(answer.Events) == 0 {
+		t.Fatalf("no events in %s", text)
+	}
+	return answer.Events
+}
+
+// kept checks that JSON has only gained keys, and elements at the ends of lists.
+func kept(path string, before, after any) error {
+	switch before := before.(type) {
+	case map[string]any:
+		after, _ := after.(map[string]any)
+		for key, value := range before {
+			if err := kept(path+"."+key, value, after[key]); err != nil {
+				return err
+			}
+		}
+	case []any:
+		after, _ := after.([]any)
+		if len(after) < len(before) {
+			return fmt.Errorf("%s had %d elements, and has %d", path, len(before), len(after))
+		}
+		for i, value := range before {
+			if err := kept(fmt.Sprintf("%s[%d]", path, i), value, after[i]); err != nil {
+				return err
+			}
+		}
+	default:
+		if before != after {
+			return fmt.Errorf("%s was %v, and is %v", path, before, after)
+		}
+	}
+	return nil
+}
