@@ -53,6 +53,7 @@ var plain = map[string]string{
 	"internal/cluster/lockdisk":  "one goroutine by design (rule A2)",
 	"internal/group/agent":       "one goroutine by design (rule A2)",
 	"internal/node/engine":       "one goroutine by design (rule A2)",
+	"internal/notify":            "one goroutine by design (rule A2)",
 	"internal/volume/layout":     "one goroutine by design (rule A2)",
 	"internal/config":            "parses and checks in one goroutine",
 	"internal/protogen":          "waits for compilers",
