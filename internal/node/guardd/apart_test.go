@@ -47,7 +47,7 @@ func TestDetach(t *testing.T) {
 		t.Fatalf("exit status %d: %s", code, d.out)
 	}
 	alive(t, "guard has ended", dead)
-	if until, err := guardclient.LeaseUntil(p.Run); err != nil || until != 0 {
+	if until, err := guardclient.LeaseUntil(p.Run); err != nil || until != guardclient.Detached {
 		t.Errorf("guard.lease says %v, %v", until, err)
 	}
 	for _, end := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
