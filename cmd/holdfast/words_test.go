@@ -17,7 +17,8 @@ import (
 )
 
 // aboutTheProgram: words behind its name that go on with a sentence.
-var aboutTheProgram = map[string]bool{"heartbeat": true, "on": true, "of": true, "that": true, "there": true, "reservation": true, "commands": true, "without": true}
+var aboutTheProgram = map[string]bool{"heartbeat": true, "on": true, "of": true, "that": true, "there": true,
+	"reservation": true, "commands": true, "with": true, "without": true}
 
 // named finds what looks like a command line in a text: in a document, what stands in code.
 var named = regexp.MustCompile(`\bholdfast ((?:[a-z][a-z-]*)(?: [a-z][a-z-]*)*)`)
