@@ -117,8 +117,11 @@ func firstPEM(all []byte) []byte {
 	return all[:len(all)-len(rest)]
 }
 
-// fileIncarnation is guard's (docs/formats/guard.md).
-const fileIncarnation = "guard.incarnation"
+// Files of guard (docs/formats/guard.md).
+const (
+	fileIncarnation = "guard.incarnation"
+	FileRecord      = "guard.record"
+)
 
 // NodesFile is nodes.json as this node has it.
 func (id *Identity) NodesFile() ([]byte, error) {
@@ -131,7 +134,7 @@ func Wipe(dir string) error {
 	var all error
 	for _, name := range []string{
 		FileIdentity, FileSecret, fileNextSecret, fileOldSecret, FileAuthorityKey, fileNextAuthority, fileOldAuthority, FileAuthority,
-		FileKey, FileCertificate, FileLog, FileNodes, fileIncarnation,
+		FileKey, FileCertificate, FileLog, FileNodes, fileIncarnation, FileRecord,
 	} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			all = errors.Join(all, err)

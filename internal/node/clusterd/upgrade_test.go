@@ -76,7 +76,7 @@ func TestRollingUpgrade(t *testing.T) {
 	m.program = older
 	m.start()
 	ms["n1"].until("the old build to be told", func(*v1.StatusResponse) bool {
-		return strings.Contains(m.log.String(), "the cluster speaks protocol version 2")
+		return strings.Contains(m.log.String(), fmt.Sprint("the cluster speaks protocol version ", next))
 	})
 	if s := ms["n1"].until("two members", healthy(2, "web")); s.GetSource().GetQuorum() == false {
 		t.Error("an old build disturbs the others")
