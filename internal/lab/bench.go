@@ -10,6 +10,10 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+
+	"connectrpc.com/connect"
 )
 
 // BenchSchema names the form of a bench's JSON output: one result a line.
@@ -175,12 +179,39 @@ func Failover(ctx context.Context, o BenchOptions, done func(*BenchResult)) erro
 		} else {
 			err = b.repeat(ctx, test, r)
 		}
+		if err == nil && test.all == nil {
+			err = b.describe(ctx, r)
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		r.compare(results)
 		results = append(results, r)
 		done(r)
+	}
+	return nil
+}
+
+// describe the cluster in a result. It may have chosen another peerinact during the runs.
+func (b *bench) describe(ctx context.Context, r *BenchResult) error {
+	if err := b.settle(ctx); err != nil {
+		return err
+	}
+	nodes := b.lab.Nodes()
+	c, err := b.lab.Client(nodes[0])
+	if err != nil {
+		return err
+	}
+	shown, err := c.cluster.Show(ctx, connect.NewRequest(&v1.ShowClusterRequest{}))
+	if err != nil {
+		return err
+	}
+	r.PeerInact = shown.Msg.GetEffectiveTimers().GetPeerinact().AsDuration()
+	if paces := shown.Msg.GetPaces(); len(paces) > 0 {
+		b.o.Progress(fmt.Sprintf("peerinact is %v; %s: %s", r.PeerInact, paces[0].GetNode(), paces[0].GetWhy()))
+	}
+	if r.Cluster == "" && len(nodes) != 3 {
+		r.Cluster = fmt.Sprintf("%d nodes", len(nodes))
 	}
 	return nil
 }

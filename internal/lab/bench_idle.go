@@ -137,9 +137,6 @@ func Stress(ctx context.Context, o BenchOptions, duration time.Duration, load in
 	}
 	r := &BenchResult{Schema: BenchSchema, Test: "stress", What: "busy loops on all cores: nobody may be evicted", PeerInact: o.PeerInact,
 		Stress: &StressResult{Duration: duration, Load: load, EpochBefore: st.Epoch}}
-	if r.PeerInact == 0 {
-		r.PeerInact = time.Second
-	}
 	stop, err := startLoad(load)
 	if err != nil {
 		return nil, err
@@ -173,7 +170,7 @@ func Stress(ctx context.Context, o BenchOptions, duration time.Duration, load in
 	if r.Stress.EpochAfter != r.Stress.EpochBefore {
 		r.Faults = append(r.Faults, "the view changed though no node had failed")
 	}
-	return r, nil
+	return r, b.describe(ctx, r)
 }
 
 // tally moves the finished probes into the result.

@@ -20,6 +20,8 @@ import (
 type Tuning struct {
 	// 0: the cluster's default.
 	PeerInact time.Duration
+	// The cluster begins as after a quiet day.
+	Aged bool
 	// Restarts in place of the web server; 0: as often as it dies, -1: none.
 	RestartLimit int
 	// Resources of a second group on each node, for the idle bench.
@@ -59,11 +61,12 @@ type clusterSpec struct {
 	files map[string]string
 	// The lab is a test of itself and runs no cluster.
 	none bool
+	aged bool
 }
 
 // newClusterSpec reads the given configuration or makes the default one.
 func newClusterSpec(o Options, mode Mode, number int, dir string) (*clusterSpec, error) {
-	c := &clusterSpec{number: number, none: len(o.Command) > 0}
+	c := &clusterSpec{number: number, none: len(o.Command) > 0, aged: o.Tune.Aged}
 	if len(o.Config) > 0 {
 		if o.Nodes != 0 {
 			return nil, bad("--nodes does not go with -f: the file says which nodes there are")
@@ -297,6 +300,11 @@ func (c *clusterSpec) prepare(ctx context.Context, rec *record) error {
 	for i := range p.Nodes {
 		if err := os.Rename(filepath.Join(out, p.Nodes[i].Name), p.Nodes[i].StateDir()); err != nil {
 			return err
+		}
+		if c.aged {
+			if err := age(p.Nodes[i].StateDir()); err != nil {
+				return err
+			}
 		}
 	}
 	// For holdfast cluster client: what signs certificates of this cluster.

@@ -38,10 +38,29 @@ func (c *commandLine) benchOptions(cmd *cobra.Command) BenchOptions {
 	return BenchOptions{Options: o, Progress: o.Progress}
 }
 
+// clusterFlags choose the cluster that a bench measures.
+type clusterFlags struct {
+	peerInact time.Duration
+	nodes     int
+	aged      bool
+}
+
+func (f *clusterFlags) add(cmd *cobra.Command) {
+	cmd.Flags().DurationVar(&f.peerInact, "peerinact", 0,
+		"time after which a silent peer is given up (default auto, which is 1s on the first day)")
+	cmd.Flags().BoolVar(&f.aged, "aged", false, "begin as after a quiet day, when auto has come down to 300ms")
+	cmd.Flags().IntVar(&f.nodes, "nodes", 3, "number of nodes, in tests without coordination points")
+	cmd.MarkFlagsMutuallyExclusive("peerinact", "aged")
+}
+
+func (f *clusterFlags) apply(o *BenchOptions) {
+	o.PeerInact, o.Options.Nodes, o.Options.Tune.Aged = f.peerInact, f.nodes, f.aged
+}
+
 func (c *commandLine) benchFailover() *cobra.Command {
 	var runs int
 	var output string
-	var peerInact time.Duration
+	var cluster clusterFlags
 	var tests []string
 	cmd := &cobra.Command{
 		Use:   "failover --runs N",
@@ -54,13 +73,14 @@ func (c *commandLine) benchFailover() *cobra.Command {
 			ctx, stop := interruptible(cmd)
 			defer stop()
 			o := c.benchOptions(cmd)
-			o.Runs, o.PeerInact, o.Tests = runs, peerInact, tests
+			o.Runs, o.Tests = runs, tests
+			cluster.apply(&o)
 			return reportBench(cmd.OutOrStdout(), output, func(done func(*BenchResult)) error { return Failover(ctx, o, done) })
 		},
 	}
 	cmd.Flags().IntVar(&runs, "runs", 10, "measurements of each test; for the 95th percentile 20 at least")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table or json (one result a line)")
-	cmd.Flags().DurationVar(&peerInact, "peerinact", 0, "time after which a silent peer is given up (default the cluster's, 1s)")
+	cluster.add(cmd)
 	cmd.Flags().StringSliceVar(&tests, "tests", nil, "only these: "+strings.Join(benchOrder, ", ")+" (default all)")
 	return cmd
 }
@@ -110,7 +130,8 @@ func (c *commandLine) benchResync() *cobra.Command {
 }
 
 func (c *commandLine) benchStress() *cobra.Command {
-	var duration, peerInact time.Duration
+	var duration time.Duration
+	var cluster clusterFlags
 	var load int
 	var output string
 	cmd := &cobra.Command{
@@ -124,7 +145,7 @@ func (c *commandLine) benchStress() *cobra.Command {
 			ctx, stop := interruptible(cmd)
 			defer stop()
 			o := c.benchOptions(cmd)
-			o.PeerInact = peerInact
+			cluster.apply(&o)
 			return reportBench(cmd.OutOrStdout(), output, func(done func(*BenchResult)) error {
 				r, err := Stress(ctx, o, duration, load)
 				if err == nil {
@@ -135,7 +156,7 @@ func (c *commandLine) benchStress() *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&duration, "duration", 10*time.Minute, "how long")
-	cmd.Flags().DurationVar(&peerInact, "peerinact", 0, "time after which a silent peer is given up (default the cluster's, 1s)")
+	cluster.add(cmd)
 	cmd.Flags().IntVar(&load, "load", 4, "number of busy loops")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table or json")
 	return cmd
