@@ -6,15 +6,16 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 	"unicode"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/secret"
 )
 
 // Who may do what. This is the only place where that is decided: one row per
@@ -30,6 +31,11 @@ type Caller struct {
 	Who string
 	// From is where the caller is: "n1" for a socket there, else an address.
 	From string
+
+	// What door has found out: the caller is a user of the cluster, and an administrator of all of it.
+	known, administrator bool
+	// again asks the listener anew, since a certificate may be revoked during a call. Nil for the trusted.
+	again func() Caller
 }
 
 // Root is a caller on this machine that may do everything.
@@ -177,17 +183,7 @@ func permissionFor(procedure string) permission {
 }
 
 // access is the interceptor that enforces the table.
-type access struct {
-	s *server
-
-	mu      sync.Mutex
-	noted   time.Time
-	skipped int
-}
-
-// notedEvery: refusals are written into the log of events at most so often, so
-// that nobody can fill it.
-const notedEvery = time.Second
+type access struct{ s *server }
 
 func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
@@ -195,7 +191,26 @@ func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if err != nil {
 			return nil, err
 		}
-		return next(ctx, req)
+		resp, err := next(ctx, req)
+		if err != nil {
+			// Daemons repeat what fails, and report it themselves.
+			if audit.Changes(req) && !strings.HasPrefix(procedureName(req.Spec()), "MonitorService/") {
+				a.s.noteMishap(ctx, auditOf(ctx, req.Spec(), req.Any()), err)
+			}
+			return nil, err
+		}
+		if req.Spec().Procedure != v1.ConfigServiceExportProcedure { // which decides that itself
+			hideSecrets(resp.Any().(proto.Message))
+		}
+		return resp, nil
+	}
+}
+
+// hideSecrets in an answer (S5). Its parts may belong to the state, so they are replaced and not changed.
+func hideSecrets(answer proto.Message) {
+	if hidden := secret.Hide(answer); hidden != answer {
+		proto.Reset(answer)
+		proto.Merge(answer, hidden)
 	}
 }
 
@@ -214,16 +229,17 @@ func (a *access) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect
 	}
 }
 
-type auditKey struct{}
+func auditOf(ctx context.Context, spec connect.Spec, request any) *statepb.Audit {
+	caller := callerOf(ctx)
+	return &statepb.Audit{Who: caller.Who, From: caller.From, Procedure: procedureName(spec), Object: describe(request)}
+}
 
 // admit a call, or say why not.
 func (a *access) admit(ctx context.Context, spec connect.Spec, request any) (context.Context, error) {
-	caller, procedure := callerOf(ctx), procedureName(spec)
-	need := permissionFor(procedure)
-	audit := &statepb.Audit{Who: caller.Who, From: caller.From, Procedure: procedure, Object: objectOf(request)}
 	if spec.IdempotencyLevel != connect.IdempotencyNoSideEffects {
-		ctx = context.WithValue(ctx, auditKey{}, audit)
+		ctx = context.WithValue(ctx, auditKey{}, auditOf(ctx, spec, request))
 	}
+	caller, need := callerOf(ctx), permissionFor(procedureName(spec))
 	if caller.Trusted {
 		return ctx, nil
 	}
@@ -231,18 +247,38 @@ func (a *access) admit(ctx context.Context, spec connect.Spec, request any) (con
 	if err != nil {
 		return nil, Answered(err)
 	}
+	if err := allowed(st, caller, need, request); err != nil {
+		a.s.noteMishap(ctx, auditOf(ctx, spec, request), err)
+		return nil, err
+	}
+	return context.WithValue(ctx, recheckKey{}, func(st *statepb.State) error {
+		return allowed(st, caller.again(), need, request)
+	}), nil
+}
+
+type recheckKey struct{}
+
+// stillAllowed judges a call that lasts by a newer state.
+func stillAllowed(ctx context.Context, st *statepb.State) error {
+	if recheck, ok := ctx.Value(recheckKey{}).(func(*statepb.State) error); ok {
+		return recheck(st)
+	}
+	return nil
+}
+
+func allowed(st *statepb.State, caller Caller, need permission, request any) error {
 	u := st.GetUsers()[caller.User]
 	if u == nil {
-		a.note(ctx, audit, "it is no user of this cluster")
-		return nil, fail(CodeNotAllowed, "an administrator adds users with: holdfast user add NAME --role ROLE", "%s is no user of this cluster", cmp.Or(caller.Who, "the caller"))
+		return fail(CodeNotAllowed, "an administrator adds users with: holdfast user add NAME --role ROLE",
+			"%s is no user of this cluster", cmp.Or(caller.Who, "the caller"))
 	}
 	if may(st, u, need, request) {
-		return ctx, nil
+		return nil
 	}
-	why := "that needs the role " + state.RoleName(need.role) + map[scope]string{cluster: " in the cluster", group: " of the group or in the cluster"}[need.scope]
-	a.note(ctx, audit, why)
-	return nil, fail(CodeRole, "an administrator can give it with: holdfast user add "+u.GetName()+" --role "+state.RoleName(need.role),
-		"user %s may not do this: %s, and %s is %s", u.GetName(), why, u.GetName(), state.RolesOf(u))
+	role := state.RoleName(need.role)
+	where := map[scope]string{cluster: " in the cluster", group: " of the group or in the cluster"}[need.scope]
+	return fail(CodeRole, "an administrator can give it with: holdfast user add "+u.GetName()+" --role "+role,
+		"user %s may not do this: that needs the role %s, and %[1]s is %[3]s", u.GetName(), role+where, state.RolesOf(u))
 }
 
 // may says whether a user has a role for what a request is about.
@@ -358,35 +394,3 @@ func printable(text string) string {
 }
 
 const objectMax = 120
-
-// note a refusal in the log of events, if that can be done now.
-func (a *access) note(ctx context.Context, by *statepb.Audit, why string) {
-	a.mu.Lock()
-	now := a.s.now()
-	if now.Sub(a.noted) < notedEvery {
-		a.skipped++
-		a.mu.Unlock()
-		return
-	}
-	skipped := a.skipped
-	a.noted, a.skipped = now, 0
-	a.mu.Unlock()
-	e := state.AuditEvent(by, why)
-	if skipped > 0 {
-		e.Message += "; and " + count(skipped, "other refusal") + " before"
-	}
-	// The caller does not wait for it.
-	ctx = context.WithoutCancel(context.WithValue(ctx, auditKey{}, nil))
-	go func() {
-		ctx, cancel := context.WithTimeout(ctx, submitFor)
-		defer cancel()
-		_ = a.s.submit(ctx, &statepb.Command{Change: &statepb.Command_Note{Note: &statepb.Note{Events: []*v1.Event{e}}}})
-	}()
-}
-
-// withCaller tells the handlers who calls.
-func withCaller(who func(*http.Request) Caller, h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, who(r))))
-	})
-}

@@ -399,7 +399,7 @@ type raceBackend struct {
 	race func()
 }
 
-func (b *raceBackend) Submit(ctx context.Context, c *statepb.Command) error {
+func (b *raceBackend) Submit(ctx context.Context, c *statepb.Command) (uint64, error) {
 	b.race()
 	return b.Node.Submit(ctx, c)
 }

@@ -25,7 +25,8 @@ type Backend interface {
 	// fails: with a *Refusal when the cluster said no, and with the context's
 	// error when it is not known whether the command will be committed. It
 	// sets the command's proposer and request number, and its format if 0.
-	Submit(ctx context.Context, c *statepb.Command) error
+	// operation is the number of the one that the command has started, else 0.
+	Submit(ctx context.Context, c *statepb.Command) (operation uint64, err error)
 	// Sign the public key of a user with the cluster's authority, and return the
 	// certificate and those of all authorities that are trusted, PEM.
 	Sign(ctx context.Context, user string, generation uint64, public crypto.PublicKey) (certificate, authorities []byte, err error)
@@ -89,6 +90,8 @@ type Condition struct {
 	Code    string
 	Warning bool // else for information only
 	Message string
+	// Node is set in warnings about the machine or the ports of a node, this one or another.
+	Node string
 }
 
 // Refusal is the answer no: nothing was changed.

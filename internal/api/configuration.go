@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/secret"
 )
 
 // attempts of a change that names no base revision, when others change the
@@ -41,20 +43,27 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 				"get the current one with holdfast export, repeat your change on it, and apply that",
 				"the change was made from revision %d of the configuration, and somebody has changed it since: it is at revision %d", base, l.GetConfigRevision())
 		}
-		cfg, faults := make(l)
-		types := agents.Types()
-		cfg = config.Complete(cfg, types)
-		faults = append(faults, config.Check(cfg, types, agents.Check)...)
-		faults = append(faults, typeFiles(state.Configuration(l.State), cfg)...)
-		if cfg.GetCluster().GetTimers().GetPeerinactAuto() && !state.Auto(l.State) && l.GetProtocol() < state.AutoProtocol {
-			faults = append(faults, config.Fault{Path: "cluster, timers.peerinact", Problem: "can't be auto while a member runs a program that does not know that",
-				Fix: "upgrade all nodes; holdfast cluster security shows who runs what"})
+		if far == compare {
+			l.hideFromUsers(ctx)
 		}
-		if len(faults) > 0 {
+		cfg, faults := make(l)
+		old, types := state.Configuration(l.State), agents.Types()
+		cfg = config.Complete(cfg, types)
+		faults = append(faults, config.CheckContext(ctx, cfg, types, agents.Check)...)
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if faults = slices.Concat(faults, typeFiles(old, cfg), l.tooNew(cfg.GetCluster())); len(faults) > 0 {
 			return nil, badConfig(faults)
 		}
+		if far != compare && !callerOf(ctx).administrator {
+			if faults := config.Forbidden(old, cfg); len(faults) > 0 {
+				return nil, forbidden(faults)
+			}
+		}
+		notes := append(config.LintQuorum(cfg, len(l.GetWitness().GetPoints())), config.Lint(cfg, types, agents.Together)...)
 		resp := &v1.ApplyResponse{
-			Changes: config.Diff(state.Configuration(l.State), cfg), Notes: wireFaults(append(config.LintQuorum(cfg, len(l.GetWitness().GetPoints())), config.Lint(cfg, types, agents.Together)...)), ConfigRevision: l.GetConfigRevision(),
+			Changes: config.DiffHidden(old, cfg), Notes: wireFaults(notes), ConfigRevision: l.GetConfigRevision(),
 		}
 		resp.Notes = append(resp.Notes, atNextStart(l.State, cfg)...)
 		if far == compare || len(resp.Changes) == 0 {
@@ -65,7 +74,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		if far == tryOut {
 			return resp, tryOn(l.State, c)
 		}
-		err = s.submit(ctx, c)
+		err = s.submit(withChanges(ctx, resp.GetChanges()), c)
 		var refused *connect.Error
 		if base == 0 && attempt < attempts && errors.As(err, &refused) && refused.Code() == connect.CodeAborted {
 			continue
@@ -80,6 +89,40 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		resp.ConfigRevision = after.GetConfigRevision()
 		return resp, nil
 	}
+}
+
+// hideFromUsers takes the secrets out of the state unless an administrator calls. Documents are then compared with what
+// their sender may see: neither a fault nor "no difference" gives a secret away.
+func (l *look) hideFromUsers(ctx context.Context) {
+	if !callerOf(ctx).administrator {
+		l.State = secret.Hide(l.State)
+	}
+}
+
+// tooNew refuses settings that a member with an older program would ignore.
+func (l *look) tooNew(cl *v1.Cluster) (faults []config.Fault) {
+	check := func(path, value string, has func(*v1.Cluster) bool) {
+		if has(cl) && !has(l.GetCluster()) && l.GetProtocol() < state.AutoProtocol {
+			faults = append(faults, config.Fault{Path: path,
+				Problem: "can't " + value + " while a member runs a program that does not know that",
+				Fix:     "upgrade all nodes; holdfast cluster security shows who runs what"})
+		}
+	}
+	check("cluster, timers.peerinact", "be auto", func(c *v1.Cluster) bool { return c.GetTimers().GetPeerinactAuto() })
+	check("cluster, restrictGroupAdministrators", "be true", (*v1.Cluster).GetRestrictGroupAdministrators)
+	check("cluster, notifiers", "have a urlFile", func(c *v1.Cluster) bool {
+		return slices.ContainsFunc(c.GetNotifiers(), func(n *v1.Notifier) bool { return n.GetWebhook().GetUrlFile() != "" })
+	})
+	return faults
+}
+
+func forbidden(faults []config.Fault) error {
+	var all []string
+	for _, f := range faults {
+		all = append(all, f.Path+": "+f.Problem)
+	}
+	return fail(CodeRole, "an administrator of the cluster can apply it, or allow it under groupGrants of the cluster",
+		"an administrator of a group may not configure this: %s", atMost(all, 5))
 }
 
 // atNextStart says what runs with attributes that are changed: it keeps those with which it was started.
@@ -132,6 +175,9 @@ type configServer struct{ *server }
 
 func (s *configServer) Apply(ctx context.Context, req *connect.Request[v1.ApplyRequest]) (*connect.Response[v1.ApplyResponse], error) {
 	m := req.Msg
+	if faults := config.TooLarge(m.GetDocuments()); faults != nil {
+		return nil, badConfig(faults)
+	}
 	far := commit
 	if m.GetDryRun() {
 		far = tryOut
@@ -146,6 +192,9 @@ func (s *configServer) Apply(ctx context.Context, req *connect.Request[v1.ApplyR
 }
 
 func (s *configServer) Diff(ctx context.Context, req *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error) {
+	if faults := config.TooLarge(req.Msg.GetDocuments()); faults != nil {
+		return nil, badConfig(faults)
+	}
 	l, err := s.look(ctx)
 	if err != nil {
 		return nil, err
@@ -159,12 +208,18 @@ func (s *configServer) Diff(ctx context.Context, req *connect.Request[v1.DiffReq
 	return connect.NewResponse(&v1.DiffResponse{Source: l.source(), Changes: resp.GetChanges(), Notes: resp.GetNotes(), ConfigRevision: resp.GetConfigRevision()}), nil
 }
 
-func (s *configServer) Export(ctx context.Context, _ *connect.Request[v1.ExportRequest]) (*connect.Response[v1.ExportResponse], error) {
+func (s *configServer) Export(ctx context.Context, req *connect.Request[v1.ExportRequest]) (*connect.Response[v1.ExportResponse], error) {
 	l, err := s.look(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&v1.ExportResponse{Source: l.source(), Configuration: state.Configuration(l.State)}), nil
+	cfg := state.Configuration(l.State)
+	if req.Msg.GetHideSecrets() || !callerOf(ctx).administrator {
+		cfg = secret.Hide(cfg)
+	} else if found := secret.Find(cfg); len(found) > 0 {
+		s.noteSecret(ctx, procedureName(req.Spec()), strings.Join(found, ", "))
+	}
+	return connect.NewResponse(&v1.ExportResponse{Source: l.source(), Configuration: cfg}), nil
 }
 
 type typeServer struct{ *server }

@@ -12,5 +12,6 @@
 //	S1  a request that is refused has changed nothing
 //	S2  every error has a code of package errcode, and docs/reference/codes.md lists it
 //	S3  a read never waits for a quorum, and says when there is none
-//	S4  a change that was committed, and a call that was refused, have an event that says who asked for it
+//	S4  a change, done or failed, a refused call and a secret that leaves have an event that says who asked for it
+//	S5  secrets of the configuration leave only in an administrator's export or backup
 package api

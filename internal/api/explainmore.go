@@ -352,7 +352,7 @@ func hasWord(text, word string) bool {
 
 func summaryOf(e *v1.Event, d *v1.Decision, led bool) string {
 	switch {
-	case e.GetCode() == "audit.done" || e.GetCode() == "audit.refused":
+	case strings.HasPrefix(e.GetCode(), "audit."):
 		return "somebody asked for it: " + e.GetMessage()
 	case d != nil && !led:
 		return fmt.Sprintf("it came of decision %d: %s", d.GetNumber(), d.GetAction())

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -12,13 +13,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
-const (
-	// MaxRequest bounds a request; a configuration of the largest size fits.
-	MaxRequest = 32 << 20
-	// submitFor is how long a change may take to be committed when its caller
-	// sets no shorter limit.
-	submitFor = 15 * time.Second
-)
+// submitFor is how long a change may take to be committed when its caller sets no shorter limit.
+const submitFor = 15 * time.Second
 
 // NewHandler serves all services for b. who says who makes a request; the
 // listeners have proved it.
@@ -28,9 +24,17 @@ func NewHandler(b Backend, who func(*http.Request) Caller) http.Handler {
 
 // NewHandlerAt is NewHandler with a clock.
 func NewHandlerAt(b Backend, who func(*http.Request) Caller, now func() time.Time) http.Handler {
-	s := &server{b: b, now: now}
+	s := &server{b: b, now: now, mishaps: mishaps{by: map[string]*mishapCount{}}}
+	return &door{b: b, who: who,
+		large: s.services(MaxRequest), medium: s.services(maxUserDocuments), small: s.services(maxPlainRequest)}
+}
+
+// services for requests of at most so many bytes.
+func (s *server) services(limit int) http.Handler {
 	mux := http.NewServeMux()
-	opts := []connect.HandlerOption{connect.WithReadMaxBytes(MaxRequest), connect.WithRecover(recovered), connect.WithInterceptors(&access{s: s})}
+	opts := []connect.HandlerOption{
+		connect.WithReadMaxBytes(limit), connect.WithRecover(recovered), connect.WithInterceptors(&access{s: s}),
+	}
 	mux.Handle(v1.NewClusterServiceHandler(&clusterServer{s}, opts...))
 	mux.Handle(v1.NewUserServiceHandler(&userServer{s}, opts...))
 	mux.Handle(v1.NewNodeServiceHandler(&nodeServer{s}, opts...))
@@ -48,7 +52,7 @@ func NewHandlerAt(b Backend, who func(*http.Request) Caller, now func() time.Tim
 	mux.Handle(v1.NewSimulateServiceHandler(&simulateServer{s}, opts...))
 	mux.Handle(v1.NewOperationServiceHandler(&operationServer{s}, opts...))
 	mux.Handle(v1.NewMonitorServiceHandler(&monitorServer{server: s, news: make(chan struct{})}, opts...))
-	return withCaller(who, mux)
+	return mux
 }
 
 func recovered(_ context.Context, spec connect.Spec, _ http.Header, r any) error {
@@ -56,8 +60,11 @@ func recovered(_ context.Context, spec connect.Spec, _ http.Header, r any) error
 }
 
 type server struct {
-	b   Backend
-	now func() time.Time
+	b       Backend
+	now     func() time.Time
+	mishaps mishaps
+	// owed counts the events that wait for a quorum.
+	owed atomic.Int32
 }
 
 // look is one consistent view for the answer to a read.
@@ -108,51 +115,44 @@ func noQuorum(local *Local) error {
 
 // submit has a command committed (S1).
 func (s *server) submit(ctx context.Context, c *statepb.Command) error {
+	_, err := s.propose(ctx, c)
+	return err
+}
+
+// propose is submit that returns the number of the operation that the command has started.
+func (s *server) propose(ctx context.Context, c *statepb.Command) (operation uint64, err error) {
 	local, err := s.b.Local(ctx)
 	if err != nil {
-		return Answered(err)
+		return 0, Answered(err)
 	}
 	if !local.Lease.Held {
-		return noQuorum(local)
+		return 0, noQuorum(local)
 	}
 	ctx, cancel := context.WithTimeout(ctx, submitFor)
 	defer cancel()
 	c.TimeMs = s.now().UnixMilli()
 	c.Audit, _ = ctx.Value(auditKey{}).(*statepb.Audit)
-	return Answered(s.b.Submit(ctx, c))
+	operation, err = s.b.Submit(ctx, c)
+	return operation, Answered(err)
 }
 
 // operate starts an operation and returns it with its number.
 func (s *server) operate(ctx context.Context, op *v1.Operation) (*v1.Operation, error) {
-	before, err := s.b.State(ctx)
-	if err != nil {
-		return nil, Answered(err)
-	}
 	c := &statepb.Command{Change: &statepb.Command_Operate{Operate: &statepb.Operate{Operation: op}}}
-	if err := s.submit(ctx, c); err != nil {
+	id, err := s.propose(ctx, c)
+	if err != nil {
 		return nil, err
 	}
 	after, err := s.b.State(ctx)
 	if err != nil && ctx.Err() == nil && op.GetKind() == v1.OperationKind_OPERATION_KIND_NODE_STOP {
 		// It was committed, and this very daemon has ended by it.
-		op.State, op.Message = v1.OperationState_OPERATION_STATE_DONE, op.GetNode()+" has left the cluster"
+		op.Id, op.State, op.Message = id, v1.OperationState_OPERATION_STATE_DONE, op.GetNode()+" has left the cluster"
 		return op, nil
 	}
 	if err != nil {
 		return nil, Answered(err)
 	}
-	// Of several like it, begun at the same moment, any one will do.
-	var mine *v1.Operation
-	for _, o := range after.GetOperations() {
-		if o.GetId() > before.GetNextOperation() && o.GetKind() == op.GetKind() && o.GetGroup() == op.GetGroup() &&
-			o.GetResource() == op.GetResource() && o.GetNode() == op.GetNode() {
-			mine = o
-		}
-	}
-	if mine == nil {
-		return nil, fail(CodeInternal, "holdfast status shows whether it runs", "the operation was committed, but is not in the log of operations")
-	}
-	return mine, nil
+	return (&look{State: after}).operation(id)
 }
 
 // notFound says that a name does not exist, and which one was perhaps meant.

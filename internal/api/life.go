@@ -220,6 +220,11 @@ func (s *clusterServer) Backup(ctx context.Context, req *connect.Request[v1.Back
 			return nil, Answered(err)
 		}
 	}
+	what := "configuration and users"
+	if authority != nil {
+		what += ", and the authority's key, encrypted"
+	}
+	s.noteSecret(ctx, procedureName(req.Spec()), what)
 	return connect.NewResponse(&v1.BackupResponse{Source: l.source(), Backup: state.Backup(l.State, authority)}), nil
 }
 

@@ -117,3 +117,20 @@ func (s *monitorServer) WriteRecord(ctx context.Context, req *connect.Request[v1
 	}
 	return connect.NewResponse(&v1.WriteRecordResponse{}), nil
 }
+
+// Audit implements v1.MonitorServiceHandler. Without a quorum it fails, and the volume manager repeats it.
+func (s *monitorServer) Audit(ctx context.Context, req *connect.Request[v1.AuditRequest]) (
+	*connect.Response[v1.AuditResponse], error,
+) {
+	m, caller := req.Msg, callerOf(ctx)
+	if !caller.Trusted {
+		return nil, fail(CodeRole, "", "only the daemons of a node report what others have done")
+	}
+	by := &statepb.Audit{Who: m.GetWho(), From: caller.From, Procedure: m.GetProcedure(), Object: m.GetObject()}
+	e := outcome(by, m.GetFailure())
+	e.TimeMs = m.GetTimeMs()
+	if err := s.note(ctx, e); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&v1.AuditResponse{}), nil
+}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -25,7 +26,10 @@ func (s *simulateServer) Simulate(ctx context.Context, req *connect.Request[v1.S
 	if err != nil {
 		return nil, err
 	}
-	resp, err := simulate(l, s.env(l), req.Msg)
+	if slices.ContainsFunc(req.Msg.GetSteps(), func(st *v1.SimulateStep) bool { return st.GetApply() != nil }) {
+		l.hideFromUsers(ctx)
+	}
+	resp, err := simulate(ctx, l, s.env(l), req.Msg)
 	if err != nil {
 		return nil, err
 	}
@@ -37,10 +41,11 @@ func (s *simulateServer) Simulate(ctx context.Context, req *connect.Request[v1.S
 // configuration that is not in use. Errors are as those of calls.
 func Simulate(s *statepb.State, now time.Time, req *v1.SimulateRequest) (*v1.SimulateResponse, error) {
 	l := &look{State: s, local: &Local{}, now: now}
-	return simulate(l, planner.Env{Seeded: true, ClockMs: s.GetClockMs(), NowMs: now.UnixMilli()}, req)
+	env := planner.Env{Seeded: true, ClockMs: s.GetClockMs(), NowMs: now.UnixMilli()}
+	return simulate(context.Background(), l, env, req)
 }
 
-func simulate(l *look, env planner.Env, req *v1.SimulateRequest) (*v1.SimulateResponse, error) {
+func simulate(ctx context.Context, l *look, env planner.Env, req *v1.SimulateRequest) (*v1.SimulateResponse, error) {
 	steps := req.GetSteps()
 	if len(steps) == 0 || len(steps) > maxSteps {
 		return nil, fail(CodeBadRequest, "", "a simulation has 1 to %d steps, not %d", maxSteps, len(steps))
@@ -51,29 +56,33 @@ func simulate(l *look, env planner.Env, req *v1.SimulateRequest) (*v1.SimulateRe
 			return nil, err
 		}
 		if a := st.GetApply(); a != nil {
-			cfg, err := merged(state.Configuration(names.State), a.GetDocuments(), a.GetPrune())
+			cfg, err := merged(ctx, state.Configuration(names.State), a.GetDocuments(), a.GetPrune())
 			if err != nil {
 				return nil, err
 			}
 			names = &look{State: namesOf(cfg), local: l.local, now: l.now}
 		}
 	}
-	return planner.SimulateWith(l.State, env, req, func(have, documents *v1.Configuration, prune bool) (*v1.Configuration, error) {
-		cfg, err := merged(have, documents, prune)
+	merge := func(have, documents *v1.Configuration, prune bool) (*v1.Configuration, error) {
+		cfg, err := merged(ctx, have, documents, prune)
 		var e *connect.Error
 		if errors.As(err, &e) {
 			return nil, errors.New(e.Message())
 		}
 		return cfg, err
-	}), nil
+	}
+	return planner.SimulateWith(ctx, l.State, env, req, merge), ctx.Err()
 }
 
 // merged is the configuration that comes of applying documents, if it has no faults.
-func merged(have, documents *v1.Configuration, prune bool) (*v1.Configuration, error) {
+func merged(ctx context.Context, have, documents *v1.Configuration, prune bool) (*v1.Configuration, error) {
+	if faults := config.TooLarge(documents); faults != nil {
+		return nil, badConfig(faults)
+	}
 	cfg, faults := config.Merge(have, documents, prune)
 	types := agents.Types()
 	cfg = config.Complete(cfg, types)
-	faults = append(faults, config.Check(cfg, types, agents.Check)...)
+	faults = append(faults, config.CheckContext(ctx, cfg, types, agents.Check)...)
 	if len(faults) > 0 {
 		return nil, badConfig(faults)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/secret"
 )
 
 // snapshotSchema is the first key of a snapshot (docs/formats/snapshot.md).
@@ -38,7 +39,7 @@ func Snapshot(s *statepb.State) []byte {
 			c.Operations = append(c.Operations, op)
 		}
 	}
-	return protoyaml.Options{First: []protoyaml.Pair{{Key: "schema", Value: snapshotSchema}}}.YAML(c)
+	return protoyaml.Options{First: []protoyaml.Pair{{Key: "schema", Value: snapshotSchema}}}.YAML(secret.Hide(c))
 }
 
 // brief leaves out of the statuses of resources what no decision is made from:
@@ -133,7 +134,7 @@ func checkSnapshot(name string, s *statepb.State) error {
 // Started is a cluster that has just been started with a configuration: all
 // nodes are members, and nothing runs yet. Faults are those of the configuration.
 func Started(cfg *v1.Configuration) (*statepb.State, error) {
-	cfg, err := merged(nil, cfg, false)
+	cfg, err := merged(context.Background(), nil, cfg, false)
 	if err != nil {
 		return nil, err
 	}

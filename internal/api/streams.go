@@ -26,6 +26,9 @@ func (s *server) follow(ctx context.Context, see func(*look) (done bool, err err
 		if err != nil {
 			return err
 		}
+		if err := stillAllowed(ctx, l.State); err != nil {
+			return err
+		}
 		took := time.Since(began)
 		if done, err := see(l); done || err != nil {
 			return err

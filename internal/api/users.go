@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"regexp"
+	"slices"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -67,7 +68,17 @@ func (s *userServer) Set(ctx context.Context, req *connect.Request[v1.SetUserReq
 	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_SetUser{SetUser: &statepb.SetUser{User: u}}}); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&v1.SetUserResponse{User: u}), nil
+	return connect.NewResponse(&v1.SetUserResponse{User: u, Warning: RoleWarning(l.GetCluster(), u)}), nil
+}
+
+// RoleWarning says how a user can gain more than the roles say; "": there is no such way.
+func RoleWarning(cl *v1.Cluster, u *v1.User) string {
+	if cl.GetRestrictGroupAdministrators() || u.GetRole() == administrator ||
+		!slices.Contains(sortedValues(u.GetGroups()), administrator) {
+		return ""
+	}
+	return u.GetName() + " can have a group run any program as root, and so become the cluster's administrator: " +
+		"apply restrictGroupAdministrators: true in the cluster's document"
 }
 
 func known(r v1.Role) bool { return r >= v1.Role_ROLE_UNSPECIFIED && r <= v1.Role_ROLE_ADMINISTRATOR }

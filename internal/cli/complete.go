@@ -27,7 +27,7 @@ func (a *app) complete(per ...func(*v1.Configuration) []string) completion {
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}
-		m, err := call(ctx, c, c.config.Export, &v1.ExportRequest{})
+		m, err := call(ctx, c, c.config.Export, &v1.ExportRequest{HideSecrets: true})
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}

@@ -98,7 +98,7 @@ func checkReading(ctx context.Context, c *client, docs *config.Documents, prune 
 	if len(docs.Faults()) == 0 {
 		return nil
 	}
-	if m, err := call(ctx, c, c.config.Export, &v1.ExportRequest{}); err == nil {
+	if m, err := call(ctx, c, c.config.Export, &v1.ExportRequest{HideSecrets: true}); err == nil {
 		var types []*v1.ResourceType
 		for _, t := range m.GetConfiguration().GetTypes() {
 			if t.GetBundled() {
@@ -206,6 +206,7 @@ func (a *app) diffCommand() *cobra.Command {
 
 func (a *app) exportCommand() *cobra.Command {
 	var output string
+	var hide bool
 	c := &cobra.Command{
 		Use: "export", Short: "Print the configuration as documents that apply takes", Args: args(0, 0),
 		PreRunE: func(c *cobra.Command, _ []string) error {
@@ -215,7 +216,7 @@ func (a *app) exportCommand() *cobra.Command {
 			return nil
 		},
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
-			m, err := call(ctx, c, c.config.Export, &v1.ExportRequest{})
+			m, err := call(ctx, c, c.config.Export, &v1.ExportRequest{HideSecrets: hide})
 			if err != nil {
 				return err
 			}
@@ -230,6 +231,7 @@ func (a *app) exportCommand() *cobra.Command {
 			return err
 		}),
 	}
+	c.Flags().BoolVar(&hide, "hide-secrets", false, "hide passwords and addresses of webhooks, as for a guest")
 	c.Flags().StringVarP(&output, "output", "o", "yaml", "yaml (documents) or json")
 	return c
 }

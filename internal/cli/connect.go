@@ -176,6 +176,9 @@ func (c *client) failed(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return &failure{code: errcode.NotAllowed, message: fmt.Sprintf("the daemon at %s does not talk to this user", c.address), next: "run the command as root, or have an administrator add this user: holdfast user add"}
+	case e.Code() == connect.CodeResourceExhausted:
+		return &failure{code: errcode.BadRequest, message: "the request is too large: " + e.Message(),
+			next: "send fewer documents at once"}
 	case e.Code() == connect.CodeCanceled:
 		return context.Canceled
 	case e.Code() == connect.CodeDeadlineExceeded:

@@ -83,7 +83,7 @@ A new token for the same node cancels the previous one.`,
 			}
 			return a.show("token/1", m, func(w io.Writer) {
 				fmt.Fprintln(w, m.GetToken())
-				fmt.Fprintf(a.Err, "good once until %s; on the new machine: holdfast node join --token TOKEN\n", moment(m.GetExpiresMs()))
+				fmt.Fprintf(a.Err, "good once until %s; on the new machine: holdfast node join --token-file FILE\n", moment(m.GetExpiresMs()))
 			})
 		}),
 	})
@@ -153,7 +153,7 @@ becomes a member.`,
 			return nil
 		},
 	}
-	c.Flags().StringVar(&token, "token", "", "the token")
+	c.Flags().StringVar(&token, "token", "", "the token; other users can see it in the list of processes")
 	c.Flags().StringVar(&tokenFile, "token-file", "", "file with the token, - for standard input")
 	c.Flags().StringVar(&stateDir, "state-dir", defaultStateDir, "state directory of the new node")
 	must(c.MarkFlagDirname("state-dir"))

@@ -219,7 +219,7 @@ func tokenOf(text string) (string, error) {
 	return strings.TrimSpace(string(raw)), nil
 }
 
-// pointSpecs reads --point NAME=arbiter:TOKEN and NAME=disk:PATH, and --path POINT:NODE=PATH.
+// pointSpecs reads --point NAME=arbiter:@FILE and NAME=disk:PATH, and --path POINT:NODE=PATH.
 func pointSpecs(points, paths []string) ([]*v1.PointSpec, error) {
 	var specs []*v1.PointSpec
 	for _, text := range points {
@@ -228,7 +228,7 @@ func pointSpecs(points, paths []string) ([]*v1.PointSpec, error) {
 		spec := &v1.PointSpec{Name: name}
 		switch {
 		case !ok || name == "" || value == "" || kind != "arbiter" && kind != "disk":
-			return nil, usage("--point %s: write NAME=arbiter:TOKEN or NAME=disk:PATH", clipped(name, 40))
+			return nil, usage("--point %s: write NAME=arbiter:@FILE or NAME=disk:PATH", clipped(name, 40))
 		case kind == "arbiter":
 			token, err := tokenOf(value)
 			if err != nil {
@@ -257,16 +257,16 @@ func (a *app) quorumAddCommand() *cobra.Command {
 	p, w, q := &newPoint{}, &waiting{}, &v1.ChangeQuorumRequest{}
 	var points []string
 	c := a.withOutput(&cobra.Command{
-		Use: "add NAME --arbiter-token TOKEN | --lock-disk PATH", Short: "Add a coordination point, or several at once with --point", Args: args(0, 1),
+		Use: "add NAME --arbiter-token @FILE | --lock-disk PATH", Short: "Add a coordination point, or several at once with --point", Args: args(0, 1),
 		Long: `Add a coordination point. A cluster has one or three; use --point to add several at
 once.
 
 For an arbiter, get a token first (holdfast arbiter token). For a lock disk, format it
 first (holdfast lockdisk format). All nodes test the new points before anything changes.
 It is safe to repeat the command.`,
-		Example: "  holdfast quorum add arb1 --arbiter-token hfa-AVzq…\n" +
+		Example: "  holdfast quorum add arb1 --arbiter-token @/root/token\n" +
 			"  holdfast quorum add lock --lock-disk /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 --path n3=/dev/disk/by-id/scsi-36001405\n" +
-			"  holdfast quorum add --point arb2=arbiter:hfa-AXbb… --point lock=disk:/dev/mapper/lock",
+			"  holdfast quorum add --point arb2=arbiter:@/root/token --point lock=disk:/dev/mapper/lock",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			var err error
@@ -289,7 +289,7 @@ It is safe to repeat the command.`,
 		}),
 	})
 	p.flags(c)
-	c.Flags().StringArrayVar(&points, "point", nil, "NAME=arbiter:TOKEN or NAME=disk:PATH; may be given more than once (then --path is POINT:NODE=PATH)")
+	c.Flags().StringArrayVar(&points, "point", nil, "NAME=arbiter:@FILE or NAME=disk:PATH; may be given more than once (then --path is POINT:NODE=PATH)")
 	a.changeFlags(c, q, w)
 	return c
 }
@@ -319,11 +319,11 @@ func (a *app) quorumRemoveCommand() *cobra.Command {
 func (a *app) quorumReplaceCommand() *cobra.Command {
 	p, w, q := &newPoint{}, &waiting{}, &v1.ChangeQuorumRequest{}
 	c := a.withOutput(&cobra.Command{
-		Use: "replace OLD NEW --arbiter-token TOKEN | --lock-disk PATH", Short: "Replace a coordination point",
+		Use: "replace OLD NEW --arbiter-token @FILE | --lock-disk PATH", Short: "Replace a coordination point",
 		Args: args(2, 2), ValidArgsFunction: a.completePoints(1),
 		Long: `Replace a coordination point that is dead or abstains. NEW may equal OLD. While the
 nodes see each other, the old point need not answer.`,
-		Example: "  holdfast quorum replace arb1 arb9 --arbiter-token hfa-AVzq…",
+		Example: "  holdfast quorum replace arb1 arb9 --arbiter-token @/root/token",
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			one, err := p.spec(args[1])
 			if err != nil {

@@ -241,7 +241,7 @@ func (s *setupRun) awaitOthers(ctx context.Context) error {
 
 // configure the other nodes, and apply the configuration file.
 func (s *setupRun) configure(ctx context.Context) error {
-	m, err := call(ctx, s.c, s.c.config.Export, &v1.ExportRequest{})
+	m, err := call(ctx, s.c, s.c.config.Export, &v1.ExportRequest{HideSecrets: true})
 	if err != nil {
 		return err
 	}

@@ -82,6 +82,10 @@ func (a *app) userAddCommand() *cobra.Command {
   operator       also brings online and offline, switches, clears, freezes
   administrator  also changes the configuration, nodes and users; of a group: the group
 
+An administrator of the cluster can run any program as root on every node. So can
+an administrator of a group, unless the cluster has restrictGroupAdministrators,
+as new clusters do: then groupGrants say which programs may run as which users.
+
 What the user may do already stays, unless --only is given.`,
 		Example: "  holdfast user add alice --role operator --group web\n  holdfast user add bob --role guest",
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
@@ -101,6 +105,9 @@ What the user may do already stays, unless --only is given.`,
 			m, err := call(ctx, c, c.users.Set, &v1.SetUserRequest{User: u, Add: !only})
 			if err != nil {
 				return err
+			}
+			if m.GetWarning() != "" {
+				fmt.Fprintln(a.Err, "warning:", m.GetWarning())
 			}
 			return a.did(args[0], fmt.Sprintf("%s is %s", args[0], state.RolesOf(m.GetUser())))
 		}),

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"path"
@@ -36,6 +37,7 @@ const (
 type Judge func(*v1.Resource) []error
 
 type checker struct {
+	ctx    context.Context
 	cfg    *v1.Configuration
 	judges []Judge
 	// types that resources can have; those in given have an agent that the judges know.
@@ -56,9 +58,20 @@ type checker struct {
 // Check returns all faults of a whole configuration. types are those of bundled
 // agents; types of the configuration with the same name don't count.
 func Check(cfg *v1.Configuration, types []*v1.ResourceType, judges ...Judge) []Fault {
+	return CheckContext(context.Background(), cfg, types, judges...)
+}
+
+// enough unwinds a check that has as many faults as are reported, or whose caller has gone.
+type enough struct{}
+
+// CheckContext is Check that stops with a fault when ctx ends.
+func CheckContext(ctx context.Context, cfg *v1.Configuration, types []*v1.ResourceType, judges ...Judge) (all []Fault) {
+	if faults := TooLarge(cfg); faults != nil {
+		return faults
+	}
 	cfg = expand(cfg)
 	c := &checker{
-		cfg: cfg, judges: judges, types: map[string]*v1.ResourceType{}, taken: map[netip.Addr]string{},
+		ctx: ctx, cfg: cfg, judges: judges, types: map[string]*v1.ResourceType{}, taken: map[netip.Addr]string{},
 		unique: map[[3]string]string{}, resources: map[string]string{}, given: map[string]bool{}, known: map[string][]string{}, nodes: map[string]*v1.Node{},
 	}
 	for _, n := range cfg.GetNodes() {
@@ -67,12 +80,19 @@ func Check(cfg *v1.Configuration, types []*v1.ResourceType, judges ...Judge) []F
 	for _, t := range types {
 		c.types[t.GetName()], c.given[t.GetName()] = t, true
 	}
+	defer func() {
+		if r := recover(); r != nil && r != (enough{}) {
+			panic(r)
+		}
+		all = inPackages(cfg, c.faults)
+	}()
 	c.cluster()
 	c.allNodes()
 	c.ownTypes()
+	c.grants(objectPath(KindCluster, "", 0), cfg.GetCluster())
 	c.groups()
 	c.dependencies()
-	return inPackages(cfg, c.faults)
+	return c.faults
 }
 
 func (c *checker) fault(p protoyaml.Path, problem, fix string) {
@@ -80,13 +100,22 @@ func (c *checker) fault(p protoyaml.Path, problem, fix string) {
 }
 
 func (c *checker) add(f Fault) {
-	if len(c.faults) < protoyaml.MaxFaults {
-		c.faults = append(c.faults, f)
+	c.faults = append(c.faults, f)
+	if len(c.faults) == protoyaml.MaxFaults || c.ctx.Err() != nil {
+		panic(enough{})
+	}
+}
+
+// poll ends the check if its caller has gone.
+func (c *checker) poll() {
+	if err := c.ctx.Err(); err != nil {
+		c.add(Fault{Problem: "the check was not finished: " + err.Error()})
 	}
 }
 
 // name checks the syntax that all names have.
 func (c *checker) name(p protoyaml.Path, name string) {
+	c.poll() // every object has a name
 	at := p.Field("name")
 	if name == "" {
 		c.fault(at, "is missing", "give it a name: "+nameRule)

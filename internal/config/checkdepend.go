@@ -36,6 +36,7 @@ func (c *checker) dependencies() {
 		}
 	}
 	for _, g := range c.cfg.GetGroups() {
+		c.poll()
 		before := len(c.faults)
 		for i, d := range g.GetDependsOn() {
 			w.legal(g, i, d)
@@ -56,7 +57,7 @@ func groupPath(groups []*v1.Group, i int) protoyaml.Path {
 	if g.GetPackage() != nil {
 		kind = KindPackage
 	}
-	return objectPath(kind, g.GetName(), nameless(groups[:i]))
+	return objectPath(kind, g.GetName(), numberOf(g.GetName(), groups[:i]))
 }
 
 // at is the place of a dependency.
@@ -208,6 +209,7 @@ func (w *web) visit(name string) {
 		return
 	}
 	g := w.groups[name]
+	w.c.poll()
 	w.depth[name] = 1
 	nodes, beside := g.GetSystemList(), []string{name}
 	for _, d := range g.GetDependsOn() {

@@ -89,8 +89,7 @@ func (c *checker) fenceDevice(p protoyaml.Path, d *v1.FenceDevice) {
 		case set:
 			c.add(Fault{Path: at.Field(k).String(), OnKey: true, Problem: "is given to the agent by Holdfast itself", Fix: instead})
 		case secret:
-			c.add(Fault{Path: at.Field(k).String(), OnKey: true, Problem: "would be readable in exports, backups and the log",
-				Fix: "put it into a file that only root can read, the same on all nodes, and write " + file + ": with its path"})
+			c.add(secretInClear(at.Field(k).String(), file))
 		case !fenceParameter.MatchString(k):
 			c.add(Fault{Path: at.Field(k).String(), OnKey: true, Problem: fmt.Sprintf("%q is no name of a parameter", k), Fix: "use letters, digits, '_' and '-', as the agent's metadata does"})
 		}

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/schema"
+	"github.com/holdfast-ha/holdfast/internal/secret"
 )
 
 func (c *checker) groups() {
@@ -32,9 +33,6 @@ func (c *checker) groups() {
 		count += len(g.GetResources())
 	}
 	c.packagesTogether()
-	if n := len(names); n > MaxGroups {
-		c.fault(protoyaml.Path{}, fmt.Sprintf("the configuration has %d groups", n), fmt.Sprintf("write at most %d", MaxGroups))
-	}
 	limit := ResourceLimit(c.cfg.GetCluster())
 	if count > limit {
 		c.fault(objectPath(KindCluster, "", 0).Field("resourceLimit"), fmt.Sprintf("the configuration has %d resources, more than %d", count, limit), "raise it, or remove resources")
@@ -206,6 +204,7 @@ func (c *checker) values(at, p protoyaml.Path, values map[string]string, t *v1.R
 		case value == "" && a.GetRequired():
 			c.fault(at.Field(name), "is empty, but required", describe(a))
 		case value == "": // as if not given
+		case value == secret.Hidden: // it was checked before it was hidden
 		case problem != "":
 			c.fault(at.Field(name), problem, fix)
 		default:

@@ -123,6 +123,10 @@ func (c *checker) webhook(p protoyaml.Path, w *v1.WebhookNotifier) {
 	c.path(p.Field("caFile"), w.GetCaFile())
 	u, err := url.Parse(w.GetUrl())
 	switch {
+	case w.GetUrlFile() != "" && w.GetUrl() != "":
+		c.fault(at, "can't stand beside urlFile", "remove one of the two")
+	case w.GetUrlFile() != "":
+		c.path(p.Field("urlFile"), w.GetUrlFile())
 	case w.GetUrl() == "":
 		c.fault(at, "is missing", "write https://host/path")
 	case err != nil || u.Host == "" || u.Opaque != "" || u.Scheme != "https" && u.Scheme != "http":

@@ -69,6 +69,12 @@ func Parse(files ...File) *Documents {
 		d.order[f.Name] = i
 		before := len(d.dec.Faults())
 		docs := d.dec.Split(f.Name, f.Text)
+		if len(docs) > maxDocuments {
+			d.lost = true
+			d.dec.Add(Fault{File: f.Name, Problem: fmt.Sprintf("has %d documents", len(docs)),
+				Fix: fmt.Sprintf("write at most %d groups, %d types and %d nodes", MaxGroups, MaxTypes, MaxNodes)})
+			continue
+		}
 		for _, doc := range docs {
 			d.document(doc, seen)
 		}
@@ -130,13 +136,13 @@ func (d *Documents) object(kind string, doc protoyaml.Document, seen map[string]
 	case KindCluster:
 		m = &v1.Cluster{}
 	case KindNode:
-		m, number = &v1.Node{}, nameless(d.cfg.Nodes)
+		m, number = &v1.Node{}, numberOf(name, d.cfg.Nodes)
 	case KindType:
-		m, number = &v1.ResourceType{}, nameless(d.cfg.Types)
+		m, number = &v1.ResourceType{}, numberOf(name, d.cfg.Types)
 	case KindGroup:
-		m, number = &v1.Group{}, nameless(d.cfg.Groups)
+		m, number = &v1.Group{}, numberOf(name, d.cfg.Groups)
 	case KindPackage:
-		m, number = &v1.Package{}, nameless(d.cfg.Groups)
+		m, number = &v1.Package{}, numberOf(name, d.cfg.Groups)
 	}
 	path := objectPath(kind, name, number)
 	key := path.String()
@@ -235,6 +241,14 @@ func objectPath(kind, name string, number int) protoyaml.Path {
 	}
 }
 
+// numberOf an object for objectPath. Only one without a name needs it, and pays for counting those before it.
+func numberOf[T named](name string, before []T) int {
+	if name != "" {
+		return 0
+	}
+	return nameless(before)
+}
+
 // nameless counts the objects that have no name.
 func nameless[T named](list []T) (n int) {
 	for _, o := range list {
@@ -252,7 +266,8 @@ func nameless[T named](list []T) (n int) {
 // kind, so that what can't stand beside another is found at them. base may be nil.
 func Merge(base, docs *v1.Configuration, prune bool) (*v1.Configuration, []Fault) {
 	if base == nil {
-		return proto.CloneOf(docs), nil
+		out := proto.CloneOf(docs)
+		return out, mergeSecrets(base, out)
 	}
 	var faults []Fault
 	out := proto.CloneOf(base)
@@ -260,6 +275,7 @@ func Merge(base, docs *v1.Configuration, prune bool) (*v1.Configuration, []Fault
 		faults = append(faults, sameCluster(base.GetCluster(), c)...)
 		out.Cluster = proto.CloneOf(c)
 		out.Cluster.Name, out.Cluster.Uuid = base.GetCluster().GetName(), base.GetCluster().GetUuid()
+		keepDefaults(base.GetCluster(), out.Cluster)
 	}
 	out.Nodes = mergeList(out.Nodes, docs.GetNodes(), prune, func(old, new *v1.Node) {
 		new.Frozen, new.FrozenReason = stillFrozen(old, new)
@@ -273,7 +289,17 @@ func Merge(base, docs *v1.Configuration, prune bool) (*v1.Configuration, []Fault
 			return !t.GetBundled() && !slices.ContainsFunc(docs.GetTypes(), func(d *v1.ResourceType) bool { return d.GetName() == t.GetName() })
 		})
 	}
-	return out, faults
+	return out, append(faults, mergeSecrets(base, out)...)
+}
+
+// keepDefaults keeps what a new cluster gets without asking, so that applying its first file again changes nothing.
+func keepDefaults(base, cl *v1.Cluster) {
+	if cl.RestrictGroupAdministrators == nil && base.GetRestrictGroupAdministrators() {
+		cl.RestrictGroupAdministrators = new(true)
+	}
+	if proto.Size(cl.GetTimers()) == 0 && base.GetTimers().GetPeerinactAuto() {
+		cl.Timers = proto.CloneOf(base.GetTimers())
+	}
 }
 
 func sameCluster(base, docs *v1.Cluster) (faults []Fault) {
@@ -305,18 +331,24 @@ type named interface {
 	GetName() string
 }
 
-func mergeList[T named](base, docs []T, prune bool, keep func(old, new T)) []T {
-	out := slices.Clone(base)
-	if prune {
-		out = slices.DeleteFunc(out, func(o T) bool {
-			return !slices.ContainsFunc(docs, func(d T) bool { return d.GetName() == o.GetName() })
-		})
+func byName[T named](list []T) map[string]T {
+	m := make(map[string]T, len(list))
+	for _, o := range list {
+		m[o.GetName()] = o
 	}
+	return m
+}
+
+func mergeList[T named](base, docs []T, prune bool, keep func(old, new T)) []T {
+	old, last := byName(base), byName(docs)
+	out := slices.DeleteFunc(slices.Clone(base), func(o T) bool { return prune || hasKey(last, o.GetName()) })
 	for _, d := range docs {
+		if d.GetName() != "" && any(last[d.GetName()]) != any(d) {
+			continue // a later one replaces it
+		}
 		d = proto.CloneOf(d)
-		if i := slices.IndexFunc(out, func(o T) bool { return o.GetName() == d.GetName() && d.GetName() != "" }); i >= 0 {
-			keep(out[i], d)
-			out = slices.Delete(out, i, i+1)
+		if was, ok := old[d.GetName()]; ok {
+			keep(was, d)
 		}
 		out = append(out, d)
 	}

@@ -66,19 +66,13 @@ func (d *differ) side(p protoyaml.Path, removed bool, text string) {
 }
 
 func objects[T named](d *differ, kind string, old, new []T) {
-	byName := func(list []T) map[string]T {
-		m := map[string]T{}
-		for _, o := range list {
-			m[o.GetName()] = o
-		}
-		return m
-	}
 	a, b := byName(old), byName(new)
 	for _, name := range unionKeys(a, b) {
 		p := objectPath(kind, name, 0)
 		x, inA := a[name]
 		y, inB := b[name]
 		switch {
+		case inA && inB && proto.Equal(x, y):
 		case inA && inB:
 			d.message(p, x.ProtoReflect(), y.ProtoReflect())
 		case inA:

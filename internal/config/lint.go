@@ -22,6 +22,10 @@ func Lint(cfg *v1.Configuration, types []*v1.ResourceType, together ...Judge) []
 		notes = append(notes, Fault{Path: p.String(), Problem: problem, Fix: fix, Note: true})
 	}
 	lintCluster(cfg, note)
+	for _, f := range clearSecrets(nil, cfg.GetCluster()) {
+		f.Note, f.Problem = true, "is a secret, readable in exports, backups and the log"
+		notes = append(notes, f)
+	}
 	byName := map[string]*v1.ResourceType{}
 	for _, t := range slices.Concat(cfg.GetTypes(), types) {
 		byName[t.GetName()] = t

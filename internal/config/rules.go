@@ -59,7 +59,7 @@ func (c *checker) rule(at protoyaml.Path, f protoreflect.FieldDescriptor, v prot
 func (c *checker) exists(at protoyaml.Path, f protoreflect.FieldDescriptor, name string, onKey bool) bool {
 	kind, known, ok := c.names(f)
 	all := name == "*" && schema.Of(f).GetDefault() == `["*"]`
-	if !ok || all || slices.Contains(known, name) {
+	if _, found := slices.BinarySearch(known, name); !ok || all || found {
 		return true
 	}
 	c.add(Fault{Path: at.String(), OnKey: onKey, Problem: fmt.Sprintf("there is no %s %q", kind, name), Fix: protoyaml.DidYouMean(name, known, kind+"s")})
@@ -74,6 +74,7 @@ func (c *checker) names(f protoreflect.FieldDescriptor) (kind string, list []str
 	}
 	if _, have := c.known[kind]; !have {
 		_, c.known[kind], _ = schema.Names(f, c.cfg)
+		slices.Sort(c.known[kind])
 	}
 	return kind, c.known[kind], true
 }

@@ -8,11 +8,12 @@ import (
 // Suggest returns the one of known that have was probably meant to be, or "".
 func Suggest(have string, known []string) string {
 	best, bestDistance := "", 1+max(1, len(have)/3)
+	have = fold(have)
 	for _, k := range slices.Sorted(slices.Values(known)) {
-		if fold(k) == fold(have) {
+		if fold(k) == have {
 			return k
 		}
-		if d := distance(fold(have), fold(k), bestDistance); d < bestDistance {
+		if d := distance(have, fold(k), bestDistance); d < bestDistance {
 			best, bestDistance = k, d
 		}
 	}
@@ -43,8 +44,10 @@ func Known(known []string, what string) string {
 
 // fold makes system_list, SystemList and system-list the same.
 func fold(s string) string {
-	return strings.ToLower(strings.NewReplacer("_", "", "-", "").Replace(s))
+	return strings.ToLower(separators.Replace(s))
 }
+
+var separators = strings.NewReplacer("_", "", "-", "")
 
 // distance counts the insertions, deletions, replacements and swaps of
 // neighbours between a and b; limit or more is reported as limit.

@@ -44,6 +44,8 @@ const (
 	// MonitorServiceWriteRecordProcedure is the fully-qualified name of the MonitorService's
 	// WriteRecord RPC.
 	MonitorServiceWriteRecordProcedure = "/holdfast.v1.MonitorService/WriteRecord"
+	// MonitorServiceAuditProcedure is the fully-qualified name of the MonitorService's Audit RPC.
+	MonitorServiceAuditProcedure = "/holdfast.v1.MonitorService/Audit"
 )
 
 // MonitorServiceClient is a client for the holdfast.v1.MonitorService service.
@@ -57,6 +59,8 @@ type MonitorServiceClient interface {
 	Records(context.Context, *connect.Request[ListRecordsRequest]) (*connect.Response[ListRecordsResponse], error)
 	// WriteRecord is answered when the cluster has committed it.
 	WriteRecord(context.Context, *connect.Request[WriteRecordRequest]) (*connect.Response[WriteRecordResponse], error)
+	// Audit puts a command that the volume manager has answered into the cluster's events.
+	Audit(context.Context, *connect.Request[AuditRequest]) (*connect.Response[AuditResponse], error)
 }
 
 // NewMonitorServiceClient constructs a client for the holdfast.v1.MonitorService service. By
@@ -96,6 +100,12 @@ func NewMonitorServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(monitorServiceMethods.ByName("WriteRecord")),
 			connect.WithClientOptions(opts...),
 		),
+		audit: connect.NewClient[AuditRequest, AuditResponse](
+			httpClient,
+			baseURL+MonitorServiceAuditProcedure,
+			connect.WithSchema(monitorServiceMethods.ByName("Audit")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -105,6 +115,7 @@ type monitorServiceClient struct {
 	answer      *connect.Client[AnswerViewRequest, AnswerViewResponse]
 	records     *connect.Client[ListRecordsRequest, ListRecordsResponse]
 	writeRecord *connect.Client[WriteRecordRequest, WriteRecordResponse]
+	audit       *connect.Client[AuditRequest, AuditResponse]
 }
 
 // Watch calls holdfast.v1.MonitorService.Watch.
@@ -127,6 +138,11 @@ func (c *monitorServiceClient) WriteRecord(ctx context.Context, req *connect.Req
 	return c.writeRecord.CallUnary(ctx, req)
 }
 
+// Audit calls holdfast.v1.MonitorService.Audit.
+func (c *monitorServiceClient) Audit(ctx context.Context, req *connect.Request[AuditRequest]) (*connect.Response[AuditResponse], error) {
+	return c.audit.CallUnary(ctx, req)
+}
+
 // MonitorServiceHandler is an implementation of the holdfast.v1.MonitorService service.
 type MonitorServiceHandler interface {
 	// Watch tells the view, and each one after it.
@@ -138,6 +154,8 @@ type MonitorServiceHandler interface {
 	Records(context.Context, *connect.Request[ListRecordsRequest]) (*connect.Response[ListRecordsResponse], error)
 	// WriteRecord is answered when the cluster has committed it.
 	WriteRecord(context.Context, *connect.Request[WriteRecordRequest]) (*connect.Response[WriteRecordResponse], error)
+	// Audit puts a command that the volume manager has answered into the cluster's events.
+	Audit(context.Context, *connect.Request[AuditRequest]) (*connect.Response[AuditResponse], error)
 }
 
 // NewMonitorServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -173,6 +191,12 @@ func NewMonitorServiceHandler(svc MonitorServiceHandler, opts ...connect.Handler
 		connect.WithSchema(monitorServiceMethods.ByName("WriteRecord")),
 		connect.WithHandlerOptions(opts...),
 	)
+	monitorServiceAuditHandler := connect.NewUnaryHandler(
+		MonitorServiceAuditProcedure,
+		svc.Audit,
+		connect.WithSchema(monitorServiceMethods.ByName("Audit")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.MonitorService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case MonitorServiceWatchProcedure:
@@ -183,6 +207,8 @@ func NewMonitorServiceHandler(svc MonitorServiceHandler, opts ...connect.Handler
 			monitorServiceRecordsHandler.ServeHTTP(w, r)
 		case MonitorServiceWriteRecordProcedure:
 			monitorServiceWriteRecordHandler.ServeHTTP(w, r)
+		case MonitorServiceAuditProcedure:
+			monitorServiceAuditHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -206,4 +232,8 @@ func (UnimplementedMonitorServiceHandler) Records(context.Context, *connect.Requ
 
 func (UnimplementedMonitorServiceHandler) WriteRecord(context.Context, *connect.Request[WriteRecordRequest]) (*connect.Response[WriteRecordResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.MonitorService.WriteRecord is not implemented"))
+}
+
+func (UnimplementedMonitorServiceHandler) Audit(context.Context, *connect.Request[AuditRequest]) (*connect.Response[AuditResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.MonitorService.Audit is not implemented"))
 }

@@ -25,6 +25,122 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type AuditRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Who   string                 `protobuf:"bytes,1,opt,name=who,proto3" json:"who,omitempty"`
+	// "VolumeService/Delete".
+	Procedure string `protobuf:"bytes,2,opt,name=procedure,proto3" json:"procedure,omitempty"`
+	// What the request said: "volume dg/data, force".
+	Object string `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`
+	// Why it failed; empty: it is done.
+	Failure string `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`
+	// Unix milliseconds.
+	TimeMs        int64 `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditRequest) Reset() {
+	*x = AuditRequest{}
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditRequest) ProtoMessage() {}
+
+func (x *AuditRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
+func (*AuditRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *AuditRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetProcedure() string {
+	if x != nil {
+		return x.Procedure
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+type AuditResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditResponse) Reset() {
+	*x = AuditResponse{}
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditResponse) ProtoMessage() {}
+
+func (x *AuditResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
+func (*AuditResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{1}
+}
+
 type WatchViewsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Milliseconds within which each view will be answered. 0: nobody waits for an answer.
@@ -35,7 +151,7 @@ type WatchViewsRequest struct {
 
 func (x *WatchViewsRequest) Reset() {
 	*x = WatchViewsRequest{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -47,7 +163,7 @@ func (x *WatchViewsRequest) String() string {
 func (*WatchViewsRequest) ProtoMessage() {}
 
 func (x *WatchViewsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -60,7 +176,7 @@ func (x *WatchViewsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchViewsRequest.ProtoReflect.Descriptor instead.
 func (*WatchViewsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{0}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *WatchViewsRequest) GetAnswersWithin() uint32 {
@@ -80,7 +196,7 @@ type AnswerViewRequest struct {
 
 func (x *AnswerViewRequest) Reset() {
 	*x = AnswerViewRequest{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -92,7 +208,7 @@ func (x *AnswerViewRequest) String() string {
 func (*AnswerViewRequest) ProtoMessage() {}
 
 func (x *AnswerViewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -105,7 +221,7 @@ func (x *AnswerViewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerViewRequest.ProtoReflect.Descriptor instead.
 func (*AnswerViewRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AnswerViewRequest) GetEpoch() uint64 {
@@ -123,7 +239,7 @@ type AnswerViewResponse struct {
 
 func (x *AnswerViewResponse) Reset() {
 	*x = AnswerViewResponse{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +251,7 @@ func (x *AnswerViewResponse) String() string {
 func (*AnswerViewResponse) ProtoMessage() {}
 
 func (x *AnswerViewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +264,7 @@ func (x *AnswerViewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerViewResponse.ProtoReflect.Descriptor instead.
 func (*AnswerViewResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{4}
 }
 
 // ClusterView is the field's membership generation.
@@ -173,7 +289,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -185,7 +301,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -198,7 +314,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ClusterView) GetEpoch() uint64 {
@@ -261,7 +377,7 @@ type ClusterMember struct {
 
 func (x *ClusterMember) Reset() {
 	*x = ClusterMember{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -273,7 +389,7 @@ func (x *ClusterMember) String() string {
 func (*ClusterMember) ProtoMessage() {}
 
 func (x *ClusterMember) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -286,7 +402,7 @@ func (x *ClusterMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterMember.ProtoReflect.Descriptor instead.
 func (*ClusterMember) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ClusterMember) GetNode() string {
@@ -311,7 +427,7 @@ type ListRecordsRequest struct {
 
 func (x *ListRecordsRequest) Reset() {
 	*x = ListRecordsRequest{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +439,7 @@ func (x *ListRecordsRequest) String() string {
 func (*ListRecordsRequest) ProtoMessage() {}
 
 func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +452,7 @@ func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{7}
 }
 
 type ListRecordsResponse struct {
@@ -348,7 +464,7 @@ type ListRecordsResponse struct {
 
 func (x *ListRecordsResponse) Reset() {
 	*x = ListRecordsResponse{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -360,7 +476,7 @@ func (x *ListRecordsResponse) String() string {
 func (*ListRecordsResponse) ProtoMessage() {}
 
 func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -373,7 +489,7 @@ func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListRecordsResponse) GetRecords() []*DiskGroupRecord {
@@ -398,7 +514,7 @@ type DiskGroupRecord struct {
 
 func (x *DiskGroupRecord) Reset() {
 	*x = DiskGroupRecord{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -410,7 +526,7 @@ func (x *DiskGroupRecord) String() string {
 func (*DiskGroupRecord) ProtoMessage() {}
 
 func (x *DiskGroupRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -423,7 +539,7 @@ func (x *DiskGroupRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupRecord.ProtoReflect.Descriptor instead.
 func (*DiskGroupRecord) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DiskGroupRecord) GetGroup() string {
@@ -461,7 +577,7 @@ type WriteRecordRequest struct {
 
 func (x *WriteRecordRequest) Reset() {
 	*x = WriteRecordRequest{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -473,7 +589,7 @@ func (x *WriteRecordRequest) String() string {
 func (*WriteRecordRequest) ProtoMessage() {}
 
 func (x *WriteRecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -486,7 +602,7 @@ func (x *WriteRecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteRecordRequest.ProtoReflect.Descriptor instead.
 func (*WriteRecordRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WriteRecordRequest) GetGroup() string {
@@ -525,7 +641,7 @@ type WriteRecordResponse struct {
 
 func (x *WriteRecordResponse) Reset() {
 	*x = WriteRecordResponse{}
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +653,7 @@ func (x *WriteRecordResponse) String() string {
 func (*WriteRecordResponse) ProtoMessage() {}
 
 func (x *WriteRecordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_monitor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,14 +666,21 @@ func (x *WriteRecordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteRecordResponse.ProtoReflect.Descriptor instead.
 func (*WriteRecordResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{11}
 }
 
 var File_api_holdfast_v1_monitor_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/monitor.proto\x12\vholdfast.v1\":\n" +
+	"\x1dapi/holdfast/v1/monitor.proto\x12\vholdfast.v1\"\x89\x01\n" +
+	"\fAuditRequest\x12\x10\n" +
+	"\x03who\x18\x01 \x01(\tR\x03who\x12\x1c\n" +
+	"\tprocedure\x18\x02 \x01(\tR\tprocedure\x12\x16\n" +
+	"\x06object\x18\x03 \x01(\tR\x06object\x12\x18\n" +
+	"\afailure\x18\x04 \x01(\tR\afailure\x12\x17\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\x0f\n" +
+	"\rAuditResponse\":\n" +
 	"\x11WatchViewsRequest\x12%\n" +
 	"\x0eanswers_within\x18\x01 \x01(\rR\ranswersWithin\")\n" +
 	"\x11AnswerViewRequest\x12\x14\n" +
@@ -594,12 +717,13 @@ const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"PagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x03R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x15\n" +
-	"\x13WriteRecordResponse2\xca\x02\n" +
+	"\x13WriteRecordResponse2\x8a\x03\n" +
 	"\x0eMonitorService\x12H\n" +
 	"\x05Watch\x12\x1e.holdfast.v1.WatchViewsRequest\x1a\x18.holdfast.v1.ClusterView\"\x03\x90\x02\x010\x01\x12I\n" +
 	"\x06Answer\x12\x1e.holdfast.v1.AnswerViewRequest\x1a\x1f.holdfast.v1.AnswerViewResponse\x12Q\n" +
 	"\aRecords\x12\x1f.holdfast.v1.ListRecordsRequest\x1a .holdfast.v1.ListRecordsResponse\"\x03\x90\x02\x01\x12P\n" +
-	"\vWriteRecord\x12\x1f.holdfast.v1.WriteRecordRequest\x1a .holdfast.v1.WriteRecordResponseB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
+	"\vWriteRecord\x12\x1f.holdfast.v1.WriteRecordRequest\x1a .holdfast.v1.WriteRecordResponse\x12>\n" +
+	"\x05Audit\x12\x19.holdfast.v1.AuditRequest\x1a\x1a.holdfast.v1.AuditResponseB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_api_holdfast_v1_monitor_proto_rawDescOnce sync.Once
@@ -613,36 +737,40 @@ func file_api_holdfast_v1_monitor_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_monitor_proto_rawDescData
 }
 
-var file_api_holdfast_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_api_holdfast_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_api_holdfast_v1_monitor_proto_goTypes = []any{
-	(*WatchViewsRequest)(nil),   // 0: holdfast.v1.WatchViewsRequest
-	(*AnswerViewRequest)(nil),   // 1: holdfast.v1.AnswerViewRequest
-	(*AnswerViewResponse)(nil),  // 2: holdfast.v1.AnswerViewResponse
-	(*ClusterView)(nil),         // 3: holdfast.v1.ClusterView
-	(*ClusterMember)(nil),       // 4: holdfast.v1.ClusterMember
-	(*ListRecordsRequest)(nil),  // 5: holdfast.v1.ListRecordsRequest
-	(*ListRecordsResponse)(nil), // 6: holdfast.v1.ListRecordsResponse
-	(*DiskGroupRecord)(nil),     // 7: holdfast.v1.DiskGroupRecord
-	(*WriteRecordRequest)(nil),  // 8: holdfast.v1.WriteRecordRequest
-	(*WriteRecordResponse)(nil), // 9: holdfast.v1.WriteRecordResponse
-	nil,                         // 10: holdfast.v1.DiskGroupRecord.PagesEntry
-	nil,                         // 11: holdfast.v1.WriteRecordRequest.PagesEntry
+	(*AuditRequest)(nil),        // 0: holdfast.v1.AuditRequest
+	(*AuditResponse)(nil),       // 1: holdfast.v1.AuditResponse
+	(*WatchViewsRequest)(nil),   // 2: holdfast.v1.WatchViewsRequest
+	(*AnswerViewRequest)(nil),   // 3: holdfast.v1.AnswerViewRequest
+	(*AnswerViewResponse)(nil),  // 4: holdfast.v1.AnswerViewResponse
+	(*ClusterView)(nil),         // 5: holdfast.v1.ClusterView
+	(*ClusterMember)(nil),       // 6: holdfast.v1.ClusterMember
+	(*ListRecordsRequest)(nil),  // 7: holdfast.v1.ListRecordsRequest
+	(*ListRecordsResponse)(nil), // 8: holdfast.v1.ListRecordsResponse
+	(*DiskGroupRecord)(nil),     // 9: holdfast.v1.DiskGroupRecord
+	(*WriteRecordRequest)(nil),  // 10: holdfast.v1.WriteRecordRequest
+	(*WriteRecordResponse)(nil), // 11: holdfast.v1.WriteRecordResponse
+	nil,                         // 12: holdfast.v1.DiskGroupRecord.PagesEntry
+	nil,                         // 13: holdfast.v1.WriteRecordRequest.PagesEntry
 }
 var file_api_holdfast_v1_monitor_proto_depIdxs = []int32{
-	4,  // 0: holdfast.v1.ClusterView.members:type_name -> holdfast.v1.ClusterMember
-	7,  // 1: holdfast.v1.ListRecordsResponse.records:type_name -> holdfast.v1.DiskGroupRecord
-	10, // 2: holdfast.v1.DiskGroupRecord.pages:type_name -> holdfast.v1.DiskGroupRecord.PagesEntry
-	11, // 3: holdfast.v1.WriteRecordRequest.pages:type_name -> holdfast.v1.WriteRecordRequest.PagesEntry
-	0,  // 4: holdfast.v1.MonitorService.Watch:input_type -> holdfast.v1.WatchViewsRequest
-	1,  // 5: holdfast.v1.MonitorService.Answer:input_type -> holdfast.v1.AnswerViewRequest
-	5,  // 6: holdfast.v1.MonitorService.Records:input_type -> holdfast.v1.ListRecordsRequest
-	8,  // 7: holdfast.v1.MonitorService.WriteRecord:input_type -> holdfast.v1.WriteRecordRequest
-	3,  // 8: holdfast.v1.MonitorService.Watch:output_type -> holdfast.v1.ClusterView
-	2,  // 9: holdfast.v1.MonitorService.Answer:output_type -> holdfast.v1.AnswerViewResponse
-	6,  // 10: holdfast.v1.MonitorService.Records:output_type -> holdfast.v1.ListRecordsResponse
-	9,  // 11: holdfast.v1.MonitorService.WriteRecord:output_type -> holdfast.v1.WriteRecordResponse
-	8,  // [8:12] is the sub-list for method output_type
-	4,  // [4:8] is the sub-list for method input_type
+	6,  // 0: holdfast.v1.ClusterView.members:type_name -> holdfast.v1.ClusterMember
+	9,  // 1: holdfast.v1.ListRecordsResponse.records:type_name -> holdfast.v1.DiskGroupRecord
+	12, // 2: holdfast.v1.DiskGroupRecord.pages:type_name -> holdfast.v1.DiskGroupRecord.PagesEntry
+	13, // 3: holdfast.v1.WriteRecordRequest.pages:type_name -> holdfast.v1.WriteRecordRequest.PagesEntry
+	2,  // 4: holdfast.v1.MonitorService.Watch:input_type -> holdfast.v1.WatchViewsRequest
+	3,  // 5: holdfast.v1.MonitorService.Answer:input_type -> holdfast.v1.AnswerViewRequest
+	7,  // 6: holdfast.v1.MonitorService.Records:input_type -> holdfast.v1.ListRecordsRequest
+	10, // 7: holdfast.v1.MonitorService.WriteRecord:input_type -> holdfast.v1.WriteRecordRequest
+	0,  // 8: holdfast.v1.MonitorService.Audit:input_type -> holdfast.v1.AuditRequest
+	5,  // 9: holdfast.v1.MonitorService.Watch:output_type -> holdfast.v1.ClusterView
+	4,  // 10: holdfast.v1.MonitorService.Answer:output_type -> holdfast.v1.AnswerViewResponse
+	8,  // 11: holdfast.v1.MonitorService.Records:output_type -> holdfast.v1.ListRecordsResponse
+	11, // 12: holdfast.v1.MonitorService.WriteRecord:output_type -> holdfast.v1.WriteRecordResponse
+	1,  // 13: holdfast.v1.MonitorService.Audit:output_type -> holdfast.v1.AuditResponse
+	9,  // [9:14] is the sub-list for method output_type
+	4,  // [4:9] is the sub-list for method input_type
 	4,  // [4:4] is the sub-list for extension type_name
 	4,  // [4:4] is the sub-list for extension extendee
 	0,  // [0:4] is the sub-list for field type_name
@@ -659,7 +787,7 @@ func file_api_holdfast_v1_monitor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_monitor_proto_rawDesc), len(file_api_holdfast_v1_monitor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

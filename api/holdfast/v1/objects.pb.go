@@ -966,7 +966,12 @@ type Cluster struct {
 	// What happens to a node whose package demands a reset.
 	FailFastAction FailFastAction `protobuf:"varint,16,opt,name=fail_fast_action,json=failFastAction,proto3,enum=holdfast.v1.FailFastAction" json:"fail_fast_action,omitempty"`
 	// Each node measures how busy its processors are and how much of its memory is in use: the dimensions cpu and memory of its capacity.
-	MeasureLoad   bool `protobuf:"varint,17,opt,name=measure_load,json=measureLoad,proto3" json:"measure_load,omitempty"`
+	MeasureLoad bool `protobuf:"varint,17,opt,name=measure_load,json=measureLoad,proto3" json:"measure_load,omitempty"`
+	// Administrators of single groups may configure only what group_grants allow. Without it they can run any program
+	// as root. New clusters have it; a document that leaves it out does not change it.
+	RestrictGroupAdministrators *bool `protobuf:"varint,30,opt,name=restrict_group_administrators,json=restrictGroupAdministrators,proto3,oneof" json:"restrict_group_administrators,omitempty"`
+	// What restricted administrators of groups may configure.
+	GroupGrants   []*GroupGrant `protobuf:"bytes,31,rep,name=group_grants,json=groupGrants,proto3" json:"group_grants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1127,6 +1132,93 @@ func (x *Cluster) GetMeasureLoad() bool {
 	return false
 }
 
+func (x *Cluster) GetRestrictGroupAdministrators() bool {
+	if x != nil && x.RestrictGroupAdministrators != nil {
+		return *x.RestrictGroupAdministrators
+	}
+	return false
+}
+
+func (x *Cluster) GetGroupGrants() []*GroupGrant {
+	if x != nil {
+		return x.GroupGrants
+	}
+	return nil
+}
+
+// GroupGrant lets the administrators of groups add and change resources.
+type GroupGrant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Groups that it applies to. Empty: all.
+	Groups []string `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	// System users that programs may run as.
+	Users []string `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`
+	// Programs that may run, by absolute path. A path that ends with / allows all programs below it.
+	Programs []string `protobuf:"bytes,3,rep,name=programs,proto3" json:"programs,omitempty"`
+	// Types whose resources may have any attributes. Their agents run as root.
+	Types         []string `protobuf:"bytes,4,rep,name=types,proto3" json:"types,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupGrant) Reset() {
+	*x = GroupGrant{}
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupGrant) ProtoMessage() {}
+
+func (x *GroupGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupGrant.ProtoReflect.Descriptor instead.
+func (*GroupGrant) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *GroupGrant) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *GroupGrant) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *GroupGrant) GetPrograms() []string {
+	if x != nil {
+		return x.Programs
+	}
+	return nil
+}
+
+func (x *GroupGrant) GetTypes() []string {
+	if x != nil {
+		return x.Types
+	}
+	return nil
+}
+
 // Notifier tells somebody of events, from the leader. Each event is told once, in order; after a crash of the
 // leader those that it told in its last second may be told twice, with the same number.
 type Notifier struct {
@@ -1154,7 +1246,7 @@ type Notifier struct {
 
 func (x *Notifier) Reset() {
 	*x = Notifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1258,7 @@ func (x *Notifier) String() string {
 func (*Notifier) ProtoMessage() {}
 
 func (x *Notifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1271,7 @@ func (x *Notifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifier.ProtoReflect.Descriptor instead.
 func (*Notifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Notifier) GetName() string {
@@ -1301,7 +1393,7 @@ type ProgramNotifier struct {
 
 func (x *ProgramNotifier) Reset() {
 	*x = ProgramNotifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1313,7 +1405,7 @@ func (x *ProgramNotifier) String() string {
 func (*ProgramNotifier) ProtoMessage() {}
 
 func (x *ProgramNotifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1326,7 +1418,7 @@ func (x *ProgramNotifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramNotifier.ProtoReflect.Descriptor instead.
 func (*ProgramNotifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ProgramNotifier) GetCommand() string {
@@ -1364,7 +1456,7 @@ type MailNotifier struct {
 
 func (x *MailNotifier) Reset() {
 	*x = MailNotifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1468,7 @@ func (x *MailNotifier) String() string {
 func (*MailNotifier) ProtoMessage() {}
 
 func (x *MailNotifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1481,7 @@ func (x *MailNotifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailNotifier.ProtoReflect.Descriptor instead.
 func (*MailNotifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MailNotifier) GetServer() string {
@@ -1454,7 +1546,7 @@ type SnmpNotifier struct {
 
 func (x *SnmpNotifier) Reset() {
 	*x = SnmpNotifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1466,7 +1558,7 @@ func (x *SnmpNotifier) String() string {
 func (*SnmpNotifier) ProtoMessage() {}
 
 func (x *SnmpNotifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1479,7 +1571,7 @@ func (x *SnmpNotifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnmpNotifier.ProtoReflect.Descriptor instead.
 func (*SnmpNotifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SnmpNotifier) GetServer() string {
@@ -1534,14 +1626,16 @@ type WebhookNotifier struct {
 	// PEM file with the authority of the server's certificate. Unset: those of the system.
 	CaFile string `protobuf:"bytes,3,opt,name=ca_file,json=caFile,proto3" json:"ca_file,omitempty"`
 	// A post that takes longer has failed.
-	Timeout       *durationpb.Duration `protobuf:"bytes,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// In place of url, for an address that is a secret: the first line of this file.
+	UrlFile       string `protobuf:"bytes,5,opt,name=url_file,json=urlFile,proto3" json:"url_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WebhookNotifier) Reset() {
 	*x = WebhookNotifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1647,7 @@ func (x *WebhookNotifier) String() string {
 func (*WebhookNotifier) ProtoMessage() {}
 
 func (x *WebhookNotifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1660,7 @@ func (x *WebhookNotifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookNotifier.ProtoReflect.Descriptor instead.
 func (*WebhookNotifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WebhookNotifier) GetUrl() string {
@@ -1597,6 +1691,13 @@ func (x *WebhookNotifier) GetTimeout() *durationpb.Duration {
 	return nil
 }
 
+func (x *WebhookNotifier) GetUrlFile() string {
+	if x != nil {
+		return x.UrlFile
+	}
+	return ""
+}
+
 // FenceDevice is a way to switch nodes off, driven by a program of the fence-agents standard.
 type FenceDevice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1620,7 +1721,7 @@ type FenceDevice struct {
 
 func (x *FenceDevice) Reset() {
 	*x = FenceDevice{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1632,7 +1733,7 @@ func (x *FenceDevice) String() string {
 func (*FenceDevice) ProtoMessage() {}
 
 func (x *FenceDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,7 +1746,7 @@ func (x *FenceDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceDevice.ProtoReflect.Descriptor instead.
 func (*FenceDevice) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FenceDevice) GetName() string {
@@ -1708,7 +1809,7 @@ type FenceLevel struct {
 
 func (x *FenceLevel) Reset() {
 	*x = FenceLevel{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1821,7 @@ func (x *FenceLevel) String() string {
 func (*FenceLevel) ProtoMessage() {}
 
 func (x *FenceLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1834,7 @@ func (x *FenceLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceLevel.ProtoReflect.Descriptor instead.
 func (*FenceLevel) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FenceLevel) GetDevices() []string {
@@ -1758,7 +1859,7 @@ type CoordinationPoint struct {
 
 func (x *CoordinationPoint) Reset() {
 	*x = CoordinationPoint{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1871,7 @@ func (x *CoordinationPoint) String() string {
 func (*CoordinationPoint) ProtoMessage() {}
 
 func (x *CoordinationPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +1884,7 @@ func (x *CoordinationPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinationPoint.ProtoReflect.Descriptor instead.
 func (*CoordinationPoint) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CoordinationPoint) GetName() string {
@@ -1849,7 +1950,7 @@ type ArbiterPoint struct {
 
 func (x *ArbiterPoint) Reset() {
 	*x = ArbiterPoint{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1861,7 +1962,7 @@ func (x *ArbiterPoint) String() string {
 func (*ArbiterPoint) ProtoMessage() {}
 
 func (x *ArbiterPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1874,7 +1975,7 @@ func (x *ArbiterPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArbiterPoint.ProtoReflect.Descriptor instead.
 func (*ArbiterPoint) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ArbiterPoint) GetAddress() string {
@@ -1915,7 +2016,7 @@ type LockDiskPoint struct {
 
 func (x *LockDiskPoint) Reset() {
 	*x = LockDiskPoint{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2028,7 @@ func (x *LockDiskPoint) String() string {
 func (*LockDiskPoint) ProtoMessage() {}
 
 func (x *LockDiskPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2041,7 @@ func (x *LockDiskPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDiskPoint.ProtoReflect.Descriptor instead.
 func (*LockDiskPoint) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LockDiskPoint) GetPath() string {
@@ -1984,7 +2085,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2097,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2110,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Link) GetName() string {
@@ -2061,7 +2162,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2174,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2187,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Node) GetName() string {
@@ -2195,7 +2296,7 @@ type Configuration struct {
 
 func (x *Configuration) Reset() {
 	*x = Configuration{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2308,7 @@ func (x *Configuration) String() string {
 func (*Configuration) ProtoMessage() {}
 
 func (x *Configuration) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2321,7 @@ func (x *Configuration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configuration.ProtoReflect.Descriptor instead.
 func (*Configuration) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Configuration) GetRevision() uint64 {
@@ -2273,7 +2374,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2386,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2399,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *User) GetName() string {
@@ -2365,7 +2466,7 @@ type ResourceStatus struct {
 
 func (x *ResourceStatus) Reset() {
 	*x = ResourceStatus{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2478,7 @@ func (x *ResourceStatus) String() string {
 func (*ResourceStatus) ProtoMessage() {}
 
 func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2491,7 @@ func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceStatus.ProtoReflect.Descriptor instead.
 func (*ResourceStatus) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResourceStatus) GetState() ResourceState {
@@ -2539,7 +2640,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2551,7 +2652,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2564,7 +2665,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Event) GetNumber() uint64 {
@@ -2676,7 +2777,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2688,7 +2789,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2701,7 +2802,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Decision) GetNumber() uint64 {
@@ -2785,7 +2886,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +2898,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +2911,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Rejection) GetNode() string {
@@ -2859,7 +2960,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +2972,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +2985,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Operation) GetId() uint64 {
@@ -3015,7 +3116,7 @@ type FenceOperation struct {
 
 func (x *FenceOperation) Reset() {
 	*x = FenceOperation{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3027,7 +3128,7 @@ func (x *FenceOperation) String() string {
 func (*FenceOperation) ProtoMessage() {}
 
 func (x *FenceOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3040,7 +3141,7 @@ func (x *FenceOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceOperation.ProtoReflect.Descriptor instead.
 func (*FenceOperation) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FenceOperation) GetNumber() uint64 {
@@ -3125,7 +3226,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\vpeertrouble\x12\x031.6(<J\x035msR\vpeertrouble\x12Z\n" +
 	"\tpeerinact\x18\x03 \x01(\v2\x19.google.protobuf.DurationB!\xa2\xbb\x18\x1d\n" +
 	"\tpeerinact\x12\x031.6\x1a\x021s(<J\x05200msR\tpeerinact\x12%\n" +
-	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xae\v\n" +
+	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xde\f\n" +
 	"\aCluster\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04uuid\x18\x02 \x01(\tR\x04uuid\x12+\n" +
@@ -3156,12 +3257,22 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x10fail_fast_action\x18\x10 \x01(\x0e2\x1b.holdfast.v1.FailFastActionB\x12\xa2\xbb\x18\x0e\x12\x05SG-83\x1a\x05resetR\x0efailFastAction\x128\n" +
 	"\fmeasure_load\x18\x11 \x01(\bB\x15\xa2\xbb\x18\x11\n" +
 	"\n" +
-	"Statistics\x12\x039.5R\vmeasureLoad\x1a>\n" +
+	"Statistics\x12\x039.5R\vmeasureLoad\x12G\n" +
+	"\x1drestrict_group_administrators\x18\x1e \x01(\bH\x02R\x1brestrictGroupAdministrators\x88\x01\x01\x12C\n" +
+	"\fgroup_grants\x18\x1f \x03(\v2\x17.holdfast.v1.GroupGrantB\a\xa2\xbb\x18\x03X\xe8\aR\vgroupGrants\x1a>\n" +
 	"\x10MeterWeightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x14\n" +
 	"\x12_trigger_argumentsB\x11\n" +
-	"\x0f_resource_limit\"\x96\x04\n" +
+	"\x0f_resource_limitB \n" +
+	"\x1e_restrict_group_administrators\"\x95\x01\n" +
+	"\n" +
+	"GroupGrant\x12&\n" +
+	"\x06groups\x18\x01 \x03(\tB\x0e\xa2\xbb\x18\n" +
+	":\x05groupX\xe8\aR\x06groups\x12\x1c\n" +
+	"\x05users\x18\x02 \x03(\tB\x06\xa2\xbb\x18\x02X@R\x05users\x12#\n" +
+	"\bprograms\x18\x03 \x03(\tB\a\xa2\xbb\x18\x03X\x80\x02R\bprograms\x12\x1c\n" +
+	"\x05types\x18\x04 \x03(\tB\x06\xa2\xbb\x18\x02X@R\x05types\"\x96\x04\n" +
 	"\bNotifier\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12p\n" +
 	"\bseverity\x18\x02 \x01(\x0e2\x15.holdfast.v1.SeverityB=\xa2\xbb\x189\n" +
@@ -3194,13 +3305,14 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x0ecommunity_file\x18\x03 \x01(\tR\rcommunityFile\x12\x12\n" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x12\x1b\n" +
 	"\tauth_file\x18\x05 \x01(\tR\bauthFile\x12!\n" +
-	"\fprivacy_file\x18\x06 \x01(\tR\vprivacyFile\"\xa4\x01\n" +
+	"\fprivacy_file\x18\x06 \x01(\tR\vprivacyFile\"\xbf\x01\n" +
 	"\x0fWebhookNotifier\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12!\n" +
 	"\fheaders_file\x18\x02 \x01(\tR\vheadersFile\x12\x17\n" +
 	"\aca_file\x18\x03 \x01(\tR\x06caFile\x12C\n" +
 	"\atimeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x0e\xa2\xbb\x18\n" +
-	"\x1a\x0310s \x01(\xd8\x04R\atimeout\"\xd8\x03\n" +
+	"\x1a\x0310s \x01(\xd8\x04R\atimeout\x12\x19\n" +
+	"\burl_file\x18\x05 \x01(\tR\aurlFile\"\xd8\x03\n" +
 	"\vFenceDevice\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12H\n" +
@@ -3490,7 +3602,7 @@ func file_api_holdfast_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
-var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FailFastAction)(0),         // 0: holdfast.v1.FailFastAction
 	(SnmpVersion)(0),            // 1: holdfast.v1.SnmpVersion
@@ -3508,98 +3620,100 @@ var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FenceResult)(0),            // 13: holdfast.v1.FenceResult
 	(*Timers)(nil),              // 14: holdfast.v1.Timers
 	(*Cluster)(nil),             // 15: holdfast.v1.Cluster
-	(*Notifier)(nil),            // 16: holdfast.v1.Notifier
-	(*ProgramNotifier)(nil),     // 17: holdfast.v1.ProgramNotifier
-	(*MailNotifier)(nil),        // 18: holdfast.v1.MailNotifier
-	(*SnmpNotifier)(nil),        // 19: holdfast.v1.SnmpNotifier
-	(*WebhookNotifier)(nil),     // 20: holdfast.v1.WebhookNotifier
-	(*FenceDevice)(nil),         // 21: holdfast.v1.FenceDevice
-	(*FenceLevel)(nil),          // 22: holdfast.v1.FenceLevel
-	(*CoordinationPoint)(nil),   // 23: holdfast.v1.CoordinationPoint
-	(*ArbiterPoint)(nil),        // 24: holdfast.v1.ArbiterPoint
-	(*LockDiskPoint)(nil),       // 25: holdfast.v1.LockDiskPoint
-	(*Link)(nil),                // 26: holdfast.v1.Link
-	(*Node)(nil),                // 27: holdfast.v1.Node
-	(*Configuration)(nil),       // 28: holdfast.v1.Configuration
-	(*User)(nil),                // 29: holdfast.v1.User
-	(*ResourceStatus)(nil),      // 30: holdfast.v1.ResourceStatus
-	(*Event)(nil),               // 31: holdfast.v1.Event
-	(*Decision)(nil),            // 32: holdfast.v1.Decision
-	(*Rejection)(nil),           // 33: holdfast.v1.Rejection
-	(*Operation)(nil),           // 34: holdfast.v1.Operation
-	(*FenceOperation)(nil),      // 35: holdfast.v1.FenceOperation
-	nil,                         // 36: holdfast.v1.Cluster.MeterWeightEntry
-	nil,                         // 37: holdfast.v1.FenceDevice.ParametersEntry
-	nil,                         // 38: holdfast.v1.FenceDevice.PlugsEntry
-	nil,                         // 39: holdfast.v1.LockDiskPoint.PathsEntry
-	nil,                         // 40: holdfast.v1.Node.CapacityEntry
-	nil,                         // 41: holdfast.v1.Node.LimitsEntry
-	nil,                         // 42: holdfast.v1.Node.ReservedCapacityEntry
-	nil,                         // 43: holdfast.v1.User.GroupsEntry
-	nil,                         // 44: holdfast.v1.ResourceStatus.InfoEntry
-	nil,                         // 45: holdfast.v1.ResourceStatus.AttributesEntry
-	(*durationpb.Duration)(nil), // 46: google.protobuf.Duration
-	(*ResourceType)(nil),        // 47: holdfast.v1.ResourceType
-	(*Group)(nil),               // 48: holdfast.v1.Group
+	(*GroupGrant)(nil),          // 16: holdfast.v1.GroupGrant
+	(*Notifier)(nil),            // 17: holdfast.v1.Notifier
+	(*ProgramNotifier)(nil),     // 18: holdfast.v1.ProgramNotifier
+	(*MailNotifier)(nil),        // 19: holdfast.v1.MailNotifier
+	(*SnmpNotifier)(nil),        // 20: holdfast.v1.SnmpNotifier
+	(*WebhookNotifier)(nil),     // 21: holdfast.v1.WebhookNotifier
+	(*FenceDevice)(nil),         // 22: holdfast.v1.FenceDevice
+	(*FenceLevel)(nil),          // 23: holdfast.v1.FenceLevel
+	(*CoordinationPoint)(nil),   // 24: holdfast.v1.CoordinationPoint
+	(*ArbiterPoint)(nil),        // 25: holdfast.v1.ArbiterPoint
+	(*LockDiskPoint)(nil),       // 26: holdfast.v1.LockDiskPoint
+	(*Link)(nil),                // 27: holdfast.v1.Link
+	(*Node)(nil),                // 28: holdfast.v1.Node
+	(*Configuration)(nil),       // 29: holdfast.v1.Configuration
+	(*User)(nil),                // 30: holdfast.v1.User
+	(*ResourceStatus)(nil),      // 31: holdfast.v1.ResourceStatus
+	(*Event)(nil),               // 32: holdfast.v1.Event
+	(*Decision)(nil),            // 33: holdfast.v1.Decision
+	(*Rejection)(nil),           // 34: holdfast.v1.Rejection
+	(*Operation)(nil),           // 35: holdfast.v1.Operation
+	(*FenceOperation)(nil),      // 36: holdfast.v1.FenceOperation
+	nil,                         // 37: holdfast.v1.Cluster.MeterWeightEntry
+	nil,                         // 38: holdfast.v1.FenceDevice.ParametersEntry
+	nil,                         // 39: holdfast.v1.FenceDevice.PlugsEntry
+	nil,                         // 40: holdfast.v1.LockDiskPoint.PathsEntry
+	nil,                         // 41: holdfast.v1.Node.CapacityEntry
+	nil,                         // 42: holdfast.v1.Node.LimitsEntry
+	nil,                         // 43: holdfast.v1.Node.ReservedCapacityEntry
+	nil,                         // 44: holdfast.v1.User.GroupsEntry
+	nil,                         // 45: holdfast.v1.ResourceStatus.InfoEntry
+	nil,                         // 46: holdfast.v1.ResourceStatus.AttributesEntry
+	(*durationpb.Duration)(nil), // 47: google.protobuf.Duration
+	(*ResourceType)(nil),        // 48: holdfast.v1.ResourceType
+	(*Group)(nil),               // 49: holdfast.v1.Group
 }
 var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
-	46, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
-	46, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
-	46, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
+	47, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
+	47, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
+	47, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
 	14, // 3: holdfast.v1.Cluster.timers:type_name -> holdfast.v1.Timers
-	46, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
+	47, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
 	2,  // 5: holdfast.v1.Cluster.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	46, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
-	21, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
-	16, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
-	36, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
-	46, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
+	47, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	22, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
+	17, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
+	37, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
+	47, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
 	0,  // 11: holdfast.v1.Cluster.fail_fast_action:type_name -> holdfast.v1.FailFastAction
-	9,  // 12: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
-	46, // 13: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
-	17, // 14: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
-	18, // 15: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
-	19, // 16: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
-	20, // 17: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
-	46, // 18: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
-	1,  // 19: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
-	46, // 20: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
-	37, // 21: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
-	38, // 22: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
-	46, // 23: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
-	24, // 24: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
-	25, // 25: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
-	39, // 26: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
-	26, // 27: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
-	22, // 28: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
-	40, // 29: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
-	41, // 30: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
-	42, // 31: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
-	46, // 32: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
-	15, // 33: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
-	27, // 34: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
-	47, // 35: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
-	48, // 36: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
-	3,  // 37: holdfast.v1.User.role:type_name -> holdfast.v1.Role
-	43, // 38: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
-	4,  // 39: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
-	5,  // 40: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
-	6,  // 41: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
-	7,  // 42: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
-	44, // 43: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
-	45, // 44: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
-	9,  // 45: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
-	32, // 46: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
-	33, // 47: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
-	10, // 48: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
-	11, // 49: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
-	13, // 50: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
-	3,  // 51: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	16, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
+	9,  // 13: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
+	47, // 14: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
+	18, // 15: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
+	19, // 16: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
+	20, // 17: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
+	21, // 18: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
+	47, // 19: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
+	1,  // 20: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
+	47, // 21: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
+	38, // 22: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
+	39, // 23: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
+	47, // 24: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
+	25, // 25: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
+	26, // 26: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
+	40, // 27: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
+	27, // 28: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
+	23, // 29: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
+	41, // 30: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
+	42, // 31: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
+	43, // 32: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
+	47, // 33: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
+	15, // 34: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
+	28, // 35: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
+	48, // 36: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
+	49, // 37: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
+	3,  // 38: holdfast.v1.User.role:type_name -> holdfast.v1.Role
+	44, // 39: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
+	4,  // 40: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
+	5,  // 41: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
+	6,  // 42: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
+	7,  // 43: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
+	45, // 44: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
+	46, // 45: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
+	9,  // 46: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
+	33, // 47: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
+	34, // 48: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
+	10, // 49: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
+	11, // 50: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
+	13, // 51: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
+	3,  // 52: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_objects_proto_init() }
@@ -3610,24 +3724,24 @@ func file_api_holdfast_v1_objects_proto_init() {
 	file_api_holdfast_v1_groups_proto_init()
 	file_api_holdfast_v1_rules_proto_init()
 	file_api_holdfast_v1_objects_proto_msgTypes[1].OneofWrappers = []any{}
-	file_api_holdfast_v1_objects_proto_msgTypes[2].OneofWrappers = []any{
+	file_api_holdfast_v1_objects_proto_msgTypes[3].OneofWrappers = []any{
 		(*Notifier_Program)(nil),
 		(*Notifier_Mail)(nil),
 		(*Notifier_Snmp)(nil),
 		(*Notifier_Webhook)(nil),
 	}
-	file_api_holdfast_v1_objects_proto_msgTypes[9].OneofWrappers = []any{
+	file_api_holdfast_v1_objects_proto_msgTypes[10].OneofWrappers = []any{
 		(*CoordinationPoint_Arbiter)(nil),
 		(*CoordinationPoint_LockDisk)(nil),
 	}
-	file_api_holdfast_v1_objects_proto_msgTypes[13].OneofWrappers = []any{}
+	file_api_holdfast_v1_objects_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_objects_proto_rawDesc), len(file_api_holdfast_v1_objects_proto_rawDesc)),
 			NumEnums:      14,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -8656,7 +8656,9 @@ func (x *ApplyResponse) GetConfigRevision() uint64 {
 }
 
 type ExportRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Hide secrets from an administrator, too.
+	HideSecrets   bool `protobuf:"varint,1,opt,name=hide_secrets,json=hideSecrets,proto3" json:"hide_secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8689,6 +8691,13 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{124}
+}
+
+func (x *ExportRequest) GetHideSecrets() bool {
+	if x != nil {
+		return x.HideSecrets
+	}
+	return false
 }
 
 type ExportResponse struct {
@@ -12735,8 +12744,10 @@ func (x *SetUserRequest) GetAdd() bool {
 }
 
 type SetUserResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	User  *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	// What the role allows beyond what its name says; may be empty.
+	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12776,6 +12787,13 @@ func (x *SetUserResponse) GetUser() *User {
 		return x.User
 	}
 	return nil
+}
+
+func (x *SetUserResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 type DeleteUserRequest struct {
@@ -13653,8 +13671,9 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\rApplyResponse\x12-\n" +
 	"\achanges\x18\x01 \x03(\v2\x13.holdfast.v1.ChangeR\achanges\x12(\n" +
 	"\x05notes\x18\x02 \x03(\v2\x12.holdfast.v1.FaultR\x05notes\x12'\n" +
-	"\x0fconfig_revision\x18\x03 \x01(\x04R\x0econfigRevision\"\x0f\n" +
-	"\rExportRequest\"\x7f\n" +
+	"\x0fconfig_revision\x18\x03 \x01(\x04R\x0econfigRevision\"2\n" +
+	"\rExportRequest\x12!\n" +
+	"\fhide_secrets\x18\x01 \x01(\bR\vhideSecrets\"\x7f\n" +
 	"\x0eExportResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12@\n" +
 	"\rconfiguration\x18\x02 \x01(\v2\x1a.holdfast.v1.ConfigurationR\rconfiguration\"]\n" +
@@ -13919,9 +13938,10 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x05users\x18\x02 \x03(\v2\x11.holdfast.v1.UserR\x05users\"I\n" +
 	"\x0eSetUserRequest\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.holdfast.v1.UserR\x04user\x12\x10\n" +
-	"\x03add\x18\x02 \x01(\bR\x03add\"8\n" +
+	"\x03add\x18\x02 \x01(\bR\x03add\"R\n" +
 	"\x0fSetUserResponse\x12%\n" +
-	"\x04user\x18\x01 \x01(\v2\x11.holdfast.v1.UserR\x04user\"'\n" +
+	"\x04user\x18\x01 \x01(\v2\x11.holdfast.v1.UserR\x04user\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"'\n" +
 	"\x11DeleteUserRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x14\n" +
 	"\x12DeleteUserResponse\"K\n" +

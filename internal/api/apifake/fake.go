@@ -132,28 +132,29 @@ func (n *Node) Local(context.Context) (*api.Local, error) {
 }
 
 // Submit implements api.Backend.
-func (n *Node) Submit(_ context.Context, c *statepb.Command) error {
-	f, err := n.apply(c)
+func (n *Node) Submit(_ context.Context, c *statepb.Command) (uint64, error) {
+	operation, f, err := n.apply(c)
 	if err == nil && f != nil {
 		f(c)
 	}
-	return err
+	return operation, err
 }
 
-func (n *Node) apply(c *statepb.Command) (submitted func(*statepb.Command), err error) {
+func (n *Node) apply(c *statepb.Command) (operation uint64, submitted func(*statepb.Command), err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	next := clone(n.state)
 	n.request++
 	c.Format, c.Proposer, c.Request, c.TimeMs = 1, n.local.Node, n.request, n.Now
-	if refused := state.Apply(next, c).Refused; refused != nil {
-		return nil, &api.Refusal{Code: refused.Code, Message: refused.Message}
+	outcome := state.Apply(next, c)
+	if refused := outcome.Refused; refused != nil {
+		return 0, nil, &api.Refusal{Code: refused.Code, Message: refused.Message}
 	}
 	n.state = next
 	local := *n.local
 	n.local = &local
 	n.changed()
-	return n.Submitted, nil
+	return outcome.Operation, n.Submitted, nil
 }
 
 // Watch implements api.Backend.

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/secret"
 )
 
 const (
@@ -242,7 +243,7 @@ func input(d *v1.FenceDevice, m *Metadata, action, node string) (text []byte, se
 			}
 			key, value = target, secret
 		}
-		if isSecret(key) && value != "" {
+		if secret.Name(key) && value != "" {
 			secrets = append(secrets, value)
 		}
 		put(key, value)
@@ -250,20 +251,6 @@ func input(d *v1.FenceDevice, m *Metadata, action, node string) (text []byte, se
 	// Longest first: one may be part of another.
 	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
 	return b.Bytes(), secrets, err
-}
-
-// isSecret says whether the value of a parameter must not be seen.
-func isSecret(name string) bool {
-	name = strings.ToLower(name)
-	if strings.HasSuffix(name, "_file") || strings.HasSuffix(name, "_script") || strings.HasPrefix(name, "identity") {
-		return false // names of files
-	}
-	for _, part := range []string{"passw", "secret", "token", "community", "api_key", "apikey", "private_key"} {
-		if strings.Contains(name, part) {
-			return true
-		}
-	}
-	return name == "pass" || name == "pin"
 }
 
 // readSecret is the first line of a file that nobody else can read.

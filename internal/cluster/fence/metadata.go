@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/secret"
 )
 
 // Metadata is how an agent describes itself.
@@ -146,7 +147,7 @@ func (m *Metadata) alone(all []*v1.FenceDevice, d *v1.FenceDevice, node string) 
 // goes to the agent as NAME.
 func (m *Metadata) secretFrom(key string) (string, bool) {
 	name, ok := strings.CutSuffix(key, "_file")
-	if !ok || !isSecret(name) || m.has(key) {
+	if !ok || !secret.Name(name) || m.has(key) {
 		return "", false
 	}
 	if name == "passwd" && !m.has(name) && m.has("password") {
@@ -275,7 +276,7 @@ func (r *Runner) Validate(ctx context.Context, d *v1.FenceDevice, all ...*v1.Fen
 		case key == "debug" || key == "debug_file":
 			bad("parameter %s would have the agent write its secrets into a file: leave it out", key)
 			continue
-		case isSecret(key):
+		case secret.Name(key):
 			bad("parameter %s is a secret, and all nodes and readers would see it: put it into a file that only root can read, and set %s_file", key, key)
 			continue
 		}

@@ -67,6 +67,9 @@ func Init(spec Spec) (*Plan, error) {
 	if proto.Size(cfg.Cluster.Timers) == 0 {
 		cfg.Cluster.Timers = &v1.Timers{PeerinactAuto: true} // a new cluster chooses it itself, unless it is told otherwise
 	}
+	if cfg.Cluster.RestrictGroupAdministrators == nil {
+		cfg.Cluster.RestrictGroupAdministrators = new(true)
+	}
 	slices.SortFunc(cfg.Nodes, func(a, b *v1.Node) int { return strings.Compare(a.GetName(), b.GetName()) })
 	s, err := state.Initial(cfg)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/audit"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -65,7 +66,8 @@ func (h *Host) volumeManager() volumes {
 	c := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", path)
 	}}}
-	return volumes{v1.NewDiskGroupServiceClient(c, "http://vold"), v1.NewVolumeServiceClient(c, "http://vold")}
+	return volumes{v1.NewDiskGroupServiceClient(c, "http://vold", audit.AsAgent),
+		v1.NewVolumeServiceClient(c, "http://vold", audit.AsAgent)}
 }
 
 // withVold runs f when the node's vold answers. It is started if need be.

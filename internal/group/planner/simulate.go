@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,7 +21,7 @@ import (
 // its end, agents succeed at everything, and lost nodes are proven to have
 // stopped. Source is left to the caller.
 func Simulate(s *statepb.State, env Env, req *v1.SimulateRequest) *v1.SimulateResponse {
-	return SimulateWith(s, env, req, func(_, _ *v1.Configuration, _ bool) (*v1.Configuration, error) {
+	return SimulateWith(context.Background(), s, env, req, func(_, _ *v1.Configuration, _ bool) (*v1.Configuration, error) {
 		return nil, errors.New("this simulation does not know how documents are checked")
 	})
 }
@@ -29,13 +30,18 @@ func Simulate(s *statepb.State, env Env, req *v1.SimulateRequest) *v1.SimulateRe
 // prune without what they do not name, and checks it.
 type Merge func(have, documents *v1.Configuration, prune bool) (*v1.Configuration, error)
 
-// SimulateWith is Simulate, with steps that apply documents.
-func SimulateWith(s *statepb.State, env Env, req *v1.SimulateRequest, merge Merge) *v1.SimulateResponse {
+// SimulateWith is Simulate, with steps that apply documents. It returns nil once ctx has ended.
+func SimulateWith(
+	ctx context.Context, s *statepb.State, env Env, req *v1.SimulateRequest, merge Merge,
+) *v1.SimulateResponse {
 	c := copyState(s)
 	settle(c, env)
 	sim := &simulation{s: c, env: env, merge: merge, first: places(c)}
 	resp := &v1.SimulateResponse{}
 	for _, st := range req.GetSteps() {
+		if ctx.Err() != nil {
+			return nil
+		}
 		resp.Steps = append(resp.Steps, sim.step(st))
 	}
 	last := sim.places()

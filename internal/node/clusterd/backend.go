@@ -153,10 +153,10 @@ func (n *node) conditions() []api.Condition {
 }
 
 // Submit proposes a command and waits until it is applied here.
-func (b *backend) Submit(ctx context.Context, c *statepb.Command) error {
+func (b *backend) Submit(ctx context.Context, c *statepb.Command) (uint64, error) {
 	n := b.n
 	if a := c.GetAnnounceSilence(); a != nil && a.GetNode() != n.id.Node {
-		return &api.Refusal{Code: errcode.Conflict, Message: fmt.Sprintf("a silence is announced by the node itself: run this command on %s, or name the API of %s with --api", a.GetNode(), a.GetNode())}
+		return 0, &api.Refusal{Code: errcode.Conflict, Message: fmt.Sprintf("a silence is announced by the node itself: run this command on %s, or name the API of %s with --api", a.GetNode(), a.GetNode())}
 	}
 	answer := make(chan engine.Result, 1)
 	var token uint64
@@ -171,14 +171,14 @@ func (b *backend) Submit(ctx context.Context, c *statepb.Command) error {
 		n.step(n.proposal(token, c))
 	})
 	if err != nil {
-		return err
+		return 0, err
 	}
-	answered := func(r engine.Result) error {
+	answered := func(r engine.Result) (uint64, error) {
 		var refused *state.Refused
 		if errors.As(r.Err, &refused) {
-			return &api.Refusal{Code: refused.Code, Message: refused.Message}
+			return 0, &api.Refusal{Code: refused.Code, Message: refused.Message}
 		}
-		return r.Err
+		return r.Operation, r.Err
 	}
 	select {
 	case r := <-answer:
@@ -189,13 +189,13 @@ func (b *backend) Submit(ctx context.Context, c *statepb.Command) error {
 			return answered(r)
 		default:
 		}
-		return errEnding
+		return 0, errEnding
 	case <-ctx.Done():
 		n.post(func() {
 			delete(n.requests, token)
 			n.step(engine.Forget{Token: token})
 		})
-		return ctx.Err()
+		return 0, ctx.Err()
 	}
 }
 

@@ -23,7 +23,7 @@ func TestSubmit(t *testing.T) {
 		api1 := &backend{b.node}
 		submit := func(ctx context.Context, c *statepb.Command) chan error {
 			r := make(chan error, 1)
-			go func() { r <- api1.Submit(ctx, c) }()
+			go func() { _, err := api1.Submit(ctx, c); r <- err }()
 			synctest.Wait()
 			return r
 		}

@@ -161,7 +161,7 @@ func (n *node) measure() {
 		if load := measured(capacity, known, in, clockMs); load != nil {
 			load.Node = n.id.Node
 			limit, cancel := context.WithTimeout(ctx, measureEvery)
-			err := b.Submit(limit, &statepb.Command{Change: &statepb.Command_SetLoad{SetLoad: load}})
+			_, err := b.Submit(limit, &statepb.Command{Change: &statepb.Command_SetLoad{SetLoad: load}})
 			cancel()
 			if err != nil {
 				n.log.Debug("the load of this node was not told; the next one will be", "error", err)

@@ -9,11 +9,13 @@ import (
 	"io"
 	"io/fs"
 	"log"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -29,15 +31,21 @@ import (
 // daemon's own user until the cluster has users; then anybody may connect, the
 // kernel says who it is, and package api what that user may do.
 type apiSocket struct {
-	path   string
-	srv    *http.Server
-	open   bool
-	mu     sync.Mutex
-	others int // connections of neither root nor this daemon's user
+	path string
+	srv  *http.Server
+	open bool
+	mu   sync.Mutex
+	// users of the cluster, and connections by system user, root and this daemon's user aside.
+	users []string
+	conns map[int64]int
 }
 
-// othersMax: users can't keep administrators out.
-const othersMax = 64
+const (
+	// connsMax of each user of the cluster, and of all other system users together: nobody can keep another out.
+	connsMax = 64
+	// strangers stands for those others.
+	strangers = -1
+)
 
 func serveAPI(ctx context.Context, path string, h http.Handler) (*apiSocket, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +57,7 @@ func serveAPI(ctx context.Context, path string, h http.Handler) (*apiSocket, err
 	if err != nil {
 		return nil, fmt.Errorf("API socket: %w", err)
 	}
-	a := &apiSocket{path: path}
+	a := &apiSocket{path: path, conns: map[int64]int{}}
 	a.srv = &http.Server{
 		Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx },
@@ -89,13 +97,41 @@ type userKey struct{}
 // userConn knows who is at the other end.
 type userConn struct {
 	*net.UnixConn
-	uid  uint32
-	once sync.Once
-	gone func()
+	uid uint32
+	a   *apiSocket
+	// counted are the entries of a.conns that count this connection, under a.mu.
+	counted []int64
+	// stranger is asked by the first Read. Accept must not: a name service may hang.
+	stranger sync.Once
+}
+
+func (c *userConn) Read(p []byte) (int, error) {
+	c.stranger.Do(func() {
+		if !trustedUser(c.uid) && !c.a.isUser(c.uid) && !c.count(strangers) {
+			_ = c.Close()
+		}
+	})
+	return c.UnixConn.Read(p)
+}
+
+// count the connection as one of who; false: there are too many.
+func (c *userConn) count(who int64) bool {
+	c.a.mu.Lock()
+	defer c.a.mu.Unlock()
+	c.a.conns[who]++
+	c.counted = append(c.counted, who)
+	return c.a.conns[who] <= connsMax
 }
 
 func (c *userConn) Close() error {
-	c.once.Do(c.gone)
+	c.a.mu.Lock()
+	for _, who := range c.counted {
+		if c.a.conns[who]--; c.a.conns[who] == 0 {
+			delete(c.a.conns, who)
+		}
+	}
+	c.counted = nil
+	c.a.mu.Unlock()
 	return c.UnixConn.Close()
 }
 
@@ -116,26 +152,27 @@ func (l known) Accept() (net.Conn, error) {
 			_ = c.Close()
 			continue
 		}
-		if trustedUser(uid) {
-			return &userConn{UnixConn: c, uid: uid, gone: func() {}}, nil
+		if conn := l.a.admit(c, uid); conn != nil {
+			return conn, nil
 		}
-		if !l.a.another(1) {
-			_ = c.Close()
-			continue
-		}
-		return &userConn{UnixConn: c, uid: uid, gone: func() { l.a.another(-1) }}, nil
 	}
 }
 
-// another connection of a user comes or goes; false: there are too many.
-func (a *apiSocket) another(n int) bool {
+// admit a connection of a system user, or close it and return nil.
+func (a *apiSocket) admit(c *net.UnixConn, uid uint32) *userConn {
+	conn := &userConn{UnixConn: c, uid: uid, a: a}
+	if trustedUser(uid) || conn.count(int64(uid)) {
+		return conn
+	}
+	_ = conn.Close()
+	return nil
+}
+
+func (a *apiSocket) isUser(uid uint32) bool {
+	u, err := user.LookupId(strconv.FormatUint(uint64(uid), 10))
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if n > 0 && a.others >= othersMax {
-		return false
-	}
-	a.others += n
-	return true
+	return err == nil && slices.Contains(a.users, u.Username)
 }
 
 func trustedUser(uid uint32) bool { return uid == 0 || int(uid) == os.Geteuid() }
@@ -145,6 +182,9 @@ func (n *node) openAPI(s *statepb.State) {
 	if n.api == nil {
 		return
 	}
+	n.api.mu.Lock()
+	n.api.users = slices.Collect(maps.Keys(s.GetUsers()))
+	n.api.mu.Unlock()
 	if err := n.api.setOpen(len(s.GetUsers()) > 0); err != nil {
 		n.log.Error("users can't reach the API on this node", "error", err)
 	}

@@ -214,7 +214,8 @@ func (v *Vold) serve(ctx context.Context) (stop func(), err error) {
 
 // services for people and programs of this machine, and for the other nodes of its cluster.
 func (v *Vold) services() http.Handler {
-	mux, shipped := http.NewServeMux(), connect.WithInterceptors(connect.UnaryInterceptorFunc(v.cluster.ship))
+	recorded := audited(v.cluster.life, v.log, v.cluster.stateDir, v.cluster.monitor)
+	mux, shipped := http.NewServeMux(), connect.WithInterceptors(recorded, connect.UnaryInterceptorFunc(v.cluster.ship))
 	mux.Handle(v1.NewDiskServiceHandler(diskService{v}, shipped))
 	mux.Handle(v1.NewDiskGroupServiceHandler(groupService{v}, shipped))
 	mux.Handle(v1.NewVolumeServiceHandler(volumeService{v}, shipped))

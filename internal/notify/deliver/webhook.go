@@ -28,6 +28,9 @@ const (
 type webhook struct{ *v1.WebhookNotifier }
 
 func (w webhook) name() (way, to string) {
+	if w.GetUrlFile() != "" {
+		return "webhook", "the address in " + w.GetUrlFile()
+	}
 	u, err := url.Parse(w.GetUrl())
 	if err != nil {
 		return "webhook", ""
@@ -36,7 +39,13 @@ func (w webhook) name() (way, to string) {
 }
 
 func (w webhook) open() (u *url.URL, header http.Header, client *http.Client, err error) {
-	u, err = url.Parse(w.GetUrl())
+	address := w.GetUrl()
+	if w.GetUrlFile() != "" {
+		if address, err = secret(w.GetUrlFile(), 1); err != nil {
+			return nil, nil, nil, fmt.Errorf("urlFile: %w", err)
+		}
+	}
+	u, err = url.Parse(strings.Trim(address, " \t\ufeff"))
 	if err != nil {
 		return nil, nil, nil, errors.New("url is not one") // the error of net/url has all of it
 	}

@@ -2,8 +2,14 @@ package eventcode
 
 // Table of all codes, by subject and code.
 var Table = []Code{
-	{"audit.done", one(information), "Somebody has changed something: who, from where, and which procedure of the API.", ""},
-	{"audit.refused", one(warning), "Somebody was refused a call. Refusals are written down at most once a second; the message counts the others.", "If it should be allowed: `holdfast user add`. If not, find out who tries."},
+	{"audit.done", one(information),
+		"Somebody has changed the cluster or a volume: who, from where, by which procedure, and what.", ""},
+	{"audit.failed", one(information), "Somebody was allowed to ask for a change, and it failed: who, what, and why.", ""},
+	{"audit.refused", one(warning), "Somebody was refused a call. A node records 20 refusals and failures " +
+		"of one caller a minute; the next event counts the others.",
+		"If it should be allowed: `holdfast user add`. If not, find out who tries."},
+	{"audit.secret", one(information), "An administrator has fetched a backup, or an export with secrets in it.",
+		"If nobody meant to: change those secrets; after a backup with the key, `holdfast cluster rotate-authority`."},
 
 	{"certificates.renewed", one(information), "An administrator has all nodes renew their certificates.", ""},
 

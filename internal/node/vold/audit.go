@@ -1,0 +1,83 @@
+package vold
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/audit"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+)
+
+const (
+	// maxAudits may wait for the cluster. Beyond that only vold's log has a command.
+	maxAudits = 1024
+	// auditRetry is the pause after the cluster has not taken one.
+	auditRetry = time.Second
+)
+
+// audited records each command that changes something: in vold's log, and on a node as an event of its cluster. No
+// command waits for that, since volumes must be usable without a quorum.
+func audited(life context.Context, log *slog.Logger, stateDir string, to v1.MonitorServiceClient) connect.Interceptor {
+	queue := make(chan *v1.AuditRequest, maxAudits)
+	start := sync.OnceFunc(func() { go sendAudits(life, queue, to) })
+	return connect.UnaryInterceptorFunc(func(next connect.UnaryFunc) connect.UnaryFunc {
+		return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
+			if !isCommand(r) {
+				return next(ctx, r)
+			}
+			who, _ := ctx.Value(callerKey{}).(string)
+			a := &v1.AuditRequest{Who: who, Procedure: strings.TrimPrefix(r.Spec().Procedure, "/holdfast.v1."),
+				Object: audit.Line(strings.Join(audit.Fields(r.Any().(proto.Message)), ", "))}
+			answer, err := next(ctx, r)
+			a.TimeMs = time.Now().UnixMilli()
+			if refusal, ok := errors.AsType[*connect.Error](err); ok {
+				a.Failure = refusal.Message()
+			} else if err != nil {
+				a.Failure = err.Error()
+			}
+			log.Info("command", "who", a.Who, "procedure", a.Procedure, "request", a.Object, "failure", a.Failure)
+			if _, alone := identity.Papers(stateDir); alone == nil {
+				start()
+				select {
+				case queue <- a:
+				default:
+				}
+			}
+			return answer, err
+		}
+	})
+}
+
+// isCommand: somebody on this machine asks for a change. Another node records what it passes on, and what an agent
+// does is the event of its resource.
+func isCommand(r connect.AnyRequest) bool {
+	return audit.Changes(r) && !strings.Contains(r.Peer().Addr, ":") && r.Header().Get(audit.AgentHeader) == ""
+}
+
+func sendAudits(ctx context.Context, queue <-chan *v1.AuditRequest, to v1.MonitorServiceClient) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case a := <-queue:
+			for ctx.Err() == nil {
+				_, err := to.Audit(ctx, connect.NewRequest(a))
+				if err == nil || connect.CodeOf(err) == connect.CodeUnimplemented { // an older clusterd
+					break
+				}
+				select {
+				case <-ctx.Done():
+				case <-time.After(auditRetry):
+				}
+			}
+		}
+	}
+}
