@@ -34,6 +34,8 @@ type PointStatus struct {
 	Error string
 	// Abstains: it has forgotten what it promised.
 	Abstains bool
+	// Against: it has given this node up, at the request of another.
+	Against bool
 	// NotSeen are members that are heard, and whose writes to a lock disk this node does not find there.
 	NotSeen []string
 }
@@ -157,6 +159,7 @@ func (l *look) quorumConditions() (out []*v1.Condition) {
 		out = append(out, &v1.Condition{Code: code, Severity: severity, Node: l.local.Node, Message: fmt.Sprintf(format, args...)})
 	}
 	const warning = v1.Severity_SEVERITY_WARNING
+	out = l.causes()
 	points := l.GetWitness().GetPoints()
 	if len(points) == 0 {
 		if len(l.GetNodes()) == 2 {

@@ -44,6 +44,9 @@ func (s *quorumServer) Show(ctx context.Context, _ *connect.Request[v1.ShowQuoru
 		Voters: uint32(state.Voters(l.State)), Majority: uint32(state.Majority(state.Voters(l.State))), Survives: l.survives(),
 		PreferredFencing: rule(l.GetCluster()), PreferredFencingMeans: preferredWords(l.State), Conditions: l.quorumConditions(),
 	}
+	if l.outvoted() {
+		resp.Survives = []string{"None: the coordination points do not vote for " + l.local.Node + "."}
+	}
 	for _, m := range l.GetView().GetMembers() {
 		resp.Members = append(resp.Members, m.GetNode())
 	}
@@ -287,7 +290,7 @@ func (c *pointChange) checkResult() error {
 		return fail(CodeNotFound, protoyaml.DidYouMean(missing[0], have, "coordination points"), "there is no coordination point %s", list(missing))
 	}
 	if n := len(names); n != 0 && n != 1 && n != 3 {
-		next := "to go from one to three, add two at once: holdfast quorum add --point NAME=arbiter:TOKEN --point NAME=disk:PATH"
+		next := "to go from one to three, add two at once: holdfast quorum add --point NAME=arbiter:@FILE --point NAME=disk:PATH"
 		switch {
 		case len(c.req.GetAdd()) == 0:
 			next = "remove two at once to keep one, or put another in place: holdfast quorum replace OLD NEW"

@@ -324,6 +324,9 @@ var holdConditions = map[v1.HoldKind]struct{ code, format string }{
 // conditions of this node and of what it sees.
 func (l *look) conditions(nodes []*v1.NodeInfo, groups []*v1.GroupInfo) (out []*v1.Condition) {
 	for _, c := range l.local.Conditions {
+		if c.Node != "" {
+			continue // among those of the quorum
+		}
 		sev := v1.Severity_SEVERITY_INFORMATION
 		if c.Warning {
 			sev = v1.Severity_SEVERITY_WARNING

@@ -123,7 +123,7 @@ func (c *Client) answered(now time.Duration, p *point, k kind, a *ask, r *witnes
 	p.Error, p.Refused = problem, reason
 	switch {
 	case k == forLook && problem == "":
-		p.Seen, p.LookedAt = r.GetLooked().GetSeen(), now
+		p.Seen, p.Suspected, p.LookedAt = r.GetLooked().GetSeen(), r.GetLooked().GetSuspectedRaftId(), now
 	case a == nil: // a look that failed
 	case problem == "":
 		a.replies[p.index] = r

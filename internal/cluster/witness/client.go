@@ -139,6 +139,8 @@ type PointStatus struct {
 	// Seen at it, LookedAt.
 	Seen     []*witnesspb.Seen
 	LookedAt time.Duration
+	// Suspected is the incarnation of this node that it suspected then; 0: none.
+	Suspected uint64
 }
 
 // New makes a client that has asked for nothing yet. Call Tick to begin.

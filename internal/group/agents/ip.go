@@ -195,7 +195,7 @@ func (a address) online(ctx context.Context) error {
 		case err != nil:
 			return fmt.Errorf("nobody could be asked whether %s is in use: %w", a.prefix.Addr(), err)
 		case who != nil:
-			return fmt.Errorf("%s is in use by the machine with hardware address %s on the network of %s", a.prefix.Addr(), who, a.device)
+			return inUse(a.prefix, link, who)
 		}
 		promoteSecondaries(link)
 		if err := netlink.AddrAdd(link, a.netlinkAddr()); err != nil && !errors.Is(err, unix.EEXIST) {

@@ -149,6 +149,7 @@ func (n *node) conditions() []api.Condition {
 		cs = append(cs, api.Condition{Code: "rotation-fault", Warning: true, Message: "this node can't follow a change of keys or certificates: " + n.life.fault})
 	}
 	cs = append(cs, n.programConditions()...)
+	cs = append(cs, n.inspectionConditions()...)
 	return append(cs, n.eventConditions()...)
 }
 

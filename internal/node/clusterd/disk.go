@@ -3,6 +3,8 @@
 package clusterd
 
 import (
+	"time"
+
 	"github.com/holdfast-ha/holdfast/internal/cluster/logstore"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 )
@@ -12,8 +14,13 @@ func (n *node) writeBatches() {
 	for {
 		select {
 		case b := <-n.batches:
+			began := time.Now()
 			err := n.write(b)
-			n.post(func() { n.written(err) })
+			took := time.Since(began)
+			n.post(func() {
+				n.written(err)
+				n.synced(took)
+			})
 		case <-n.done:
 			return
 		}

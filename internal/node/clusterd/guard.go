@@ -472,6 +472,7 @@ func (n *node) giveUp(why string) {
 		return
 	}
 	n.ending, n.givenUp = why, true
+	n.setTrouble("gave-up", "it has stopped: "+why+"; remove the cause, then run systemctl start holdfast there")
 	n.log.Error("this node can't go on: it stops its groups and ends; start it again when the cause is removed", "epoch", n.epoch(), "reason", why)
 	n.guard.deadline = n.now() + endLimit
 	n.guard.wake = n.guard.deadline

@@ -116,6 +116,7 @@ type node struct {
 	fencing     fencing
 	unfencing   unfencing
 	notifying   notifying
+	inspection  inspection
 	points      pointsInUse
 	asking      int // requests under way at points
 	started     time.Time
@@ -134,6 +135,7 @@ func newNode(o Options, id *identity.Identity) *node {
 	n.dial = func() (guardConn, error) { return guardclient.Dial(o.RunDir) }
 	n.leaseOf = (&guardclient.Lease{RunDir: o.RunDir}).Until
 	n.stopAll = stopAll(o.Log)
+	n.inspection = inspection{troubles: map[string]map[string]string{}, connected: map[string]bool{}}
 	n.guard.init()
 	return n
 }

@@ -37,6 +37,9 @@ func (f fromPeers) Message(node string, m *peerpb.Message) {
 			})
 		})
 		return
+	case *peerpb.Message_Troubles:
+		f.n.post(func() { f.n.inspection.troubles[node] = b.Troubles.GetMessages() })
+		return
 	case *peerpb.Message_SecretReply:
 		f.n.post(func() { f.n.secret(b.SecretReply) })
 		return
@@ -45,7 +48,10 @@ func (f fromPeers) Message(node string, m *peerpb.Message) {
 }
 
 func (f fromPeers) Connected(node string, up bool) {
-	f.n.post(func() { f.n.step(engine.PeerConn{Node: node, Up: up}) })
+	f.n.post(func() {
+		f.n.step(engine.PeerConn{Node: node, Up: up})
+		f.n.peerConnected(node, up)
+	})
 }
 
 func (f fromPeers) Dropped(node string, m *peerpb.Message) {

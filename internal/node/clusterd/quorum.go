@@ -302,15 +302,7 @@ func (n *node) apiOf(s *statepb.State, name string) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := n.id.ClientTLS()
-	cfg.NextProtos = []string{"http/1.1"}
-	cfg.VerifyConnection = func(cs tls.ConnectionState) error {
-		who, err := n.id.PeerName(cs)
-		if err == nil && who != name {
-			err = fmt.Errorf("node %s answers at the address of %s", who, name)
-		}
-		return err
-	}
+	cfg := n.apiTLS(name)
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		var all []error
 		for _, a := range addresses {
@@ -323,6 +315,20 @@ func (n *node) apiOf(s *statepb.State, name string) (*http.Client, error) {
 		return nil, errors.Join(all...)
 	}
 	return &http.Client{Transport: &http.Transport{DialTLSContext: dial}}, nil
+}
+
+// apiTLS accepts only the named node.
+func (n *node) apiTLS(name string) *tls.Config {
+	cfg := n.id.ClientTLS()
+	cfg.NextProtos = []string{"http/1.1"}
+	cfg.VerifyConnection = func(cs tls.ConnectionState) error {
+		who, err := n.id.PeerName(cs)
+		if err == nil && who != name {
+			err = fmt.Errorf("node %s answers at the address of %s", who, name)
+		}
+		return err
+	}
+	return cfg
 }
 
 func dialTLS(ctx context.Context, address string, cfg *tls.Config) (net.Conn, error) {
@@ -338,6 +344,7 @@ func (n *node) pointStatus() (out []api.PointStatus) {
 		st := api.PointStatus{
 			Name: p.Name, Known: p.Known, Reachable: p.Reachable, For: max(now-p.Since, 0), Error: p.Error,
 			Abstains: p.Refused == witnesspb.Refused_REASON_ABSTAINS,
+			Against:  p.Suspected != 0 && p.Suspected == state.MemberOf(n.engine.State(), n.id.Node).GetRaftId(),
 		}
 		if o := n.points.open[engine.PointID{Register: register, Name: p.Name}]; o != nil {
 			st.RoundTrip = o.took

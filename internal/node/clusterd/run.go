@@ -197,6 +197,12 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	stops = append(stops, n.api.close)
 	n.background(n.notices)
 	n.background(n.measure)
+	go n.inspect() // nobody waits for it: it may hang in a file system
+	stops = append(stops, func() {
+		if n.givenUp {
+			time.Sleep(lastWordsFor)
+		}
+	})
 	return stop, nil
 }
 

@@ -470,6 +470,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	s := other.until("a takeover", func(s *v1.StatusResponse) bool { on := onlineOn(s, "web"); return on != "" && on != full.name })
 	t.Log(s.GetVerdict())
+	other.until("the cause", reports("gave-up", full.name, "no space left for the raft log"))
 }
 
 func TestDamagedLogEndsTheNode(t *testing.T) {

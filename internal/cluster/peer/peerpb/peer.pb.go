@@ -92,6 +92,7 @@ type Message struct {
 	//	*Message_StillKnown
 	//	*Message_SecretRequest
 	//	*Message_SecretReply
+	//	*Message_Troubles
 	Body          isMessage_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -251,6 +252,15 @@ func (x *Message) GetSecretReply() *SecretReply {
 	return nil
 }
 
+func (x *Message) GetTroubles() *Troubles {
+	if x != nil {
+		if x, ok := x.Body.(*Message_Troubles); ok {
+			return x.Troubles
+		}
+	}
+	return nil
+}
+
 type isMessage_Body interface {
 	isMessage_Body()
 }
@@ -308,6 +318,10 @@ type Message_SecretReply struct {
 	SecretReply *SecretReply `protobuf:"bytes,41,opt,name=secret_reply,json=secretReply,proto3,oneof"`
 }
 
+type Message_Troubles struct {
+	Troubles *Troubles `protobuf:"bytes,42,opt,name=troubles,proto3,oneof"`
+}
+
 func (*Message_Hello) isMessage_Body() {}
 
 func (*Message_Raft) isMessage_Body() {}
@@ -334,6 +348,55 @@ func (*Message_SecretRequest) isMessage_Body() {}
 
 func (*Message_SecretReply) isMessage_Body() {}
 
+func (*Message_Troubles) isMessage_Body() {}
+
+// Troubles are all that the sender finds wrong with its own machine. They bypass the log, which a node with a full
+// disk can't write. Older programs ignore them.
+type Troubles struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Messages for people, by the code of their condition.
+	Messages      map[string]string `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Troubles) Reset() {
+	*x = Troubles{}
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Troubles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Troubles) ProtoMessage() {}
+
+func (x *Troubles) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Troubles.ProtoReflect.Descriptor instead.
+func (*Troubles) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Troubles) GetMessages() map[string]string {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
 // Hello is the first frame in both directions, and sent again when it changes.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -357,7 +420,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[1]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +432,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[1]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +445,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{1}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Hello) GetProtocolMin() uint32 {
@@ -467,7 +530,7 @@ type SecretRequest struct {
 
 func (x *SecretRequest) Reset() {
 	*x = SecretRequest{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[2]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +542,7 @@ func (x *SecretRequest) String() string {
 func (*SecretRequest) ProtoMessage() {}
 
 func (x *SecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[2]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +555,7 @@ func (x *SecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRequest.ProtoReflect.Descriptor instead.
 func (*SecretRequest) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{2}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SecretRequest) GetKind() SecretKind {
@@ -522,7 +585,7 @@ type SecretReply struct {
 
 func (x *SecretReply) Reset() {
 	*x = SecretReply{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[3]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +597,7 @@ func (x *SecretReply) String() string {
 func (*SecretReply) ProtoMessage() {}
 
 func (x *SecretReply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[3]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +610,7 @@ func (x *SecretReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretReply.ProtoReflect.Descriptor instead.
 func (*SecretReply) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{3}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SecretReply) GetKind() SecretKind {
@@ -596,7 +659,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[4]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +671,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[4]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +684,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{4}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Invitation) GetId() string {
@@ -689,7 +752,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[5]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +764,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[5]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +777,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{5}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EnrollRequest) GetId() string {
@@ -765,7 +828,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[6]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +840,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[6]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +853,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Probe) GetId() string {
@@ -831,7 +894,7 @@ type ProbeReply struct {
 
 func (x *ProbeReply) Reset() {
 	*x = ProbeReply{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[7]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +906,7 @@ func (x *ProbeReply) String() string {
 func (*ProbeReply) ProtoMessage() {}
 
 func (x *ProbeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[7]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +919,7 @@ func (x *ProbeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeReply.ProtoReflect.Descriptor instead.
 func (*ProbeReply) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ProbeReply) GetRefused() string {
@@ -925,7 +988,7 @@ type EnrollReply struct {
 
 func (x *EnrollReply) Reset() {
 	*x = EnrollReply{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[8]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1000,7 @@ func (x *EnrollReply) String() string {
 func (*EnrollReply) ProtoMessage() {}
 
 func (x *EnrollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[8]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1013,7 @@ func (x *EnrollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollReply.ProtoReflect.Descriptor instead.
 func (*EnrollReply) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *EnrollReply) GetProbe() *ProbeReply {
@@ -1070,7 +1133,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[9]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1145,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[9]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1158,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Suspicion) GetStatement() *statepb.Statement {
@@ -1130,7 +1193,7 @@ type HeardAgain struct {
 
 func (x *HeardAgain) Reset() {
 	*x = HeardAgain{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[10]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1205,7 @@ func (x *HeardAgain) String() string {
 func (*HeardAgain) ProtoMessage() {}
 
 func (x *HeardAgain) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[10]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1218,7 @@ func (x *HeardAgain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeardAgain.ProtoReflect.Descriptor instead.
 func (*HeardAgain) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HeardAgain) GetNode() string {
@@ -1184,7 +1247,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[11]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1259,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[11]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1272,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Proposal) GetCommand() []byte {
@@ -1237,7 +1300,7 @@ type ProposalResult struct {
 
 func (x *ProposalResult) Reset() {
 	*x = ProposalResult{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[12]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1312,7 @@ func (x *ProposalResult) String() string {
 func (*ProposalResult) ProtoMessage() {}
 
 func (x *ProposalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[12]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1325,7 @@ func (x *ProposalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResult.ProtoReflect.Descriptor instead.
 func (*ProposalResult) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ProposalResult) GetRequest() uint64 {
@@ -1298,7 +1361,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[13]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1310,7 +1373,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[13]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1323,7 +1386,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JoinRequest) GetGuardIncarnation() uint64 {
@@ -1372,7 +1435,7 @@ type StillKnown struct {
 
 func (x *StillKnown) Reset() {
 	*x = StillKnown{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[14]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1447,7 @@ func (x *StillKnown) String() string {
 func (*StillKnown) ProtoMessage() {}
 
 func (x *StillKnown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[14]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1460,7 @@ func (x *StillKnown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StillKnown.ProtoReflect.Descriptor instead.
 func (*StillKnown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StillKnown) GetRaftId() uint64 {
@@ -1420,7 +1483,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[15]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +1495,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[15]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +1508,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{15}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JoinReply) GetRaftId() uint64 {
@@ -1482,7 +1545,7 @@ type NotMember struct {
 
 func (x *NotMember) Reset() {
 	*x = NotMember{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[16]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1557,7 @@ func (x *NotMember) String() string {
 func (*NotMember) ProtoMessage() {}
 
 func (x *NotMember) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[16]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1570,7 @@ func (x *NotMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotMember.ProtoReflect.Descriptor instead.
 func (*NotMember) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{16}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NotMember) GetRaftId() uint64 {
@@ -1544,7 +1607,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[17]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1619,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[17]
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1632,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{17}
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Applied) GetEpoch() uint64 {
@@ -1604,7 +1667,7 @@ var File_internal_cluster_peer_peerpb_peer_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\n" +
-	"'internal/cluster/peer/peerpb/peer.proto\x12\x10holdfast.peer.v1\x1a*internal/cluster/state/statepb/state.proto\"\xa3\x06\n" +
+	"'internal/cluster/peer/peerpb/peer.proto\x12\x10holdfast.peer.v1\x1a*internal/cluster/state/statepb/state.proto\"\xdd\x06\n" +
 	"\aMessage\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x17.holdfast.peer.v1.HelloH\x00R\x05hello\x12\x14\n" +
 	"\x04raft\x18\x02 \x01(\fH\x00R\x04raft\x12;\n" +
@@ -1623,8 +1686,14 @@ const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\vstill_known\x18\v \x01(\v2\x1c.holdfast.peer.v1.StillKnownH\x00R\n" +
 	"stillKnown\x12H\n" +
 	"\x0esecret_request\x18( \x01(\v2\x1f.holdfast.peer.v1.SecretRequestH\x00R\rsecretRequest\x12B\n" +
-	"\fsecret_reply\x18) \x01(\v2\x1d.holdfast.peer.v1.SecretReplyH\x00R\vsecretReplyB\x06\n" +
-	"\x04body\"\xb2\x02\n" +
+	"\fsecret_reply\x18) \x01(\v2\x1d.holdfast.peer.v1.SecretReplyH\x00R\vsecretReply\x128\n" +
+	"\btroubles\x18* \x01(\v2\x1a.holdfast.peer.v1.TroublesH\x00R\btroublesB\x06\n" +
+	"\x04body\"\x8d\x01\n" +
+	"\bTroubles\x12D\n" +
+	"\bmessages\x18\x01 \x03(\v2(.holdfast.peer.v1.Troubles.MessagesEntryR\bmessages\x1a;\n" +
+	"\rMessagesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb2\x02\n" +
 	"\x05Hello\x12!\n" +
 	"\fprotocol_min\x18\x01 \x01(\rR\vprotocolMin\x12!\n" +
 	"\fprotocol_max\x18\x02 \x01(\rR\vprotocolMax\x12!\n" +
@@ -1748,52 +1817,56 @@ func file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_peer_peerpb_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_internal_cluster_peer_peerpb_peer_proto_goTypes = []any{
 	(SecretKind)(0),           // 0: holdfast.peer.v1.SecretKind
 	(*Message)(nil),           // 1: holdfast.peer.v1.Message
-	(*Hello)(nil),             // 2: holdfast.peer.v1.Hello
-	(*SecretRequest)(nil),     // 3: holdfast.peer.v1.SecretRequest
-	(*SecretReply)(nil),       // 4: holdfast.peer.v1.SecretReply
-	(*Invitation)(nil),        // 5: holdfast.peer.v1.Invitation
-	(*EnrollRequest)(nil),     // 6: holdfast.peer.v1.EnrollRequest
-	(*Probe)(nil),             // 7: holdfast.peer.v1.Probe
-	(*ProbeReply)(nil),        // 8: holdfast.peer.v1.ProbeReply
-	(*EnrollReply)(nil),       // 9: holdfast.peer.v1.EnrollReply
-	(*Suspicion)(nil),         // 10: holdfast.peer.v1.Suspicion
-	(*HeardAgain)(nil),        // 11: holdfast.peer.v1.HeardAgain
-	(*Proposal)(nil),          // 12: holdfast.peer.v1.Proposal
-	(*ProposalResult)(nil),    // 13: holdfast.peer.v1.ProposalResult
-	(*JoinRequest)(nil),       // 14: holdfast.peer.v1.JoinRequest
-	(*StillKnown)(nil),        // 15: holdfast.peer.v1.StillKnown
-	(*JoinReply)(nil),         // 16: holdfast.peer.v1.JoinReply
-	(*NotMember)(nil),         // 17: holdfast.peer.v1.NotMember
-	(*Applied)(nil),           // 18: holdfast.peer.v1.Applied
-	(*statepb.Statement)(nil), // 19: holdfast.state.v1.Statement
+	(*Troubles)(nil),          // 2: holdfast.peer.v1.Troubles
+	(*Hello)(nil),             // 3: holdfast.peer.v1.Hello
+	(*SecretRequest)(nil),     // 4: holdfast.peer.v1.SecretRequest
+	(*SecretReply)(nil),       // 5: holdfast.peer.v1.SecretReply
+	(*Invitation)(nil),        // 6: holdfast.peer.v1.Invitation
+	(*EnrollRequest)(nil),     // 7: holdfast.peer.v1.EnrollRequest
+	(*Probe)(nil),             // 8: holdfast.peer.v1.Probe
+	(*ProbeReply)(nil),        // 9: holdfast.peer.v1.ProbeReply
+	(*EnrollReply)(nil),       // 10: holdfast.peer.v1.EnrollReply
+	(*Suspicion)(nil),         // 11: holdfast.peer.v1.Suspicion
+	(*HeardAgain)(nil),        // 12: holdfast.peer.v1.HeardAgain
+	(*Proposal)(nil),          // 13: holdfast.peer.v1.Proposal
+	(*ProposalResult)(nil),    // 14: holdfast.peer.v1.ProposalResult
+	(*JoinRequest)(nil),       // 15: holdfast.peer.v1.JoinRequest
+	(*StillKnown)(nil),        // 16: holdfast.peer.v1.StillKnown
+	(*JoinReply)(nil),         // 17: holdfast.peer.v1.JoinReply
+	(*NotMember)(nil),         // 18: holdfast.peer.v1.NotMember
+	(*Applied)(nil),           // 19: holdfast.peer.v1.Applied
+	nil,                       // 20: holdfast.peer.v1.Troubles.MessagesEntry
+	(*statepb.Statement)(nil), // 21: holdfast.state.v1.Statement
 }
 var file_internal_cluster_peer_peerpb_peer_proto_depIdxs = []int32{
-	2,  // 0: holdfast.peer.v1.Message.hello:type_name -> holdfast.peer.v1.Hello
-	10, // 1: holdfast.peer.v1.Message.suspicion:type_name -> holdfast.peer.v1.Suspicion
-	12, // 2: holdfast.peer.v1.Message.proposal:type_name -> holdfast.peer.v1.Proposal
-	13, // 3: holdfast.peer.v1.Message.proposal_result:type_name -> holdfast.peer.v1.ProposalResult
-	14, // 4: holdfast.peer.v1.Message.join_request:type_name -> holdfast.peer.v1.JoinRequest
-	16, // 5: holdfast.peer.v1.Message.join_reply:type_name -> holdfast.peer.v1.JoinReply
-	17, // 6: holdfast.peer.v1.Message.not_member:type_name -> holdfast.peer.v1.NotMember
-	11, // 7: holdfast.peer.v1.Message.heard_again:type_name -> holdfast.peer.v1.HeardAgain
-	18, // 8: holdfast.peer.v1.Message.applied:type_name -> holdfast.peer.v1.Applied
-	15, // 9: holdfast.peer.v1.Message.still_known:type_name -> holdfast.peer.v1.StillKnown
-	3,  // 10: holdfast.peer.v1.Message.secret_request:type_name -> holdfast.peer.v1.SecretRequest
-	4,  // 11: holdfast.peer.v1.Message.secret_reply:type_name -> holdfast.peer.v1.SecretReply
-	0,  // 12: holdfast.peer.v1.SecretRequest.kind:type_name -> holdfast.peer.v1.SecretKind
-	0,  // 13: holdfast.peer.v1.SecretReply.kind:type_name -> holdfast.peer.v1.SecretKind
-	7,  // 14: holdfast.peer.v1.EnrollRequest.probe:type_name -> holdfast.peer.v1.Probe
-	8,  // 15: holdfast.peer.v1.EnrollReply.probe:type_name -> holdfast.peer.v1.ProbeReply
-	19, // 16: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	3,  // 0: holdfast.peer.v1.Message.hello:type_name -> holdfast.peer.v1.Hello
+	11, // 1: holdfast.peer.v1.Message.suspicion:type_name -> holdfast.peer.v1.Suspicion
+	13, // 2: holdfast.peer.v1.Message.proposal:type_name -> holdfast.peer.v1.Proposal
+	14, // 3: holdfast.peer.v1.Message.proposal_result:type_name -> holdfast.peer.v1.ProposalResult
+	15, // 4: holdfast.peer.v1.Message.join_request:type_name -> holdfast.peer.v1.JoinRequest
+	17, // 5: holdfast.peer.v1.Message.join_reply:type_name -> holdfast.peer.v1.JoinReply
+	18, // 6: holdfast.peer.v1.Message.not_member:type_name -> holdfast.peer.v1.NotMember
+	12, // 7: holdfast.peer.v1.Message.heard_again:type_name -> holdfast.peer.v1.HeardAgain
+	19, // 8: holdfast.peer.v1.Message.applied:type_name -> holdfast.peer.v1.Applied
+	16, // 9: holdfast.peer.v1.Message.still_known:type_name -> holdfast.peer.v1.StillKnown
+	4,  // 10: holdfast.peer.v1.Message.secret_request:type_name -> holdfast.peer.v1.SecretRequest
+	5,  // 11: holdfast.peer.v1.Message.secret_reply:type_name -> holdfast.peer.v1.SecretReply
+	2,  // 12: holdfast.peer.v1.Message.troubles:type_name -> holdfast.peer.v1.Troubles
+	20, // 13: holdfast.peer.v1.Troubles.messages:type_name -> holdfast.peer.v1.Troubles.MessagesEntry
+	0,  // 14: holdfast.peer.v1.SecretRequest.kind:type_name -> holdfast.peer.v1.SecretKind
+	0,  // 15: holdfast.peer.v1.SecretReply.kind:type_name -> holdfast.peer.v1.SecretKind
+	8,  // 16: holdfast.peer.v1.EnrollRequest.probe:type_name -> holdfast.peer.v1.Probe
+	9,  // 17: holdfast.peer.v1.EnrollReply.probe:type_name -> holdfast.peer.v1.ProbeReply
+	21, // 18: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_peer_peerpb_peer_proto_init() }
@@ -1815,6 +1888,7 @@ func file_internal_cluster_peer_peerpb_peer_proto_init() {
 		(*Message_StillKnown)(nil),
 		(*Message_SecretRequest)(nil),
 		(*Message_SecretReply)(nil),
+		(*Message_Troubles)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1822,7 +1896,7 @@ func file_internal_cluster_peer_peerpb_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_peer_peerpb_peer_proto_rawDesc), len(file_internal_cluster_peer_peerpb_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,48 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+)
+
+// causes of a node's absence or of a lost quorum, each with its next step.
+func (l *look) causes() (out []*v1.Condition) {
+	add := func(code, node, message string) {
+		out = append(out, &v1.Condition{Code: code, Severity: v1.Severity_SEVERITY_WARNING, Node: node, Message: message})
+	}
+	for _, c := range l.local.Conditions {
+		if c.Node != "" {
+			add(c.Code, c.Node, c.Message)
+		}
+	}
+	silent := l.silentMembers()
+	switch {
+	case l.local.Lease.Held || len(silent) == 0:
+	case l.outvoted():
+		add("left-behind", l.local.Node, fmt.Sprintf("the cluster went on without %s, which may lack newer data and "+
+			"must not go on alone: start or reconnect %s. If that is lost for good, see holdfast cluster reseed --help",
+			l.local.Node, list(silent)))
+	default:
+		add("no-quorum", l.local.Node, fmt.Sprintf("%s has no quorum: start or reconnect %s", l.local.Node, list(silent)))
+	}
+	return out
+}
+
+// outvoted: this node has no lease, and the coordination points have sided against it.
+func (l *look) outvoted() bool {
+	return !l.local.Lease.Held && slices.ContainsFunc(l.local.Points, func(p PointStatus) bool { return p.Against })
+}
+
+func (l *look) silentMembers() (names []string) {
+	for _, p := range l.local.Peers.GetPeers() {
+		silent := p.GetState() == guardpb.LinkState_LINK_STATE_DOWN || p.GetState() == guardpb.LinkState_LINK_STATE_CONNECTING
+		if silent && p.GetNode() != l.local.Node && state.MemberOf(l.State, p.GetNode()) != nil {
+			names = append(names, p.GetNode())
+		}
+	}
+	return names
+}

@@ -1,0 +1,190 @@
+//go:build linux
+
+package clusterd
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/audit"
+	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/secret"
+)
+
+// A node inspects its disk and its ports, so that status can name why a node is silent. No decision depends on it.
+
+const (
+	inspectEvery = 3 * time.Second
+	// lowSpace is too little for the next snapshot of a large state.
+	lowSpace = 64 << 20
+	// The log's disk is slow when more than half of the last syncsKept writes took longer than slowSync.
+	slowSync  = 50 * time.Millisecond
+	syncsKept = 16
+	// lastWordsFor is how long connections stay open after a node has given up.
+	lastWordsFor = 200 * time.Millisecond
+)
+
+// inspection is what was found. It belongs to the loop.
+type inspection struct {
+	// troubles by node and code. Those of a peer outlast its connection: they say why it has gone.
+	troubles  map[string]map[string]string
+	connected map[string]bool
+	blocked   []api.Condition
+	syncs     []time.Duration
+}
+
+// inspect runs beside the loop, since disks and networks may hang.
+func (n *node) inspect() {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() { <-n.done; cancel() }()
+	var before []api.Condition
+	for {
+		select {
+		case <-n.done:
+			return
+		case <-time.After(inspectEvery):
+		}
+		var files []string
+		var doubts []doubt
+		read := func() { files, doubts = config.SecretFiles(n.engine.State().GetCluster()), n.doubts() }
+		if (&backend{n}).ask(ctx, read) != nil {
+			return
+		}
+		space, readable, found := spaceTrouble(n.id.Dir), "", n.probe(ctx, doubts)
+		for _, path := range files {
+			if err := secret.CheckFile(path); err != nil {
+				readable = err.Error()
+			}
+		}
+		// Twice in a row: the two daemons of a peer do not start at the same moment.
+		blocked := slices.DeleteFunc(slices.Clone(found), func(c api.Condition) bool { return !slices.Contains(before, c) })
+		before = found
+		n.post(func() {
+			n.inspection.blocked = blocked
+			n.setTrouble("disk-full", space)
+			n.setTrouble("secret-readable", readable)
+		})
+	}
+}
+
+func spaceTrouble(dir string) string {
+	var fs unix.Statfs_t
+	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 || fs.Bfree*uint64(fs.Bsize) >= lowSpace {
+		return ""
+	}
+	return fmt.Sprintf("%s has less than %d MiB free, and a node with a full disk stops its groups: free some space",
+		dir, lowSpace>>20)
+}
+
+// synced notes how long a write of the log took. Leases need no disk, but each step of a failover does.
+func (n *node) synced(took time.Duration) {
+	in := &n.inspection
+	in.syncs = append(in.syncs[max(0, len(in.syncs)-syncsKept+1):], took)
+	message := ""
+	if len(in.syncs) == syncsKept && slices.Sorted(slices.Values(in.syncs))[syncsKept/2-1] > slowSync {
+		message = fmt.Sprintf("most writes to %s take more than %v, which delays every failover: use a faster disk",
+			n.id.Dir, slowSync)
+	}
+	n.setTrouble("slow-disk", message)
+}
+
+// setTrouble of this node, or end it with an empty message, and tell the peers.
+func (n *node) setTrouble(code, message string) {
+	in := &n.inspection
+	if in.troubles[n.id.Node][code] == message {
+		return
+	}
+	own := map[string]string{} // a message on its way may still hold the old one
+	maps.Copy(own, in.troubles[n.id.Node])
+	if own[code] = message; message == "" {
+		delete(own, code)
+	}
+	in.troubles[n.id.Node] = own
+	for peer, up := range in.connected {
+		n.peerConnected(peer, up)
+	}
+}
+
+func (n *node) peerConnected(peer string, up bool) {
+	if n.inspection.connected[peer] = up; up {
+		troubles := &peerpb.Troubles{Messages: n.inspection.troubles[n.id.Node]}
+		n.peers.Send(peer, &peerpb.Message{Body: &peerpb.Message_Troubles{Troubles: troubles}})
+	}
+}
+
+func (n *node) inspectionConditions() (all []api.Condition) {
+	for _, name := range state.SortedKeys(n.engine.State().GetNodes()) {
+		troubles := n.inspection.troubles[name]
+		for _, code := range state.SortedKeys(troubles) {
+			all = append(all, api.Condition{Code: code, Warning: true, Node: name, Message: name + ": " + audit.Line(troubles[code])})
+		}
+	}
+	return append(all, n.inspection.blocked...)
+}
+
+// A doubt is a link to a peer over which heartbeats or the connection are missing.
+type doubt struct {
+	peer     string
+	from, to netip.AddrPort
+	// heard: the heartbeats arrive.
+	heard bool
+}
+
+func (n *node) doubts() (all []doubt) {
+	if n.guard.link == nil {
+		return nil
+	}
+	for _, p := range n.guard.peers.GetPeers() {
+		addresses, _ := endpoints(n.engine.State().GetNodes()[p.GetNode()]) // addresses has logged the error
+		for i, l := range p.GetLinks()[:min(len(p.GetLinks()), len(addresses), len(n.own))] {
+			up := l == guardpb.LinkState_LINK_STATE_UP || l == guardpb.LinkState_LINK_STATE_TROUBLE
+			if p.GetNode() != n.id.Node && !p.GetEngineDown() && (!up || !n.inspection.connected[p.GetNode()]) {
+				all = append(all, doubt{p.GetNode(), netip.MustParseAddrPort(n.own[i]), netip.MustParseAddrPort(addresses[i]), up})
+			}
+		}
+	}
+	return all
+}
+
+// probe finds the links that carry only one of UDP and TCP, as a firewall makes them.
+func (n *node) probe(ctx context.Context, doubts []doubt) []api.Condition {
+	ctx, cancel := context.WithTimeout(ctx, inspectEvery)
+	defer cancel()
+	found := make([]api.Condition, len(doubts))
+	var wg sync.WaitGroup
+	for i, d := range doubts {
+		wg.Go(func() {
+			dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(d.from.Addr(), 0))}
+			conn, err := dialer.DialContext(ctx, "tcp", d.to.String())
+			if err == nil {
+				defer conn.Close()
+			}
+			switch {
+			case d.heard && err != nil:
+				found[i] = api.Condition{Code: "tcp-blocked", Warning: true, Node: d.peer, Message: fmt.Sprintf(
+					"%s sends heartbeats from %v, but no connection gets through: let the firewalls pass TCP port %d",
+					d.peer, d.to.Addr(), d.to.Port())}
+			// The kernel accepts connections for a daemon that is stopped: only a handshake shows that it runs.
+			case !d.heard && err == nil && tls.Client(conn, n.apiTLS(d.peer)).HandshakeContext(ctx) == nil:
+				found[i] = api.Condition{Code: "udp-blocked", Warning: true, Node: d.peer, Message: fmt.Sprintf(
+					"%s answers at %v over TCP, but no heartbeats get through: let the firewalls pass UDP port %d both ways",
+					d.peer, d.to.Addr(), d.to.Port())}
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(found, func(c api.Condition) bool { return c.Code == "" })
+}
