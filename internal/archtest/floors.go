@@ -123,6 +123,8 @@ var floors = []floor{
 		why: "coordination points are used by the daemon, and asked by commands that run without one"},
 	{packages: []string{"internal/node/..."},
 		why: "daemons wire cores to the machine"},
+	{packages: []string{"internal/monitoring"},
+		why: "metrics and checks are made from what the daemons answer"},
 	{packages: []string{"internal/cli"},
 		why: "the CLI speaks to the API and to nothing else"},
 	{packages: []string{"internal/arbiter/arbitercmd"},

@@ -23,7 +23,7 @@ var manual = []struct {
 }{
 	{"groups", Options{Tune: Tuning{Fencing: true}}, []string{"tasks/explain", "tasks/groups", "tasks/logs",
 		"tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/keys", "reference/agents"}},
-	{"nodes", Options{}, []string{"tasks/lifecycle", "tasks/replace-node"}},
+	{"nodes", Options{}, []string{"tasks/monitoring", "tasks/lifecycle", "tasks/replace-node"}},
 	{"backup", Options{Nodes: 2}, []string{"tasks/backup"}},
 	{"quorum", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/quorum"}},
 	{"arbiter", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/arbiter"}},

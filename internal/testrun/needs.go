@@ -28,6 +28,7 @@ var programs = []need{
 	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
 	{"modprobe", "kmod"}, // of the agent Filesystem
 	{"snmptrapd", "snmptrapd"},
+	{"promtool", "prometheus"},
 	{"smilint", "smitools"},
 	{"nbdcopy", "libnbd-bin"},
 	{"nbdsh", "python3-libnbd"},

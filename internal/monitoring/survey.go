@@ -1,0 +1,117 @@
+// Package monitoring asks the daemons of one machine how they are, and turns their answers into Prometheus metrics and
+// into the findings of holdfast doctor. It is a client like any other, so it still reports when a daemon has died, and
+// no daemon needs a port without authentication. It changes nothing and reads no disk of a volume.
+package monitoring
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+)
+
+// surveyLimit is below Prometheus' default time-out, so that a daemon that hangs does not hide the others.
+const surveyLimit = 8 * time.Second
+
+// An Endpoint reaches a daemon. Without a Client the daemon is not asked.
+type Endpoint struct {
+	Client *http.Client
+	URL    string
+}
+
+// A Machine is the daemons to ask.
+type Machine struct{ Clusterd, Vold, Iod Endpoint }
+
+// A survey is what they have answered.
+type survey struct {
+	// daemons that should answer, each with its error.
+	daemons map[string]error
+
+	status    *v1.StatusResponse
+	cluster   *v1.ShowClusterResponse
+	security  *v1.SecurityResponse
+	quorum    *v1.ShowQuorumResponse
+	links     []*v1.LinkInfo
+	resources []*v1.ResourceInfo
+	notifiers []*v1.NotifierStatus
+
+	diskGroups []*v1.DiskGroupInfo
+	volumes    []*v1.VolumeInfo
+	tasks      []*v1.TaskInfo
+	dataPath   *iodpb.StateResponse
+}
+
+// A session with one daemon ends at its first error.
+type session struct {
+	ctx context.Context
+	err error
+}
+
+func ask[Q, R any](s *session, f func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q) *R {
+	if s.err != nil {
+		return nil
+	}
+	r, err := f(s.ctx, connect.NewRequest(q))
+	if s.err = err; err != nil {
+		return nil
+	}
+	return r.Msg
+}
+
+func (m Machine) survey(ctx context.Context) *survey {
+	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
+	defer cancel()
+	s := &survey{daemons: map[string]error{}}
+	sessions := map[string]*session{}
+	var wg sync.WaitGroup
+	start := func(daemon string, e Endpoint, f func(*session, *http.Client, string)) {
+		if e.Client != nil {
+			one := &session{ctx: ctx}
+			sessions[daemon] = one
+			wg.Go(func() { f(one, e.Client, e.URL) })
+		}
+	}
+	start("clusterd", m.Clusterd, s.askClusterd)
+	start("vold", m.Vold, s.askVold)
+	start("iod", m.Iod, func(c *session, h *http.Client, url string) {
+		s.dataPath = ask(c, iodpb.NewIodServiceClient(h, url).State, &iodpb.StateRequest{})
+	})
+	wg.Wait()
+	// Nodes without volumes and machines without a cluster lack sockets, and only root may ask about volumes.
+	for daemon, one := range sessions {
+		if !errors.Is(one.err, fs.ErrNotExist) && !errors.Is(one.err, fs.ErrPermission) {
+			s.daemons[daemon] = one.err
+		}
+	}
+	if len(s.daemons) == 0 {
+		s.daemons["clusterd"] = sessions["clusterd"].err
+	}
+	return s
+}
+
+func (s *survey) askClusterd(c *session, h *http.Client, url string) {
+	cluster := v1.NewClusterServiceClient(h, url)
+	s.status = ask(c, cluster.Status, &v1.StatusRequest{})
+	s.cluster = ask(c, cluster.Show, &v1.ShowClusterRequest{})
+	s.security = ask(c, cluster.Security, &v1.SecurityRequest{})
+	s.quorum = ask(c, v1.NewQuorumServiceClient(h, url).Show, &v1.ShowQuorumRequest{})
+	s.links = ask(c, v1.NewLinkServiceClient(h, url).List, &v1.ListLinksRequest{}).GetLinks()
+	s.resources = ask(c, v1.NewResourceServiceClient(h, url).List, &v1.ListResourcesRequest{}).GetResources()
+	s.notifiers = ask(c, v1.NewNotifierServiceClient(h, url).List, &v1.ListNotifiersRequest{Here: true}).GetNotifiers()
+}
+
+func (s *survey) askVold(c *session, h *http.Client, url string) {
+	s.diskGroups = ask(c, v1.NewDiskGroupServiceClient(h, url).List, &v1.ListDiskGroupsRequest{Imported: true}).GetGroups()
+	for _, g := range s.diskGroups { // by name: a list of all would ask the other nodes
+		list := ask(c, v1.NewVolumeServiceClient(h, url).List, &v1.ListVolumesRequest{Group: g.GetName()})
+		s.volumes = append(s.volumes, list.GetVolumes()...)
+	}
+	s.tasks = ask(c, v1.NewTaskServiceClient(h, url).List, &v1.ListTasksRequest{}).GetTasks()
+}

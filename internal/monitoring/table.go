@@ -1,0 +1,114 @@
+package monitoring
+
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// A section of the reference page. Its metrics share their labels.
+type section struct {
+	title, about string
+	labels       string
+	metrics      []metric
+}
+
+// A metric's name lacks the prefix, and may have labels of its own behind it. Names that end in _total are counters.
+type metric struct{ name, help string }
+
+const prefix = "holdfast_"
+
+// table of all metrics; docs/reference/metrics.md is generated from it.
+var table = []section{
+	{"Machine", "", "", []metric{
+		{"up daemon", "1 if the daemon answers. One without a socket is left out; clusterd stays if no daemon has one."},
+		{"info cluster node version", "Always 1; names the cluster, this node and clusterd's version."},
+		{"certificate_expiry_timestamp_seconds certificate", "When the certificate of the node or the authority ends."},
+	}},
+	{"Cluster", "As this node sees it.", "", []metric{
+		{"cluster_quorum", "1 if this node has a lease and knows a leader."},
+		{"cluster_leader", "1 if this node leads."},
+		{"cluster_health state", "1 for the verdict of holdfast status: healthy, degraded or failed."},
+		{"cluster_members", "Nodes in the view."},
+		{"cluster_tolerated_failures", "Nodes that may fail at once."},
+		{"cluster_epoch", "Number of the view; it grows with each change of membership."},
+		{"cluster_config_revision", "Revision of the configuration."},
+		{"cluster_applied_index", "Newest entry of the log that this node has applied."},
+		{"cluster_peerinact_seconds", "Silence after which a node is suspected."},
+		{"cluster_operations", "Operations that are running."},
+		{"cluster_conditions code severity node", "Conditions that holdfast status lists."},
+		{"point_up point", "1 if this node can use the coordination point."},
+		{"notifier_pending_events notifier", "Events that wait for delivery."},
+	}},
+	{"Nodes", "Only nodes with a quorum report these.", "node", []metric{
+		{"node_state state", "1 for the node's state: down, joining, running, leaving or faulted."},
+		{"node_frozen", "1 if the node takes no groups."},
+	}},
+	{"Groups", "Only nodes with a quorum report these.", "group", []metric{
+		{"group_state state", "1 for the group's state: unknown, offline, online, partial, starting, stopping or faulted."},
+		{"group_frozen", "1 if the group does not fail over because it is frozen."},
+		{"group_held_offline", "1 if an administrator took the group offline."},
+		{"group_online_here", "1 if the group is online on this node."},
+		{"group_faulted_here", "1 if the group can't return to this node until it is cleared."},
+	}},
+	{"Resources", "Each node reports its own, while it has a quorum.", "group resource", []metric{
+		{"resource_state state", "1 for the resource's state: unknown, offline, online or faulted."},
+		{"resource_restarts", "Restarts in place within confInterval."},
+		{"resource_monitor_seconds", "Average time of recent monitors."},
+	}},
+	{"Links", "From this node to each peer. Counters start anew with guard.", "peer link", []metric{
+		{"link_up", "1 if heartbeats pass both ways without trouble."},
+		{"link_round_trip_seconds", "99th percentile of recent round trips."},
+		{"link_sent_heartbeats_total", "Heartbeats sent."},
+		{"link_received_heartbeats_total", "Heartbeats received."},
+		{"link_lost_heartbeats_total", "Heartbeats of the peer that did not arrive."},
+		{"link_rejected_packets_total", "Packets that were forged, replayed or malformed."},
+		{"link_failures_total", "Times that the link went down."},
+	}},
+	{"Disk groups", "The machine that has imported a disk group reports it.", "disk_group", []metric{
+		{"disk_group_size_bytes", "Space of all disks."},
+		{"disk_group_free_bytes", "Space that no volume uses."},
+		{"disk_group_disks", "Disks in the group."},
+		{"disk_group_missing_disks", "Disks that can't be found."},
+	}},
+	{"Volumes", "Volumes are named GROUP/VOLUME. Counters start anew with iod.", "volume", append([]metric{
+		{"volume_state state", "1 for the volume's state: healthy, degraded, syncing, stopped or failed."},
+		{"volume_size_bytes", "Size of the volume."},
+		{"volume_out_of_sync_bytes", "What its copies lack, added up."},
+		{"volume_clients", "Clients of its exports and devices."},
+		{"volume_repaired_blocks_total", "Blocks with a wrong checksum that another copy has repaired."},
+		{"volume_lost_blocks", "Blocks of which no copy is right."},
+	}, ioMetrics("volume")...)},
+	{"Disks", "The disks that this machine's iod uses, by path.", "disk", append([]metric{
+		{"disk_up", "1 if the disk is open."},
+		{"disk_size_bytes", "Size of the disk."},
+	}, ioMetrics("disk")...)},
+	{"Tasks", "Copies, recoveries and scrubs, while they run.", "task kind volume", []metric{
+		{"task_size_bytes", "What the task has to do in all."},
+		{"task_done_bytes", "What it has done."},
+		{"task_paused", "1 if it is paused."},
+	}},
+}
+
+func ioMetrics(of string) []metric {
+	return []metric{
+		{of + "_requests_total operation", "Requests: read, write, flush or zero."},
+		{of + "_bytes_total operation", "Bytes of reads and of writes."},
+		{of + "_request_seconds_total operation", "Time that reads and writes took."},
+		{of + "_errors_total", "Requests that failed."},
+		{of + "_requests_in_flight", "Requests that are under way."},
+	}
+}
+
+// split a metric of this section into its name and all its labels.
+func (s section) split(m metric) (name string, labels []string) {
+	name, own, _ := strings.Cut(m.name, " ")
+	return name, strings.Fields(s.labels + " " + own)
+}
+
+func typeOf(name string) prometheus.ValueType {
+	if strings.HasSuffix(name, "_total") {
+		return prometheus.CounterValue
+	}
+	return prometheus.GaugeValue
+}
