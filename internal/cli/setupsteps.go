@@ -70,9 +70,6 @@ func (s *setupRun) makeCluster(dir string) error {
 		}
 		return err
 	}
-	if err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist) { // an empty one, which would be in the way
-		return err
-	}
 	if s.GetDirectoriesInto() != "" {
 		for _, n := range s.Others() {
 			if err == nil {

@@ -89,19 +89,16 @@ func (c *preflight) found(level Level, format string, args ...any) {
 
 func (c *preflight) stateDisk() {
 	dir := filepath.Clean(c.GetStateDir())
-	parent := filepath.Dir(dir)
+	parent := dir
 	for !exists(parent) {
 		parent = filepath.Dir(parent)
 	}
 	var fs unix.Statfs_t
-	var own, above unix.Stat_t
 	err := errors.Join(unix.Statfs(parent, &fs), unix.Access(parent, unix.W_OK))
 	free := fs.Bavail * uint64(fs.Bsize)
 	switch {
 	case err != nil:
 		c.found(Failed, "%s can't be written: %v; run this command as root", parent, err)
-	case unix.Stat(dir, &own) == nil && unix.Stat(parent, &above) == nil && own.Dev != above.Dev:
-		c.found(Failed, "%s is on a file system of its own; set the node up without it, then move the files there", dir)
 	case free < minFree:
 		c.found(Failed, "%s has %d MiB free; make room for %d MiB", parent, free>>20, minFree>>20)
 	case fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.NFS_SUPER_MAGIC:

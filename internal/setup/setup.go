@@ -20,6 +20,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/setup/setuppb"
@@ -172,8 +173,8 @@ func below(dir, path string) string {
 // identity.json (docs/formats/statedir.md): the daemon checks the rest.
 func (f *File) own() {
 	dir := f.Response.GetStateDir()
-	list, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(list) == 0 {
+	_, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !identity.Occupied(dir) {
 		return
 	}
 	var raw []byte

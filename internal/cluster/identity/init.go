@@ -163,7 +163,7 @@ func (p *Plan) WriteNodeDirs(out string) error {
 	return nil
 }
 
-// WriteNodeDir writes the state directory of one node to dir, which must not exist.
+// WriteNodeDir writes the state directory of one node to dir, which must not exist, or be empty.
 func (p *Plan) WriteNodeDir(node, dir string) error {
 	raftID := p.raftIDs[node]
 	if raftID == 0 {
@@ -187,7 +187,11 @@ func (p *Plan) WriteNodeDir(node, dir string) error {
 		FileIdentity:     append(id, '\n'), FileNodes: nodes, FileSecret: p.key.encode(),
 		FileAuthority: certPEM(p.Authority.cert.Raw), FileCertificate: p.pairs[node].cert, FileKey: p.pairs[node].key,
 	}
-	err = writeDir(dir, files, func(tmp string) error {
+	write := writeDir
+	if info, err := os.Stat(dir); err == nil && info.IsDir() && !Occupied(dir) {
+		write = fillDir
+	}
+	err = write(dir, files, func(tmp string) error {
 		return logstore.Create(filepath.Join(tmp, FileLog), logstore.Owner{ClusterUUID: c.GetUuid(), Node: node}, logstore.Saved{
 			RaftID:    raftID,
 			HardState: &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(0)), Commit: new(uint64(1))},

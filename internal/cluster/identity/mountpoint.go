@@ -24,7 +24,12 @@ func fillDir(dir string, files map[string][]byte, check func(dir string) error) 
 	if err := writeDir(staged, files, check); err != nil {
 		return err
 	}
-	for name := range files {
+	list, err := os.ReadDir(staged)
+	if err != nil {
+		return err
+	}
+	for _, entry := range list {
+		name := entry.Name()
 		if name == FileIdentity {
 			continue
 		}
