@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	upgradeDir = "/var/lib/holdfast-upgrade"
+	arbiterSocket = "/var/lib/holdfast-arbiter/arbiter.sock"
+	upgradeDir    = "/var/lib/holdfast-upgrade"
 	// upgradeSignal is set on the node whose turn it is.
 	upgradeSignal = "holdfast-upgrade"
 	// settleLimit is how long the first check waits for something that passes, such as a copy's last seconds.
@@ -46,6 +47,8 @@ type upgradeRun struct {
 	v         *volumes
 	installed string
 	record    *upgrade.Record
+	// node is this machine's name in its cluster, once the cluster was checked.
+	node string
 }
 
 func (a *app) upgradeCommand() *cobra.Command {
@@ -109,9 +112,9 @@ func (u *upgradeRun) begin(ctx context.Context) (err error) {
 }
 
 func (u *upgradeRun) steps(ctx context.Context) error {
-	old := u.outdated(ctx, allDaemons...)
+	old := u.outdated(allDaemons...)
 	if len(old) == 0 && u.record.Unfinished == nil && !u.back {
-		u.say("no daemon of this machine runs another program than %s; there is nothing to do", Version())
+		u.say("no daemon in the default directories runs an older program; there is nothing to do")
 		return nil
 	}
 	if err := u.checkUnits(ctx); err != nil {
@@ -124,7 +127,7 @@ func (u *upgradeRun) steps(ctx context.Context) error {
 			return err
 		}
 	}
-	leaves := daemonProcess(ctx, "guard") != 0 && (u.back || len(u.outdated(ctx, "guard", "clusterd")) > 0)
+	leaves := daemonProcess("guard") != 0 && (u.back || len(u.outdated("guard", "clusterd")) > 0)
 	// A node that did not get back into the cluster has nothing to move, and nobody to ask.
 	stranded := u.record.Unfinished != nil && !u.isMember(ctx)
 	if leaves && !stranded {
@@ -136,6 +139,11 @@ func (u *upgradeRun) steps(ctx context.Context) error {
 	if u.check {
 		u.say("this machine can change to %s; nothing was changed", version)
 		return nil
+	}
+	if leaves && !stranded && !u.inPlace && !u.force {
+		if err := u.evacuate(ctx); err != nil {
+			return err
+		}
 	}
 	if err := u.keepPrevious(ctx, old); err != nil {
 		return fmt.Errorf("keep the previous program: %w; no daemon was restarted", err)
@@ -157,11 +165,28 @@ func (u *upgradeRun) steps(ctx context.Context) error {
 func (u *upgradeRun) say(format string, args ...any) { fmt.Fprintf(u.Out, format+"\n", args...) }
 
 // daemonProcess returns the number of a daemon's process, or 0.
-func daemonProcess(ctx context.Context, daemon string) int {
+func daemonProcess(daemon string) int {
 	if daemon == "arbiter" {
-		return mainProcess(ctx, systemctl.Arbiter)
+		return listener(arbiterSocket)
 	}
 	return supervise.Holder(filepath.Join(filepath.Dir(defaultAPI), daemon+".lock"))
+}
+
+// listener returns the number of the process that serves a unix socket, or 0.
+func listener(path string) int {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return 0
+	}
+	defer unix.Close(fd)
+	if unix.Connect(fd, &unix.SockaddrUnix{Name: path}) != nil {
+		return 0
+	}
+	peer, err := unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
+	if err != nil {
+		return 0
+	}
+	return int(peer.Pid)
 }
 
 func mainProcess(ctx context.Context, unit string) int {
@@ -169,15 +194,15 @@ func mainProcess(ctx context.Context, unit string) int {
 	return pid
 }
 
-func daemonProgram(ctx context.Context, daemon string) string {
-	return fmt.Sprintf("/proc/%d/exe", daemonProcess(ctx, daemon))
+func daemonProgram(daemon string) string {
+	return fmt.Sprintf("/proc/%d/exe", daemonProcess(daemon))
 }
 
 // outdated returns those of the daemons that run another program than the installed one.
-func (u *upgradeRun) outdated(ctx context.Context, daemons ...string) (old []string) {
+func (u *upgradeRun) outdated(daemons ...string) (old []string) {
 	installed, _ := os.Stat(u.installed)
 	for _, d := range daemons {
-		if runs, err := os.Stat(daemonProgram(ctx, d)); err == nil && !os.SameFile(runs, installed) {
+		if runs, err := os.Stat(daemonProgram(d)); err == nil && !os.SameFile(runs, installed) {
 			old = append(old, d)
 		}
 	}
@@ -188,7 +213,7 @@ func (u *upgradeRun) outdated(ctx context.Context, daemons ...string) (old []str
 func (u *upgradeRun) checkUnits(ctx context.Context) error {
 	for _, pair := range [][2]string{{"guard", systemctl.Node}, {"volumed", systemctl.Volumes}, {"arbiter", systemctl.Arbiter}} {
 		daemon, unit := pair[0], pair[1]
-		if daemonProcess(ctx, daemon) == 0 {
+		if daemonProcess(daemon) == 0 {
 			continue
 		}
 		_, path, _ := strings.Cut(systemctl.Show(ctx, unit, "ExecStart"), "path=")
@@ -196,12 +221,14 @@ func (u *upgradeRun) checkUnits(ctx context.Context) error {
 		problem := ""
 		if real, _ := filepath.EvalSymlinks(path); real != u.installed {
 			problem = "does not start " + u.installed
+		} else if daemon != "volumed" && daemonProcess(daemon) != mainProcess(ctx, unit) {
+			problem = "has not started the " + daemon + " that runs"
 		} else if daemon != "arbiter" && systemctl.Show(ctx, unit, "KillMode") != "process" {
 			problem = "lacks KillMode=process"
 		}
 		if problem != "" {
 			return &failure{code: errcode.Conflict, message: unit + " " + problem + "; nothing was changed",
-				next: "install the package, remove a unit of your own (systemctl cat " + unit + "), and run the installed program"}
+				next: "use the program and the units of the package; systemctl cat " + unit + " shows the unit in force"}
 		}
 	}
 	return nil
@@ -239,7 +266,7 @@ func (u *upgradeRun) isMember(ctx context.Context) bool {
 // look asks the node about its cluster and the shared disk groups. With an error of vold, the status is still there.
 func (u *upgradeRun) look(ctx context.Context) (c upgrade.Cluster, err error) {
 	c.Status, err = call(ctx, u.c, u.c.cluster.Status, &v1.StatusRequest{})
-	if err != nil || daemonProcess(ctx, "volumed") == 0 {
+	if err != nil || daemonProcess("volumed") == 0 {
 		return c, err
 	}
 	list, err := call(ctx, u.v.client, u.v.groups.List, &v1.ListDiskGroupsRequest{})
@@ -266,7 +293,7 @@ func (u *upgradeRun) objections(ctx context.Context) (upgrade.Cluster, []string)
 		_, own, _ := u.protocols(ctx)
 		return c, c.MayDetach(own.GetProtocolMax())
 	}
-	stop := &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: c.Status.GetSource().GetNode(), Evacuate: true}}
+	stop := &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: u.node, Evacuate: true}}
 	preview, err := call(ctx, u.c, u.c.simulate.Simulate, &v1.SimulateRequest{Steps: []*v1.SimulateStep{{Step: stop}}})
 	if err != nil {
 		return c, []string{err.Error()}
@@ -305,9 +332,10 @@ func (u *upgradeRun) takeTurn(ctx context.Context) error {
 		}
 	}
 	m, err := call(ctx, u.c, u.c.signals.List, &v1.ListSignalsRequest{})
+	u.node = m.GetSource().GetNode()
 	for _, s := range m.GetSignals() {
 		for _, n := range s.GetNodes() {
-			other := n.GetNode() != m.GetSource().GetNode()
+			other := n.GetNode() != u.node
 			if s.GetName() == upgradeSignal && other && n.GetState() == v1.SignalState_SIGNAL_STATE_UP {
 				return &failure{code: errcode.Conflict, message: n.GetNode() + " is being upgraded; nothing was changed",
 					next: "wait for it; if that upgrade was given up, run: holdfast signal clear " + upgradeSignal}
@@ -337,7 +365,7 @@ func (u *upgradeRun) keepPrevious(ctx context.Context, old []string) error {
 	} else if isNode() { // only clusterd can say which protocol its program speaks
 		return u.record.Save()
 	}
-	if err := u.record.Keep(daemonProgram(ctx, daemon), u.installed, version, protocol); err != nil {
+	if err := u.record.Keep(daemonProgram(daemon), u.installed, version, protocol); err != nil {
 		return err
 	}
 	return u.record.Save()
@@ -363,7 +391,7 @@ func (u *upgradeRun) replace(ctx context.Context, leaves, stranded bool) error {
 	if err := u.restartVolumes(ctx); err != nil {
 		return err
 	}
-	if len(u.outdated(ctx, "arbiter")) > 0 || u.back && systemctl.Show(ctx, systemctl.Arbiter, "ActiveState") == "activating" {
+	if len(u.outdated("arbiter")) > 0 || u.back && systemctl.Show(ctx, systemctl.Arbiter, "ActiveState") == "activating" {
 		u.say("restarting the arbiter")
 		if err := systemctl.Run(ctx, "restart", systemctl.Arbiter); err != nil {
 			return err
@@ -374,38 +402,50 @@ func (u *upgradeRun) replace(ctx context.Context, leaves, stranded bool) error {
 			return err
 		}
 	}
-	if old := u.outdated(ctx, allDaemons...); len(old) > 0 {
+	if old := u.outdated(allDaemons...); len(old) > 0 {
 		return &failure{code: errcode.Failed, message: "still on the old program: " + strings.Join(old, ", ")}
 	}
 	u.record.Unfinished = nil
 	return u.record.Save()
 }
 
-func (u *upgradeRun) leave(ctx context.Context) error {
-	m, err := call(ctx, u.c, u.c.cluster.Status, &v1.StatusRequest{})
+// evacuate moves the groups while the node is still a member, so that one which fails elsewhere can come back.
+func (u *upgradeRun) evacuate(ctx context.Context) error {
+	u.say("moving the groups away from %s", u.node)
+	m, err := call(ctx, u.c, u.c.nodes.Evacuate, &v1.EvacuateNodeRequest{Node: u.node})
+	if err == nil {
+		err = u.finish(ctx, u.c, m.GetOperation(), &waiting{timeout: u.timeout}, "")
+	}
+	if err == nil {
+		err = u.until(ctx, min(time.Minute, u.timeout), func() []string {
+			_, why := u.objections(ctx)
+			return why
+		})
+	}
 	if err != nil {
-		return err
+		return &failure{code: errcode.Failed, message: err.Error(),
+			next: "no daemon was restarted; holdfast status shows where the groups are"}
 	}
-	node, w := m.GetSource().GetNode(), &waiting{timeout: u.timeout}
-	if u.inPlace {
-		u.say("stopping %s; its groups run on", node)
-	} else {
-		u.say("moving the groups away from %s, and stopping it", node)
-	}
-	stop, err := call(ctx, u.c, u.c.nodes.Stop, &v1.StopNodeRequest{Node: node, Evacuate: !u.inPlace, Detach: u.inPlace})
-	if err != nil {
-		return err
-	}
-	if err := u.finish(ctx, u.c, stop.GetOperation(), w, node); err != nil {
-		return err
-	}
-	return u.awaitEnd(ctx, "guard")
+	return nil
 }
 
-func (u *upgradeRun) awaitEnd(ctx context.Context, daemon string) error {
-	return u.until(ctx, u.timeout, func() []string {
-		if daemonProcess(ctx, daemon) != 0 {
-			return []string{daemon + " has not ended yet"}
+func (u *upgradeRun) leave(ctx context.Context) error {
+	u.say("stopping %s", u.node)
+	stop := &v1.StopNodeRequest{Node: u.node, Evacuate: !u.inPlace, Detach: u.inPlace}
+	m, err := call(ctx, u.c, u.c.nodes.Stop, stop)
+	if err != nil {
+		return err
+	}
+	limit := u.timeout
+	// A stop that has ended a service counts as failed. The node is gone all the same, and must start again.
+	failed := u.finish(ctx, u.c, m.GetOperation(), &waiting{timeout: limit}, u.node)
+	if failed != nil {
+		u.say("%v", failed)
+		limit = settleLimit
+	}
+	return u.until(ctx, limit, func() []string {
+		if daemonProcess("guard") != 0 {
+			return []string{"guard has not ended yet"}
 		}
 		return nil
 	})
@@ -413,11 +453,11 @@ func (u *upgradeRun) awaitEnd(ctx context.Context, daemon string) error {
 
 // restartVolumes replaces volumed, which replaces iod and vold. Volumes in use pause, and go on.
 func (u *upgradeRun) restartVolumes(ctx context.Context) error {
-	if len(u.outdated(ctx, volumeDaemons...)) == 0 {
+	if len(u.outdated(volumeDaemons...)) == 0 {
 		return nil
 	}
 	u.say("restarting volumed, iod and vold")
-	if pid := daemonProcess(ctx, "volumed"); pid != 0 && pid != mainProcess(ctx, systemctl.Volumes) {
+	if pid := daemonProcess("volumed"); pid != 0 && pid != mainProcess(ctx, systemctl.Volumes) {
 		// It runs outside of its unit, whose volumed waits for the lock.
 		if err := unix.Kill(pid, unix.SIGTERM); err != nil {
 			return err
@@ -428,7 +468,7 @@ func (u *upgradeRun) restartVolumes(ctx context.Context) error {
 	}
 	return u.until(ctx, u.timeout, func() (why []string) {
 		for _, d := range volumeDaemons {
-			if len(u.outdated(ctx, d)) > 0 || daemonProcess(ctx, d) == 0 {
+			if len(u.outdated(d)) > 0 || daemonProcess(d) == 0 {
 				why = append(why, d+" has not restarted yet")
 			}
 		}

@@ -47,6 +47,10 @@ func TestThreeNodes(t *testing.T) {
 	s.n1.refuses("systemctl start holdfast")
 
 	page := steps(t, "first-cluster.md", "Three nodes")
+	// The state directory may be a file system of its own.
+	for _, m := range []*machine{s.n1, s.n3} {
+		m.run("mkdir -p /state/lost+found /var/lib/holdfast; mount --bind /state /var/lib/holdfast")
+	}
 	s.n1.do(page[0])
 	s.relax()
 	s.blockedJoin()
@@ -55,6 +59,7 @@ func TestThreeNodes(t *testing.T) {
 	s.n1.do(page[2])
 	s.n2.refuses("holdfast setup", "…this machine is a node already…")
 	s.upgradeInPlace()
+	s.failedMove()
 
 	t.Log("a removal refuses under a mounted volume, and leaves no process")
 	s.n1.refuses("apt-get remove -y holdfast", "/dev/holdfast/own/files is mounted at /mnt…")
@@ -111,4 +116,15 @@ func (s *site) upgradeInPlace() {
 	s.n1.refuses("systemctl daemon-reload; holdfast upgrade --force", "starting the node", "…repeat this command")
 	s.n1.run("touch repaired; holdfast upgrade; pgrep -fx '/usr/bin/sleep 1d'")
 	s.n1.allRun("/usr/bin/holdfast", 5)
+}
+
+// failedMove has a service that should be able to run on n3, and does not start there.
+func (s *site) failedMove() {
+	s.n2.run(`cp /usr/bin/sleep /opt/only-here
+		holdfast apply -f - <<<'{kind: Group, name: stuck, systemList: [n2, n3],
+  resources: [{name: only, type: Process, attributes: {PathName: /opt/only-here, Arguments: 1d}}]}'`)
+	s.n2.await("holdfast group online stuck --node n2")
+	guard := s.n2.run("cat /run/holdfast/guard.lock")
+	s.n2.refuses("dpkg -i holdfast_*.deb; holdfast upgrade", "no daemon was restarted…")
+	s.n2.await("pgrep -x only-here; cat /run/holdfast/guard.lock", guard)
 }
