@@ -49,7 +49,8 @@ func TestThreeNodes(t *testing.T) {
 	page := steps(t, "first-cluster.md", "Three nodes")
 	// The state directory may be a file system of its own.
 	for _, m := range []*machine{s.n1, s.n3} {
-		m.run("mkdir -p /state/lost+found /var/lib/holdfast; mount --bind /state /var/lib/holdfast")
+		m.run(`mkdir -p /state/lost+found /var/lib/holdfast
+			echo /state /var/lib/holdfast none bind >>/etc/fstab; mount /var/lib/holdfast`)
 	}
 	s.n1.do(page[0])
 	s.relax()
@@ -69,7 +70,13 @@ func TestThreeNodes(t *testing.T) {
 	s.n1.run("rpm -i --nodeps holdfast-*.rpm; systemctl enable --now holdfast holdfast-volumes")
 	s.n1.await("holdfast node list", "n1 …running…")
 	s.n1.await("mount /dev/holdfast/own/files /mnt")
-	s.n1.run("cat /mnt/note; umount /mnt", "before", "after")
+
+	t.Log("a shutdown flushes what was mounted by hand")
+	s.n1.run("echo unflushed >>/mnt/note")
+	s.n1.do(&step{command: "poweroff"})
+	s.n1.powerOn()
+	s.n1.await("mount /dev/holdfast/own/files /mnt")
+	s.n1.run("cat /mnt/note; umount /mnt", "before", "after", "unflushed")
 	s.n1.run("rpm -V --nodeps holdfast; rpm -e holdfast; ! pgrep -a holdfast", "Holdfast is removed. …")
 }
 
