@@ -95,7 +95,7 @@ func newDaemon(loop *ring.Loop, devices *attach.Manager, memory budget, log *slo
 	d.Path = datapath.New(datapath.Config{
 		Loop: loop, Note: log.Warn, OpenDisk: d.openDisk, OpenWay: d.openWay, Node: func() string { return d.node }, Returned: d.returned,
 		Target: func(id target.ID) target.Config {
-			return target.Config{Sums: d.sums, Epoch: time.Duration(time.Now().UnixNano()) - loop.Now(), Event: func(e target.Event) { d.tell(eventOf(id, e)) }}
+			return target.Config{Sums: d.sums, Epoch: time.Duration(time.Now().UnixNano()) - loop.Now(), Event: func(e target.Event) { d.tell(datapath.EventOf(id, e)) }}
 		},
 		Begun: func(v *datapath.Volume) { d.volumes[v] = &volume{Volume: v, presenting: newTurn()} },
 		Ended: func(v *datapath.Volume) { delete(d.volumes, v) },

@@ -5,7 +5,6 @@ package iod
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -13,54 +12,16 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
-	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
-// openPatience with disks that say nothing at all: who asks for several must not wait for those.
-const openPatience = datapath.DiskPatience + time.Second
-
 // OpenDisks implements iodpb.IodServiceHandler.
-func (d *daemon) OpenDisks(ctx context.Context, q *connect.Request[iodpb.OpenDisksRequest]) (*connect.Response[iodpb.OpenDisksResponse], error) {
-	return connect.NewResponse(&iodpb.OpenDisksResponse{Disks: d.open(ctx, q.Msg.Disks)}), nil
-}
-
-// open disks, and wait for them as long as others may. What is late goes on: who asks again may find the disk open.
-func (d *daemon) open(ctx context.Context, asked []*iodpb.Disk) (states []*iodpb.DiskState) {
-	type answer struct {
-		i     int
-		state *iodpb.DiskState
+func (d *daemon) OpenDisks(_ context.Context, q *connect.Request[iodpb.OpenDisksRequest]) (*connect.Response[iodpb.OpenDisksResponse], error) {
+	opened := make(chan []*iodpb.DiskState, 1)
+	err := d.in(func() error { d.OpenAll(q.Msg.Disks, func(all []*iodpb.DiskState) { opened <- all }); return nil })
+	if err != nil {
+		return nil, err
 	}
-	answers := make(chan answer, len(asked))
-	for _, a := range asked {
-		states = append(states, &iodpb.DiskState{Id: a.Id, Path: a.Path, Error: a.Path + " does not answer"})
-	}
-	if d.in(func() error {
-		for i, a := range asked {
-			d.Open(a, func(disk datapath.Disk, err error) {
-				if err != nil {
-					answers <- answer{i, &iodpb.DiskState{Id: a.Id, Path: a.Path, Error: err.Error()}}
-					return
-				}
-				answers <- answer{i, diskState(target.ID(a.Id), disk)}
-			})
-		}
-		return nil
-	}) != nil { // iod ends
-		return states
-	}
-	limit := time.NewTimer(openPatience)
-	defer limit.Stop()
-	for range asked {
-		select {
-		case a := <-answers:
-			states[a.i] = a.state
-		case <-limit.C:
-			return states
-		case <-ctx.Done():
-			return states
-		}
-	}
-	return states
+	return connect.NewResponse(&iodpb.OpenDisksResponse{Disks: <-opened}), nil
 }
 
 // openDisk implements [datapath.OpenDisk].

@@ -20,7 +20,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 	"github.com/holdfast-ha/holdfast/internal/volume/serve"
-	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
 // local is a disk of this machine.
@@ -59,7 +58,6 @@ type sharing struct {
 	nodes    []string
 	// known certificates of nodes.
 	known   map[string]string
-	shared  []target.ID
 	servers map[string]*serve.Server
 }
 
@@ -118,32 +116,12 @@ func (d *daemon) Share(ctx context.Context, q *connect.Request[iodpb.ShareReques
 		return nil, refuse(connect.CodeUnavailable, "disks are being shared already, and that takes long: try again")
 	}
 	defer d.listening.give()
-	if err := d.in(func() error { d.stateDir, d.node, d.nodes = q.Msg.StateDir, q.Msg.Node, q.Msg.Nodes; return nil }); err != nil {
-		return nil, err
-	}
-	var faults []error
-	var ids []target.ID
-	var own []*iodpb.Disk
-	for _, asked := range q.Msg.Disks {
-		own = append(own, &iodpb.Disk{Id: asked.Id, Path: asked.Path})
-	}
-	for _, state := range d.open(ctx, own) {
-		if state.Error != "" {
-			faults = append(faults, errors.New(state.Error))
-			continue
-		}
-		ids = append(ids, target.ID(state.Id))
-	}
+	shared := make(chan error, 1)
 	var gone []*serve.Server
 	var fresh []string
 	err := d.in(func() error {
-		d.shared = nil
-		for _, id := range ids {
-			if own := datapath.OwnOf(d.Disks[id]); own != nil {
-				own.Share()
-				d.shared = append(d.shared, id)
-			}
-		}
+		d.stateDir, d.node, d.nodes = q.Msg.StateDir, q.Msg.Node, q.Msg.Nodes
+		d.Path.Share(q.Msg.Disks, func(err error) { shared <- err })
 		want := q.Msg.Addresses
 		for address, s := range d.servers {
 			if !slices.Contains(want, address) {
@@ -161,11 +139,12 @@ func (d *daemon) Share(ctx context.Context, q *connect.Request[iodpb.ShareReques
 	if err != nil {
 		return nil, err
 	}
+	faults := []error{<-shared}
 	for _, s := range gone {
 		closeServer(s)
 	}
 	for _, address := range fresh {
-		s, err := remote.Serve(address, remote.ServerOptions{Loop: d.loop, Disks: d.sharedDisks, Volume: d.Lent, TLS: d.serverTLS(q.Msg.StateDir), Client: d.peer, Log: d.log})
+		s, err := remote.Serve(address, remote.ServerOptions{Loop: d.loop, Disks: d.SharedDisks, Volume: d.Lent, TLS: d.serverTLS(q.Msg.StateDir), Client: d.peer, Log: d.log})
 		if err != nil {
 			faults = append(faults, err)
 			continue
@@ -228,15 +207,6 @@ func (d *daemon) peer(state tls.ConnectionState) (string, error) {
 		return "", fmt.Errorf("node %q is not in the cluster's view", node)
 	}
 	return node, nil
-}
-
-func (d *daemon) sharedDisks() (list []*remote.Shared) {
-	for _, id := range d.shared {
-		if own := datapath.OwnOf(d.Disks[id]); own != nil && own.Gate() != nil {
-			list = append(list, &remote.Shared{ID: id, Path: own.Path(), Device: own.Disk, Gate: own.Gate(), Returned: own.Returned})
-		}
-	}
-	return list
 }
 
 // returned: a shared disk is back as another device. Nodes that have the old one open it anew.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
+	"github.com/holdfast-ha/holdfast/internal/volume/datapath"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
@@ -27,7 +28,12 @@ func (d *daemon) Prepare(ctx context.Context, q *connect.Request[iodpb.PrepareRe
 		return nil, err
 	}
 	if err := <-ready; err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+		refusal := connect.NewError(connect.CodeFailedPrecondition, err)
+		if plex := datapath.Spoiler(err); plex != nil {
+			detail, _ := connect.NewErrorDetail(plex) // a message of our own can be encoded
+			refusal.AddDetail(detail)
+		}
+		return nil, refusal
 	}
 	return connect.NewResponse(&iodpb.PrepareResponse{}), nil
 }

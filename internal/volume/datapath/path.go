@@ -37,6 +37,7 @@ type Path struct {
 	Disks map[target.ID]Disk
 	// replaced disks are closed when no volume uses them any more.
 	replaced []Disk
+	shared   []target.ID
 	turns    map[target.ID]*turn // of disks that are being opened or closed
 	volumes  map[target.ID]*Volume
 }

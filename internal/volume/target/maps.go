@@ -340,7 +340,7 @@ func (w *mapWriter) lost(o *mapWrite) (ok bool) {
 		}(w.seq)
 		if then := w.then; then != nil && w.refuses(o.failed) {
 			w.then = nil
-			then(o.why)
+			then(w.m.spoiler(o.failed, o.why))
 			return false
 		}
 	}

@@ -320,6 +320,23 @@ func (d *Disk) PutBack(old []byte) {
 	clear(d.dirty)
 }
 
+// Put writes durably and at once, as another process does beside the loop.
+func (d *Disk) Put(b []byte, at int64) {
+	copy(d.now[at:], b)
+	copy(d.stable[at:], b)
+}
+
+// FailAll requests that the disk has, as when its cable is pulled. Writes are done in part.
+func (d *Disk) FailAll(err error) {
+	all := slices.Concat(d.flight, d.waiting, d.late)
+	d.Crash(false, d.loop)
+	for _, t := range all {
+		if !t.given {
+			d.loop.Complete(t.r, err)
+		}
+	}
+}
+
 // Rot changes a block behind everybody's back.
 func (d *Disk) Rot(offset int64) {
 	at := offset + d.rand.Int64N(int64(d.info.BlockSize))
