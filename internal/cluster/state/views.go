@@ -392,7 +392,8 @@ const SteadyAfter = 5 * time.Minute
 
 const (
 	freeEvictions = 3
-	maxProbation  = 30 * time.Second
+	// maxProbation is short, since the node may have the only complete copy of a volume, and a service waits with it.
+	maxProbation = 8 * time.Second
 )
 
 func (a *applier) steady(c *pb.Steady) *Refused {
