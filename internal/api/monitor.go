@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -128,6 +129,10 @@ func (s *monitorServer) Audit(ctx context.Context, req *connect.Request[v1.Audit
 	}
 	by := &statepb.Audit{Who: m.GetWho(), From: caller.From, Procedure: m.GetProcedure(), Object: m.GetObject()}
 	e := outcome(by, m.GetFailure())
+	switch code := m.GetEvent(); code {
+	case "volume.disk-failing", "volume.slow", "volume.spare":
+		e = &v1.Event{Severity: v1.Severity_SEVERITY_WARNING, Code: code, Message: audit.Line(m.GetObject())}
+	}
 	e.TimeMs = m.GetTimeMs()
 	if err := s.note(ctx, e); err != nil {
 		return nil, err

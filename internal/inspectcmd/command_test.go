@@ -2,6 +2,7 @@ package inspectcmd
 
 import (
 	"encoding/json"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,8 +14,10 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/cli"
 	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -37,11 +40,15 @@ func used(t *testing.T) string {
 		t.Fatal(err)
 	}
 	h := diskgroup.Host{ID: ondisk.ID{1}, Name: "n1", Boot: ondisk.ID{2}}
-	s, err := disks.Open(disks.Options{Host: h, Directory: t.TempDir(), Paths: []string{path}, OnlyPaths: true, Timeout: time.Minute})
+	loop := live.New()
+	defer loop.Close()
+	devices, err := disks.Open(loop, disks.Options{Directory: t.TempDir(), Named: []string{path}, OnlyNamed: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := s.Init(t.Context(), path, disks.InitOptions{})
+	env := session.Env{Scheduler: loop.Scheduler, Date: time.Now, NewID: disks.NewID, Log: slog.Default()}
+	s := session.New(session.Options{Env: env, Host: h, Devices: devices, Timeout: time.Minute})
+	d, err := disks.Init(path, disks.InitOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +57,7 @@ func used(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := g.Deport(t.Context(), disks.DeportOptions{Cause: cause}); err != nil {
+	if err := g.Deport(t.Context(), session.DeportOptions{Cause: cause}); err != nil {
 		t.Fatal(err)
 	}
 	return path

@@ -36,6 +36,7 @@ func run(o Options, verbose io.Writer, replay string, tenant func(*Machines) Ten
 	c := newCluster(o)
 	if tenant != nil {
 		c.tenant = tenant(&Machines{c})
+		defer c.tenant.Close()
 	}
 	c.verbose, c.raftLines = verbose, verbose
 	defer func() {

@@ -25,6 +25,8 @@ type Tenant interface {
 	Settled() string
 	// End of a run in which nothing was broken.
 	End()
+	// Close frees what the tenant holds, after any run.
+	Close()
 }
 
 // Machines are what a tenant has of a run.
@@ -124,4 +126,5 @@ func (nobody) Heard(int)            {}
 func (nobody) Do(line string) error { return fmt.Errorf("no verb in %q", line) }
 func (nobody) Heal()                {}
 func (nobody) Settled() string      { return "" }
+func (nobody) Close()               {}
 func (nobody) End()                 {}

@@ -35,7 +35,9 @@ type AuditRequest struct {
 	// Why it failed; empty: it is done.
 	Failure string `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`
 	// Unix milliseconds.
-	TimeMs        int64 `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	TimeMs int64 `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// Set for what the volume manager has found or done by itself: the code of the event, whose message is object.
+	Event         string `protobuf:"bytes,6,opt,name=event,proto3" json:"event,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -103,6 +105,13 @@ func (x *AuditRequest) GetTimeMs() int64 {
 		return x.TimeMs
 	}
 	return 0
+}
+
+func (x *AuditRequest) GetEvent() string {
+	if x != nil {
+		return x.Event
+	}
+	return ""
 }
 
 type AuditResponse struct {
@@ -673,13 +682,14 @@ var File_api_holdfast_v1_monitor_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/monitor.proto\x12\vholdfast.v1\"\x89\x01\n" +
+	"\x1dapi/holdfast/v1/monitor.proto\x12\vholdfast.v1\"\x9f\x01\n" +
 	"\fAuditRequest\x12\x10\n" +
 	"\x03who\x18\x01 \x01(\tR\x03who\x12\x1c\n" +
 	"\tprocedure\x18\x02 \x01(\tR\tprocedure\x12\x16\n" +
 	"\x06object\x18\x03 \x01(\tR\x06object\x12\x18\n" +
 	"\afailure\x18\x04 \x01(\tR\afailure\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\x0f\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\x12\x14\n" +
+	"\x05event\x18\x06 \x01(\tR\x05event\"\x0f\n" +
 	"\rAuditResponse\":\n" +
 	"\x11WatchViewsRequest\x12%\n" +
 	"\x0eanswers_within\x18\x01 \x01(\rR\ranswersWithin\")\n" +

@@ -386,6 +386,8 @@ const (
 	Verdict_VERDICT_HALT_ABORTED Verdict = 4
 	// NOWHERE and NOT_HERE at once: a run script that took too long.
 	Verdict_VERDICT_NEITHER Verdict = 5
+	// The volumes of the group were away, or their daemons were: the fault is cleared by itself.
+	Verdict_VERDICT_PASSING Verdict = 6
 )
 
 // Enum value maps for Verdict.
@@ -397,6 +399,7 @@ var (
 		3: "VERDICT_RESET",
 		4: "VERDICT_HALT_ABORTED",
 		5: "VERDICT_NEITHER",
+		6: "VERDICT_PASSING",
 	}
 	Verdict_value = map[string]int32{
 		"VERDICT_UNSPECIFIED":  0,
@@ -405,6 +408,7 @@ var (
 		"VERDICT_RESET":        3,
 		"VERDICT_HALT_ABORTED": 4,
 		"VERDICT_NEITHER":      5,
+		"VERDICT_PASSING":      6,
 	}
 )
 
@@ -3532,14 +3536,15 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x19RESOURCE_ACTIVITY_OFFLINE\x10\x05\x12\x1b\n" +
 	"\x17RESOURCE_ACTIVITY_CLEAN\x10\x06\x12 \n" +
 	"\x1cRESOURCE_ACTIVITY_RESTARTING\x10\a\x12\x1f\n" +
-	"\x1bRESOURCE_ACTIVITY_MIGRATING\x10\b*\x8f\x01\n" +
+	"\x1bRESOURCE_ACTIVITY_MIGRATING\x10\b*\xa4\x01\n" +
 	"\aVerdict\x12\x17\n" +
 	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fVERDICT_NOWHERE\x10\x01\x12\x14\n" +
 	"\x10VERDICT_NOT_HERE\x10\x02\x12\x11\n" +
 	"\rVERDICT_RESET\x10\x03\x12\x18\n" +
 	"\x14VERDICT_HALT_ABORTED\x10\x04\x12\x13\n" +
-	"\x0fVERDICT_NEITHER\x10\x05*\xe7\x01\n" +
+	"\x0fVERDICT_NEITHER\x10\x05\x12\x13\n" +
+	"\x0fVERDICT_PASSING\x10\x06*\xe7\x01\n" +
 	"\tAdminWait\x12\x1a\n" +
 	"\x16ADMIN_WAIT_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ADMIN_WAIT_OFFLINE_HUNG\x10\x01\x12\"\n" +

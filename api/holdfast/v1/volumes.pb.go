@@ -794,7 +794,9 @@ type DiskGroupInfo struct {
 	Conditions   []string `protobuf:"bytes,11,rep,name=conditions,proto3" json:"conditions,omitempty"`
 	NoAutoimport bool     `protobuf:"varint,12,opt,name=no_autoimport,json=noAutoimport,proto3" json:"no_autoimport,omitempty"`
 	// The cluster has it: any node can take it over.
-	Shared        bool `protobuf:"varint,13,opt,name=shared,proto3" json:"shared,omitempty"`
+	Shared bool `protobuf:"varint,13,opt,name=shared,proto3" json:"shared,omitempty"`
+	// Why users of its block devices get errors, or have got some in the last minute; empty: they do not.
+	Outage        string `protobuf:"bytes,14,opt,name=outage,proto3" json:"outage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -918,6 +920,13 @@ func (x *DiskGroupInfo) GetShared() bool {
 		return x.Shared
 	}
 	return false
+}
+
+func (x *DiskGroupInfo) GetOutage() string {
+	if x != nil {
+		return x.Outage
+	}
+	return ""
 }
 
 type ListDiskGroupsRequest struct {
@@ -6172,7 +6181,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x13IdentifyDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\"A\n" +
 	"\x14IdentifyDiskResponse\x12)\n" +
-	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\xea\x02\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\x82\x03\n" +
 	"\rDiskGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -6192,7 +6201,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"conditions\x18\v \x03(\tR\n" +
 	"conditions\x12#\n" +
 	"\rno_autoimport\x18\f \x01(\bR\fnoAutoimport\x12\x16\n" +
-	"\x06shared\x18\r \x01(\bR\x06shared\"3\n" +
+	"\x06shared\x18\r \x01(\bR\x06shared\x12\x16\n" +
+	"\x06outage\x18\x0e \x01(\tR\x06outage\"3\n" +
 	"\x15ListDiskGroupsRequest\x12\x1a\n" +
 	"\bimported\x18\x01 \x01(\bR\bimported\"L\n" +
 	"\x16ListDiskGroupsResponse\x122\n" +

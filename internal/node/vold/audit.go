@@ -23,11 +23,25 @@ const (
 	auditRetry = time.Second
 )
 
-// audited records each command that changes something: in vold's log, and on a node as an event of its cluster. No
-// command waits for that, since volumes must be usable without a quorum.
-func audited(life context.Context, log *slog.Logger, stateDir string, to v1.MonitorServiceClient) connect.Interceptor {
+// eventQueue returns a function that queues an event for the cluster, if the machine is a node of one. Nobody waits for
+// that, since volumes must be usable without a quorum.
+func eventQueue(life context.Context, stateDir string, to v1.MonitorServiceClient) func(*v1.AuditRequest) {
 	queue := make(chan *v1.AuditRequest, maxAudits)
 	start := sync.OnceFunc(func() { go sendAudits(life, queue, to) })
+	return func(a *v1.AuditRequest) {
+		a.TimeMs = time.Now().UnixMilli()
+		if _, alone := identity.Papers(stateDir); alone == nil {
+			start()
+			select {
+			case queue <- a:
+			default:
+			}
+		}
+	}
+}
+
+// audited records each command that changes something, in vold's log and as an event.
+func audited(log *slog.Logger, event func(*v1.AuditRequest)) connect.Interceptor {
 	return connect.UnaryInterceptorFunc(func(next connect.UnaryFunc) connect.UnaryFunc {
 		return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 			if !isCommand(r) {
@@ -37,20 +51,13 @@ func audited(life context.Context, log *slog.Logger, stateDir string, to v1.Moni
 			a := &v1.AuditRequest{Who: who, Procedure: strings.TrimPrefix(r.Spec().Procedure, "/holdfast.v1."),
 				Object: audit.Line(strings.Join(audit.Fields(r.Any().(proto.Message)), ", "))}
 			answer, err := next(ctx, r)
-			a.TimeMs = time.Now().UnixMilli()
 			if refusal, ok := errors.AsType[*connect.Error](err); ok {
 				a.Failure = refusal.Message()
 			} else if err != nil {
 				a.Failure = err.Error()
 			}
 			log.Info("command", "who", a.Who, "procedure", a.Procedure, "request", a.Object, "failure", a.Failure)
-			if _, alone := identity.Papers(stateDir); alone == nil {
-				start()
-				select {
-				case queue <- a:
-				default:
-				}
-			}
+			event(a)
 			return answer, err
 		}
 	})

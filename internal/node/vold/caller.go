@@ -36,7 +36,9 @@ func caller(c net.Conn) (string, error) {
 	}
 	var cred *unix.Ucred
 	var cerr error
-	err = raw.Control(func(fd uintptr) { cred, cerr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	err = raw.Control(func(fd uintptr) {
+		cred, cerr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	})
 	if err = errors.Join(err, cerr); err != nil {
 		return "", err
 	}
@@ -50,9 +52,4 @@ func caller(c net.Conn) (string, error) {
 		return u.Username, nil
 	}
 	return "user " + uid, nil
-}
-
-func byCaller(ctx context.Context, action string) cause {
-	who, _ := ctx.Value(callerKey{}).(string)
-	return cause{cmp.Or(who, "root"), action}
 }

@@ -33,7 +33,7 @@ func TestReconnect(t *testing.T) {
 		}
 	}
 	writes := func() int64 {
-		state, err := dialIod(h.dir + "/run/" + iodSocket).state(t.Context())
+		state, err := dialIod(nil, h.dir+"/run/"+iodSocket).state(t.Context())
 		if err != nil || len(state.Volumes) == 0 {
 			return 0
 		}

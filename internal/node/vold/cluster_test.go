@@ -399,7 +399,7 @@ func TestEveryNode(t *testing.T) {
 		host *host
 		path string
 	}{{n1, "n2:" + filepath.Join(n2.dir, "disk")}, {n3, "cluster:data/web"}} {
-		state, err := dialIod(filepath.Join(way.host.dir, "run", iodSocket)).state(t.Context())
+		state, err := dialIod(nil, filepath.Join(way.host.dir, "run", iodSocket)).state(t.Context())
 		check(err)
 		i := slices.IndexFunc(state.Disks, func(d *iodpb.DiskState) bool { return d.Path == way.path })
 		if i < 0 || state.Disks[i].Counters.WriteBytes < 1<<20 || state.Disks[i].Counters.WriteTime == 0 || state.Disks[i].Counters.Flushes == 0 {

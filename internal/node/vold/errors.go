@@ -2,51 +2,58 @@ package vold
 
 import (
 	"errors"
-	"fmt"
 
 	"connectrpc.com/connect"
 
 	"github.com/holdfast-ha/holdfast/internal/api"
-	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
-	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
-	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 )
 
-func notFound(format string, args ...any) error {
-	return &api.Refusal{Code: api.CodeNotFound, Message: fmt.Sprintf(format, args...)}
+// codes of the manager's errors in the API.
+var codes = map[manager.Kind]string{
+	manager.Invalid: errcode.Invalid, manager.NotFound: errcode.NotFound,
+	manager.Refused: errcode.Conflict, manager.Stale: errcode.Stale,
 }
 
-// refused: something else has to happen first.
-func refused(format string, args ...any) error {
-	return &api.Refusal{Code: api.CodeConflict, Message: fmt.Sprintf(format, args...)}
+// kinds of other daemons' errors for the manager.
+var kinds = map[connect.Code]manager.Kind{
+	connect.CodeInvalidArgument: manager.Invalid, connect.CodeNotFound: manager.NotFound,
+	connect.CodeFailedPrecondition: manager.Refused, connect.CodeAborted: manager.Stale,
+	connect.CodeDataLoss: manager.Lost, connect.CodeUnavailable: manager.Unavailable,
+	connect.CodeCanceled: manager.Unavailable, connect.CodeDeadlineExceeded: manager.Unavailable,
 }
 
-// stale: the group has gone to another node meanwhile.
-func stale(format string, args ...any) error {
-	return &api.Refusal{Code: api.CodeStale, Message: fmt.Sprintf(format, args...)}
-}
-
-func invalid(format string, args ...any) error {
-	return &api.Refusal{Code: api.CodeInvalid, Message: fmt.Sprintf(format, args...)}
-}
-
-// answered turns an error into that of a call, with its code.
+// answered turns an error of the manager into that of a call.
 func answered(err error) error {
-	var busy *connect.Error
+	e, ok := errors.AsType[*manager.Error](err)
 	switch {
-	case err == nil, errors.As(err, new(*api.Refusal)):
-	case errors.Is(err, layout.ErrInvalid):
-		err = invalid("%v", err)
-	case errors.Is(err, disks.ErrClosed), errors.Is(err, diskgroup.ErrTaken):
-		err = stale("%v", err)
-	case errors.Is(err, layout.ErrNoSpace):
-		err = refused("%v", err)
-	case errors.As(err, &busy) && busy.Code() == connect.CodeFailedPrecondition: // iod's words
-		err = refused("%s", busy.Message())
-	case errors.As(err, &busy) && busy.Code() == connect.CodeUnavailable:
-		err = refused("the data path does not answer, so nothing can be changed now: %s; it is started again by itself (systemctl status holdfast)", busy.Message())
-	case errors.As(err, &busy):
-		err = errors.New(err.Error()) // a detail of the inner call is not ours
+	case errors.Is(err, live.ErrClosed):
+		return connect.NewError(connect.CodeUnavailable, err)
+	case ok && e.Cause != nil: // as another node has answered
+		return e.Cause
+	case ok && codes[e.Kind] != "":
+		err = &api.Refusal{Code: codes[e.Kind], Message: e.Message}
 	}
 	return api.Answered(err)
+}
+
+// forManager turns the error of a call into one of the manager.
+func forManager(err error) error {
+	failure, ok := errors.AsType[*connect.Error](err)
+	if !ok {
+		return err
+	}
+	e := &manager.Error{Kind: kinds[failure.Code()], Message: failure.Message(), Cause: failure}
+	if !connect.IsWireError(failure) { // the connection has failed, at whatever point
+		e.Kind = manager.Unavailable
+	}
+	for _, detail := range failure.Details() {
+		if value, err := detail.Value(); err == nil && e.Plex == nil {
+			e.Plex, _ = value.(*iodpb.PlexFailed)
+		}
+	}
+	return e
 }

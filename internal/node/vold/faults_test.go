@@ -234,7 +234,7 @@ func TestTakenWithoutVold(t *testing.T) {
 	h.stopVold()
 	h.take(paths[:1]) // one says enough
 	h.until("the data path lets go", func() bool {
-		state, err := dialIod(filepath.Join(h.dir, "run", iodSocket)).state(t.Context())
+		state, err := dialIod(nil, filepath.Join(h.dir, "run", iodSocket)).state(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -56,10 +56,11 @@ func TestHeardBeforeImport(t *testing.T) {
 	h.io("v", "read -P 2 0 1M", "read -P 1 1M 7M")
 }
 
-// waiting is what iod has told and waits for, by whoever watches it now.
-func (h *host) waiting() (events []string) {
+// waiting is what iod has reported and waits for.
+func (h *host) waiting() []*iodpb.Event {
 	h.t.Helper()
-	if err := dialIod(filepath.Join(h.dir, "run", iodSocket)).waiting(h.t.Context(), func(e *iodpb.Event) { events = append(events, e.String()) }); err != nil {
+	events, err := dialIod(nil, filepath.Join(h.dir, "run", iodSocket)).waiting(h.t.Context())
+	if err != nil {
 		h.t.Fatal(err)
 	}
 	return events

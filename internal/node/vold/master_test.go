@@ -4,6 +4,7 @@ package vold
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"path/filepath"
 	"slices"
@@ -61,7 +62,9 @@ func TestMasterRestarts(t *testing.T) {
 	case <-time.After(time.Second):
 	}
 	n1.startVold()
-	<-asked // it was handed over, or n1 did not have it back yet
+	if err := <-asked; err != nil {
+		t.Error(err)
+	}
 }
 
 // TestNextVold has what the last one had, and says at no moment that it is not here: the cluster would take that for a loss.
@@ -73,7 +76,10 @@ func TestNextVold(t *testing.T) {
 	away := func(is bool) { m.mu.Lock(); defer m.mu.Unlock(); m.away = is; m.runs++; m.tell() }
 	away(true)
 	h.startVold()
-	refuses(h, "has not heard of its cluster", h.groups.List, &v1.ListDiskGroupsRequest{Imported: true})
+	awaited := do(h, h.groups.List, &v1.ListDiskGroupsRequest{Imported: true}).Groups
+	if len(awaited) != 1 || !strings.Contains(fmt.Sprint(awaited[0].Conditions), "has not heard of its cluster") {
+		t.Errorf("imported: %v", awaited)
+	}
 	refuses(h, "has not heard of its cluster", h.volumes.Show, &v1.ShowVolumeRequest{Volume: "data/web"})
 	away(false)
 	began := time.Now()

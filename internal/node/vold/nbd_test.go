@@ -110,7 +110,7 @@ func TestNBDDisks(t *testing.T) {
 
 // writes that the data path has done for its users.
 func (h *host) writes() (n int64) {
-	if state, err := dialIod(filepath.Join(h.dir, "run", iodSocket)).state(h.t.Context()); err == nil {
+	if state, err := dialIod(nil, filepath.Join(h.dir, "run", iodSocket)).state(h.t.Context()); err == nil {
 		for _, v := range state.Volumes {
 			n += v.Counters.GetWrites()
 		}

@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -162,8 +163,9 @@ func TestVolumeSet(t *testing.T) {
 // teller stands between vold and iod, and tells events that no healthy disk gives reason for.
 type teller struct {
 	iodpb.UnimplementedIodServiceHandler
-	real   iodpb.IodServiceClient
-	events chan *iodpb.Event
+	real iodpb.IodServiceClient
+	// waiting is reported to each new watcher.
+	waiting atomic.Pointer[iodpb.Event]
 }
 
 func (p *teller) Watch(ctx context.Context, q *connect.Request[iodpb.WatchRequest], out *connect.ServerStream[iodpb.Event]) error {
@@ -172,39 +174,22 @@ func (p *teller) Watch(ctx context.Context, q *connect.Request[iodpb.WatchReques
 		return err
 	}
 	defer in.Close()
-	real := make(chan *iodpb.Event)
-	go func() {
-		defer close(real)
-		for in.Receive() {
-			select {
-			case real <- in.Msg():
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	for {
-		var e *iodpb.Event
-		select {
-		case e = <-real:
-		case e = <-p.events:
-		}
-		if e == nil {
-			return nil
-		}
-		if err := out.Send(e); err != nil {
-			return err
-		}
+	if e := p.waiting.Load(); e != nil {
+		err = out.Send(e)
 	}
+	for err == nil && in.Receive() {
+		err = out.Send(in.Msg())
+	}
+	return err
 }
 
-// TestMapFailed: the only copy whose map can't be written goes on without one, until somebody has it tried again.
+// TestMapFailed: the only copy whose map can't be written goes on without one, until it is tried again.
 func TestMapFailed(t *testing.T) {
 	h := newHost(t)
 	h.stopVold()
 	socket := filepath.Join(h.dir, "run", iodSocket)
 	h.move(socket, socket+".real")
-	p := &teller{real: dialIod(socket + ".real"), events: make(chan *iodpb.Event)}
+	p := &teller{real: dialIod(nil, socket+".real")}
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
@@ -240,8 +225,12 @@ func TestMapFailed(t *testing.T) {
 		t.Fatal("it has no map from the beginning", err)
 	}
 	id := state.Msg.Volumes[0].Table.Volume
-	p.events <- &iodpb.Event{Volume: id, Kind: &iodpb.Event_MapFailed{MapFailed: &iodpb.MapFailed{Mirror: id, Error: "a broken sector"}}}
+	failure := &iodpb.Event_MapFailed{MapFailed: &iodpb.MapFailed{Mirror: id, Error: "a broken sector"}}
+	h.stopVold()
+	p.waiting.Store(&iodpb.Event{Volume: id, Kind: failure})
+	h.startVold()
 	h.until("it goes on without a map", func() bool { return !mapped() })
+	p.waiting.Store(nil)
 	if v := h.volume("v"); !strings.Contains(strings.Join(v.Conditions, "\n"), "its map can't be written") {
 		t.Errorf("nobody is told: %v", v)
 	}

@@ -5,34 +5,67 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/fence"
+	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
 
-// A disk that several nodes reach by cables of their own (SAN, iSCSI) has no server of ours that could refuse a node. The disk does it: the
-// master of a shared group reserves it, for who has registered, and is the only one that has. A new master takes the registrations of all
-// others away first, and what they have under way ends before that is done.
+// A disk that several nodes reach by cables of their own (SAN, iSCSI) has no server of ours that could refuse a node.
+// The disk does it: the master of a shared group reserves it, for who has registered, and is the only one that has. A
+// new master takes the registrations of all others away first, and what they have under way ends before that is done.
 
 // newPaths is how often it is looked whether a disk that this node has reserved is reached over more paths than before.
 const newPaths = 2 * time.Second
 
 // reserved is a disk that this node keeps the others away from.
 type reserved struct {
-	path string
+	cluster ondisk.ID
+	path    string
 	// paths over which it is registered.
 	paths []string
 }
 
-// key of this node at disks, as it was last started.
-func (c *cluster) key() (fence.Key, error) {
-	return fence.MakeKey(c.ID().String(), uint64(binary.BigEndian.Uint32(c.vold.importer())|1))
+// reservations of this node. Its exported methods are those of [manager.Machine].
+type reservations struct {
+	loop     *live.Loop
+	log      *slog.Logger
+	importer [16]byte
+
+	mu sync.Mutex
+	// cabled disks are reached by several nodes: whoever imports reserves them.
+	cabled   map[ondisk.ID]bool
+	reserved map[ondisk.ID]reserved
 }
 
-// Shield implements [disks.Cluster].
-func (c *cluster) Shield(path string, disk ondisk.ID, several bool) error {
+func newReservations(loop *live.Loop, log *slog.Logger, host diskgroup.Host) *reservations {
+	return &reservations{
+		loop: loop, log: log, importer: remote.Importer(host.ID[:], host.Boot[:]),
+		cabled: map[ondisk.ID]bool{}, reserved: map[ondisk.ID]reserved{},
+	}
+}
+
+func (c *reservations) Shield(path string, disk ondisk.ID, several bool) (err error) {
+	c.loop.Outside(func() { err = c.shield(path, disk, several) })
+	return err
+}
+
+func (c *reservations) Reserve(cluster ondisk.ID, path string, disk ondisk.ID) (err error) {
+	c.loop.Outside(func() { err = c.reserve(cluster, path, disk) })
+	return err
+}
+
+func (c *reservations) Unreserve(cluster ondisk.ID, path string, disk ondisk.ID) {
+	c.loop.Outside(func() { c.unreserve(cluster, path, disk) })
+}
+
+func (c *reservations) shield(path string, disk ondisk.ID, several bool) error {
 	needed, err := func() (bool, error) {
 		d, err := fence.OpenDisk(path)
 		if err != nil { // a file
@@ -52,8 +85,8 @@ func (c *cluster) Shield(path string, disk ondisk.ID, several bool) error {
 }
 
 // reserve a disk that several nodes reach, for this one.
-func (c *cluster) reserve(path string, disk ondisk.ID) error {
-	return c.atCabled(path, disk, func(d *fence.Disk, own fence.Key) error {
+func (c *reservations) reserve(cluster ondisk.ID, path string, disk ondisk.ID) error {
+	return c.atCabled(cluster, path, disk, func(d *fence.Disk, own fence.Key) error {
 		keys, err := d.ReadKeys()
 		if err != nil {
 			return err
@@ -63,8 +96,9 @@ func (c *cluster) reserve(path string, disk ondisk.ID) error {
 			if k == 0 {
 				continue // of an NVMe host that has given its key back: see FenceDisk
 			}
-			if !k.Of(c.ID().String()) {
-				return fmt.Errorf("%s is reserved by something else than this cluster (key %v): if that is gone for good, clear the key with sg_persist --out --clear", path, k)
+			if !k.Of(cluster.String()) {
+				return fmt.Errorf("%s is reserved by something else than this cluster (key %v): if that is gone for "+
+					"good, clear the key with sg_persist --out --clear", path, k)
 			}
 			if k != own {
 				others = append(others, k)
@@ -78,13 +112,13 @@ func (c *cluster) reserve(path string, disk ondisk.ID) error {
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.reserved[disk] = reserved{path, d.Registered()}
+		c.reserved[disk] = reserved{cluster, path, d.Registered()}
 		return nil
 	})
 }
 
 // keepPaths registers paths that come while this node has a disk: without that their writes would fail.
-func (c *cluster) keepPaths(ctx context.Context) {
+func (c *reservations) keepPaths(ctx context.Context) {
 	again := time.NewTicker(newPaths)
 	defer again.Stop()
 	for {
@@ -102,11 +136,11 @@ func (c *cluster) keepPaths(ctx context.Context) {
 	}
 }
 
-func (c *cluster) extend(disk ondisk.ID, r reserved) {
+func (c *reservations) extend(disk ondisk.ID, r reserved) {
 	if !fence.MorePaths(r.path, r.paths) {
 		return
 	}
-	err := c.atCabled(r.path, disk, func(d *fence.Disk, own fence.Key) error {
+	err := c.atCabled(r.cluster, r.path, disk, func(d *fence.Disk, own fence.Key) error {
 		err := d.Extend(own, r.paths)
 		c.mu.Lock()
 		_, still := c.reserved[disk]
@@ -115,7 +149,7 @@ func (c *cluster) extend(disk ondisk.ID, r reserved) {
 		case errors.Is(err, fence.ErrReservationConflict):
 			delete(c.reserved, disk) // somebody else has it now
 		default:
-			c.reserved[disk] = reserved{r.path, d.Registered()}
+			c.reserved[disk] = reserved{r.cluster, r.path, d.Registered()}
 		}
 		c.mu.Unlock()
 		if !still { // it was given back meanwhile
@@ -124,29 +158,32 @@ func (c *cluster) extend(disk ondisk.ID, r reserved) {
 		return err
 	})
 	if err != nil {
-		c.vold.log.Warn("new paths to a disk can't be used", "path", r.path, "error", err)
+		c.log.Warn("new paths to a disk can't be used", "path", r.path, "error", err)
 	}
 }
 
 // unreserve a disk that was given back.
-func (c *cluster) unreserve(path string, disk ondisk.ID) {
+func (c *reservations) unreserve(cluster ondisk.ID, path string, disk ondisk.ID) {
 	c.mu.Lock()
 	delete(c.reserved, disk)
 	c.mu.Unlock()
-	err := c.atCabled(path, disk, func(d *fence.Disk, own fence.Key) error { return d.Unregister(own) })
+	err := c.atCabled(cluster, path, disk, func(d *fence.Disk, own fence.Key) error { return d.Unregister(own) })
 	if err != nil && !errors.Is(err, fence.ErrReservationConflict) {
-		c.vold.log.Warn("a disk that was given back is still reserved; the next node to import takes it all the same", "path", path, "error", err)
+		c.log.Warn("a disk that was given back is still reserved; the next node to import takes it all the same",
+			"path", path, "error", err)
 	}
 }
 
-func (c *cluster) atCabled(path string, disk ondisk.ID, f func(*fence.Disk, fence.Key) error) error {
+func (c *reservations) atCabled(
+	cluster ondisk.ID, path string, disk ondisk.ID, f func(*fence.Disk, fence.Key) error,
+) error {
 	c.mu.Lock()
 	cabled := c.cabled[disk]
 	c.mu.Unlock()
 	if !cabled {
 		return nil
 	}
-	own, err := c.key()
+	own, err := fence.MakeKey(cluster.String(), uint64(binary.BigEndian.Uint32(c.importer[:])|1)) // new at each boot
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/iod"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
 const iodVariable = "HOLDFAST_TEST_IOD" // run directory
@@ -251,4 +252,15 @@ func TestRefusals(t *testing.T) {
 	if n := len(do(h, h.volumes.List, &v1.ListVolumesRequest{}).Volumes); n != 1 {
 		t.Errorf("%d volumes", n)
 	}
+}
+
+// lookEvery is how often the manager looks by itself. What takes that long has missed its news.
+const lookEvery = 5 * time.Second
+
+func (d dataPath) state(ctx context.Context) (*iodpb.StateResponse, error) {
+	r, err := d.State(ctx, connect.NewRequest(&iodpb.StateRequest{}))
+	if err != nil {
+		return nil, err
+	}
+	return r.Msg, nil
 }

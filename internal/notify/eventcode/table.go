@@ -111,6 +111,13 @@ var Table = []Code{
 	{"user.deleted", one(information), "A user was deleted; its certificates are refused from now on.", ""},
 	{"user.set", one(information), "A user was added, or has other roles.", ""},
 
+	{"volume.disk-failing", one(warning), "A disk answers with errors again and again. Nothing new is put on it.",
+		"Replace it: `holdfast dg replace-disk`."},
+	{"volume.slow", one(warning), "A copy takes ten times as long as another one, and is read last.",
+		"`holdfast volume show` names its disk: check that."},
+	{"volume.spare", one(warning), "Spare disks take over from copies that are out of service.",
+		"Replace the disk that has failed, and add a new spare."},
+
 	{"watchdog.armed", one(information), "A node's watchdog resets the machine if it can't stop its groups.", ""},
 	{"watchdog.disarmed", one(warning), "A node's watchdog is not armed any more.", "`holdfast status` says why; docs/tasks/fencing.md says what it is for."},
 }

@@ -22,6 +22,8 @@ type history struct {
 	session *follow // that writes alone, if nodes do not share
 	// unended writes of nodes that have stopped using a shared volume.
 	unended []*user
+	// refused writes by value: their users got an error.
+	refused map[uint64]bool
 }
 
 // past of one block.
@@ -31,7 +33,8 @@ type past struct {
 	before []uint64
 }
 
-// written by a node. If it writes alone, what was acknowledged and not flushed may be lost with that node, and nothing else.
+// written by a node. If it writes alone, what was acknowledged and not flushed may be lost with that node, and nothing
+// else.
 type written struct {
 	block     int
 	value     uint64
@@ -170,6 +173,7 @@ func (u *user) Completed(*block.Request) {
 	case u.Err != nil:
 		w.m.Count("error." + u.Op.String())
 		if u.Op == block.Write {
+			h.refused[u.written[0].value] = true
 			h.add(u, end)
 		}
 	case u.Op == block.Flush:
@@ -179,6 +183,7 @@ func (u *user) Completed(*block.Request) {
 		}
 	case u.Op == block.Write:
 		w.m.Count("ok.write")
+		w.wrote = max(w.wrote, u.since)
 		for _, x := range u.written {
 			x.end = end
 		}
@@ -201,6 +206,8 @@ func (h *history) add(u *user, end int64) {
 			a.value = u.written[i].value
 		} else {
 			a.value = binary.LittleEndian.Uint64(u.Data[i*blockSize:])
+			// Mirrors make durable what they return. A single disk may have a failed write only in its cache.
+			a.stable = a.stable && (!h.refused[a.value] || h.w.mirrored())
 		}
 		b := &h.blocks[u.first+i]
 		b.all = append(b.all, porcupine.Operation{Input: a, Call: u.call, Return: end, ClientId: u.f.d.i})
@@ -229,14 +236,14 @@ func (f *follow) dead() {
 	}
 }
 
-// locked: somebody else uses one of the blocks. Nodes that share a volume keep out of each other's way, as cluster file systems do. What a
-// node that has failed had asked for is over when the cluster no longer names it, or when it has begun anew: F3, F5.
+// locked: somebody else uses one of the blocks. Nodes that share a volume keep out of each other's way, as cluster file
+// systems do. What a node that has failed had asked for is over when the cluster no longer names it, or when it has
+// begun anew: F3, F5.
 func (h *history) locked(u *user) bool {
 	h.unended = slices.DeleteFunc(h.unended, func(x *user) bool {
 		d := x.f.d
-		r := h.w.newest()
 		now := d.host.iod
-		over := !slices.Contains(r.Users, d.name) || now != nil && now.follow != nil && now.follow.answered
+		over := !h.w.uses(d.name) || now != nil && now.follow != nil && now.follow.answered
 		if over {
 			h.add(x, h.tick())
 		}
@@ -247,12 +254,13 @@ func (h *history) locked(u *user) bool {
 		return true
 	}
 	return slices.ContainsFunc(h.w.hosts, func(x *host) bool {
-		return x.iod != nil && x.iod.follow != nil && slices.ContainsFunc(x.iod.follow.users, func(u *user) bool { return u.busy && meets(u) })
+		return x.iod != nil && x.iod.follow != nil &&
+			slices.ContainsFunc(x.iod.follow.users, func(u *user) bool { return u.busy && meets(u) })
 	})
 }
 
-// lapse: the only copy was on a machine that has lost its power under a master that goes on. What was not flushed is gone with it, which the next
-// flush tells.
+// lapse: the only copy was on a machine that has lost its power under a master that goes on. What was not flushed is
+// gone with it, which the next flush tells.
 func (h *history) lapse() {
 	if f := h.session; f != nil {
 		h.end(h.tick())
@@ -291,7 +299,9 @@ func (h *history) end(since int64) {
 		b.all = append(b.all, porcupine.Operation{Input: access{left: left}, Call: since, Return: end, ClientId: f.d.i})
 		for _, x := range all {
 			if x.end == 0 { // nobody was told of it, but somebody may have read it by then
-				b.all = append(b.all, porcupine.Operation{Input: access{write: true, maybe: true, value: x.value}, Call: x.call, Return: end, ClientId: f.d.i})
+				b.all = append(b.all, porcupine.Operation{
+					Input: access{write: true, maybe: true, value: x.value}, Call: x.call, Return: end, ClientId: f.d.i,
+				})
 			}
 		}
 	}
@@ -358,7 +368,8 @@ func (h *history) judge() {
 			h.w.m.Count("unjudged")
 		case porcupine.Illegal:
 			h.tell(i, b.all, info)
-			h.w.m.Fail("V1", "block %d with %d accesses is no register: an acknowledged write was lost, or old data were read", i, len(b.all))
+			h.w.m.Fail("V1", "block %d with %d accesses is no register: an acknowledged write was lost, or old data "+
+				"were read", i, len(b.all))
 			return
 		}
 		h.w.m.Count("judged")
@@ -374,7 +385,8 @@ func (h *history) tell(i int, all []porcupine.Operation, info porcupine.Lineariz
 		}
 	}
 	slices.SortFunc(all, func(a, b porcupine.Operation) int { return int(a.Call - b.Call) })
-	h.w.m.Tell("--", "block %d: %d of %d accesses fit in one order; those around the last of them:", i, longest, len(all))
+	h.w.m.Tell("--", "block %d: %d of %d accesses fit in one order; those around the last of them:",
+		i, longest, len(all))
 	for _, o := range all[max(0, longest-12):min(len(all), longest+6)] {
 		h.w.m.Tell("--", "  %s %v, from %d to %d", h.w.hosts[o.ClientId].name, o.Input, o.Call, o.Return)
 	}

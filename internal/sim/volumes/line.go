@@ -16,6 +16,8 @@ const (
 	again = 60 * time.Millisecond
 	// unheard is how long it does that.
 	unheard = 20 * time.Second
+	// Pauses between connections, as in package remote.
+	pauseFirst, pauseMost = 5 * time.Millisecond, 500 * time.Millisecond
 )
 
 // An end of a connection between two iods. What is sent arrives in order, late or never.
@@ -52,7 +54,8 @@ func (e *end) close() {
 	}
 }
 
-// reset the connection, as something on the way does. What is on its way is lost, and one side may hear of it long before the other.
+// reset the connection, as something on the way does. What is on its way is lost, and one side may hear of it long
+// before the other.
 func (e *end) reset() {
 	late := e.at.w.luck.IntN(2)
 	for i, x := range []*end{e, e.other} {
@@ -81,7 +84,8 @@ func (e *end) arrive() {
 	case from.lost, len(e.fifo) == 0:
 		e.moving = false // what a kernel had is gone with its machine
 		return
-	case !m.Passes(from.i, to.i) || !m.Up(to.i) || m.Stopped(to.i) || m.Stopped(from.i) || to.over && !m.Passes(to.i, from.i):
+	case !m.Passes(from.i, to.i) || !m.Up(to.i) || m.Stopped(to.i) || m.Stopped(from.i) ||
+		to.over && !m.Passes(to.i, from.i):
 		if e.stalled == 0 {
 			e.stalled = m.Now()
 		}
@@ -167,19 +171,21 @@ type away struct {
 	patience time.Duration
 	client   nbd.Client
 
-	end         *end
-	flush, late block.Timer
-	heard       time.Duration
-	pause       time.Duration
-	over        error
-	gone        bool
-	opened      func(error)
-	closed      func()
+	end          *end
+	flush, late  block.Timer
+	heard        time.Duration
+	begun, pause time.Duration // of the connection; before the next one
+	over         error
+	gone         bool
+	opened       func(error)
+	closed       func()
 }
 
 func (d *iod) open(to *host, name string, opened func(error)) *away {
 	a := &away{d: d, to: to, name: name, patience: 5 * time.Second, opened: opened, heard: d.loop.Now()}
-	a.client = nbd.Client{Loop: d.loop, Name: name, Ready: func() { d.loop.Set(&a.flush, d.loop.Now()) }, Opened: a.negotiated}
+	a.client = nbd.Client{
+		Loop: d.loop, Name: name, Ready: func() { d.loop.Set(&a.flush, d.loop.Now()) }, Opened: a.negotiated,
+	}
 	a.flush.Fire, a.late.Fire = a.move, a.look
 	d.later(0, a.connect)
 	return a
@@ -188,7 +194,10 @@ func (d *iod) open(to *host, name string, opened func(error)) *away {
 func (a *away) Info() block.Info { return a.client.Info() }
 
 // Path implements [datapath.Disk].
-func (a *away) Path() string { return "the disk of " + a.to.name }
+func (a *away) Path() string { return a.to.name + ":" + diskPath }
+
+// Common: it ends with the lease of the node that uses it.
+func (a *away) Common() bool { return true }
 
 // Gone implements [datapath.Disk].
 func (a *away) Gone() bool { return a.gone }
@@ -259,12 +268,13 @@ func (a *away) connect() {
 		return
 	}
 	m, to := a.d.w.m, a.to.iod
-	if to == nil || to.over || !m.Passes(a.d.i, to.i) || !m.Passes(to.i, a.d.i) || m.Stopped(to.i) || !slices.Contains(to.nodes, a.d.name) {
-		a.pause = min(max(2*a.pause, 5*time.Millisecond), 500*time.Millisecond)
+	if to == nil || to.over || !m.Passes(a.d.i, to.i) || !m.Passes(to.i, a.d.i) || m.Stopped(to.i) ||
+		!slices.Contains(to.nodes, a.d.name) {
+		a.pause = min(max(2*a.pause, pauseFirst), pauseMost)
 		a.d.later(a.pause, a.connect)
 		return
 	}
-	a.pause = 0
+	a.begun = a.d.loop.Now()
 	mine, theirs := connect(a.d, to)
 	a.end, mine.owner = mine, a
 	s := &served{end: theirs}
@@ -335,7 +345,10 @@ func (a *away) Closed() {
 	case a.over != nil:
 		a.fail(a.over)
 	}
+	if a.pause = min(max(2*a.pause, pauseFirst), pauseMost); a.d.loop.Now()-a.begun > pauseMost {
+		a.pause = 0 // it was of use
+	}
 	if !a.gone {
-		a.d.later(0, a.connect)
+		a.d.later(a.pause, a.connect)
 	}
 }

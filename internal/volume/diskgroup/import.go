@@ -169,7 +169,8 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 	switch state := l.GetState(); {
 	case !h.Cluster.IsZero() && ondisk.IDOf(l.GetCluster()) == h.Cluster && state != recordpb.LockState_LOCK_STATE_DESTROYED:
 		// The cluster has decided that this host takes it: its record lets one in, and the disks keep the last one out.
-		if o.After != nil && lockOrder(l, o.After) > 0 {
+		// That the same import has given it back, perhaps on some copies only, hinders nobody.
+		if o.After != nil && l.GetEpoch() > o.After.GetEpoch() {
 			return nil, &RefusedError{ErrInUse, "node " + l.GetHostName() + " has taken it meanwhile", ""}
 		}
 	case state == recordpb.LockState_LOCK_STATE_HELD && f.interrupted():

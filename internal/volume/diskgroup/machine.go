@@ -1,6 +1,7 @@
 package diskgroup
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -91,6 +92,8 @@ type device struct {
 	// late: a step was over before its last answer came.
 	late   bool
 	failed error
+	// probe: its header is to be written again as it is.
+	probe bool
 }
 
 // Start to import. The disks of the finding take part.
@@ -365,6 +368,43 @@ func (m *Machine) Expire() []*IO {
 		d.late = d.busy
 	}
 	return m.run(nil, true)
+}
+
+// Probe has the header of a disk written again, to see whether it takes writes.
+func (m *Machine) Probe(disk ondisk.ID) []*IO {
+	d := m.byDisk[disk]
+	if d == nil {
+		return nil
+	}
+	d.probe = true
+	return m.give(d)
+}
+
+// Overdue reports that an IO has lasted too long: Quiet waits for its disk no longer.
+func (m *Machine) Overdue(w *IO) { m.devices[w.Path].late = true }
+
+// Standing of a disk in an imported group.
+type Standing struct {
+	// Locked: its header names this host, as it was last started. Only then does a restarted server keep others out.
+	Locked bool
+	// Late: it has work that is overdue.
+	Late bool
+	// Err is why it takes no part, ErrAbsent if it never has; nil: it does.
+	Err error
+}
+
+// ErrAbsent: the import has not found the disk.
+var ErrAbsent = errors.New("the disk was not found")
+
+// Standing of a disk.
+func (m *Machine) Standing(disk ondisk.ID) Standing {
+	d := m.byDisk[disk]
+	if d == nil {
+		return Standing{Err: ErrAbsent}
+	}
+	l := d.header.GetLock()
+	locked := bytes.Equal(l.GetHost(), m.lock.GetHost()) && bytes.Equal(l.GetBoot(), m.lock.GetBoot())
+	return Standing{Locked: locked, Late: d.late, Err: d.failed}
 }
 
 // Failed disks by path, with the reason. They take part again when they have Appeared.

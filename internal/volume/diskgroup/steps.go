@@ -86,7 +86,7 @@ func (m *Machine) advance(expired bool) {
 		}
 	case releasing:
 		released := func(disk ondisk.ID) bool { d := m.byDisk[disk]; return d != nil && m.named(d) }
-		if !waiting {
+		if !waiting || m.Quiet() && majority(m.config.GetCopies(), released) {
 			err := error(nil)
 			if !majority(m.config.GetCopies(), released) {
 				err = fmt.Errorf("%w: the lock was not given back on a majority of the copies; import the group again, and deport it%s", ErrUnknown, m.failures())
@@ -192,7 +192,8 @@ func (m *Machine) work(d *device) (*IO, error) {
 	if m.awaits(d) {
 		return nil, nil
 	}
-	if h := m.headerOf(d); !proto.Equal(h, d.header.DiskHeader) {
+	if h := m.headerOf(d); d.probe || !proto.Equal(h, d.header.DiskHeader) {
+		d.probe = false
 		h.Sequence++
 		next := &ondisk.Header{Disk: d.header.Disk, DiskHeader: h, Layout: d.header.Layout}
 		writes, err := next.Writes()

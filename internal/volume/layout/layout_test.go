@@ -363,9 +363,9 @@ func TestPlexStates(t *testing.T) {
 		{[2]recordpb.PlexState{active, stale}, [2]recordpb.PlexState{active, active}, false},
 		{[2]recordpb.PlexState{active, ioFail}, [2]recordpb.PlexState{active, active}, false},
 		{[2]recordpb.PlexState{active, offline}, [2]recordpb.PlexState{active, active}, false},
-		{[2]recordpb.PlexState{active, active}, [2]recordpb.PlexState{active, returning}, false},
-		{[2]recordpb.PlexState{active, stale}, [2]recordpb.PlexState{stale, active}, true}, // by force
-		{[2]recordpb.PlexState{ioFail, stale}, [2]recordpb.PlexState{temp, active}, true},  // by force
+		{[2]recordpb.PlexState{active, active}, [2]recordpb.PlexState{active, returning}, true}, // an old disk
+		{[2]recordpb.PlexState{active, stale}, [2]recordpb.PlexState{stale, active}, true},      // by force
+		{[2]recordpb.PlexState{ioFail, stale}, [2]recordpb.PlexState{temp, active}, true},       // by force
 	} {
 		old := group("a:10", "b:10")
 		old.Generation = 7

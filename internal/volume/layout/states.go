@@ -19,9 +19,9 @@ const (
 // becomes has all states that a plex may take after each. Out of service it is ACTIVE again only
 // by way of a copy, or where the volume goes on by force because no complete copy is left.
 var becomes = map[recordpb.PlexState][]recordpb.PlexState{
-	active:    {ioFail, stale, offline, temp},
+	active:    {ioFail, stale, offline, returning, temp},
 	ioFail:    {returning, temp, stale, offline, active},
-	stale:     {returning, temp, offline, active},
+	stale:     {returning, temp, offline, ioFail, active},
 	offline:   {returning, temp, stale, active},
 	returning: {active, ioFail, stale, offline, temp},
 	temp:      {active, ioFail, stale, offline},

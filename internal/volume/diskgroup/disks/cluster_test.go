@@ -6,25 +6,27 @@ import (
 	"fmt"
 	"maps"
 	"strings"
-	"sync"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // several nodes with disks of their own, and what they agree on.
 type several struct {
-	mu      sync.Mutex
-	records map[ondisk.ID]*Record
+	loop    *live.Loop
+	records map[ondisk.ID]*session.Record
 	paths   map[string]string    // by node
 	epochs  map[ondisk.ID]uint64 // the gates
 	down    map[string]bool      // nodes
 	first   func()               // is called once, before a record is written
-	hang    chan struct{}        // if it is there, writes to records and to disks of others hang, and this hears of them
+	hang    bool                 // writes to records and to disks of others hang
+	hanging int                  // so many have
 }
 
 type oneOf struct {
@@ -42,8 +44,6 @@ func (c oneOf) Shield(_ string, _ ondisk.ID, several bool) error {
 func (c oneOf) Node() string { return c.node }
 
 func (c oneOf) Disks(context.Context) (list []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	for node, path := range c.paths {
 		if node != c.node && !c.down[node] {
 			list = append(list, node+":"+path)
@@ -58,46 +58,39 @@ type medium struct {
 	node  string
 	disk  ondisk.ID
 	epoch uint64
-	shut  chan struct{}
+	shut  *bool
 }
 
 func (m medium) Size() int64    { return m.size }
 func (m medium) BlockSize() int { return m.block }
-func (m medium) Close()         { close(m.shut); m.close() }
+func (m medium) Close()         { *m.shut = true; m.device.Close() }
 func (m medium) WriteAt(b []byte, at int64) (int, error) {
-	m.c.mu.Lock()
-	hang := m.c.hang
-	m.c.mu.Unlock()
-	if hang != nil {
-		hang <- struct{}{}
-		<-m.shut
+	if m.c.hang {
+		m.c.hanging++
+		m.c.loop.Until(context.Background(), func() bool { return *m.shut })
 		return 0, errors.New("closed")
 	}
-	m.c.mu.Lock()
-	defer m.c.mu.Unlock()
 	if m.c.down[m.node] || m.c.epochs[m.disk] > m.epoch {
 		return 0, errors.New("fenced or gone")
 	}
 	return m.device.WriteAt(b, at)
 }
 
-func (c oneOf) Look(_ context.Context, path string) (Medium, error) {
+func (c oneOf) Look(_ context.Context, path string) (session.Medium, error) {
 	node, file, _ := strings.Cut(path, ":")
 	d, err := open(file, forWriting)
 	if err != nil {
 		return nil, err
 	}
-	return medium{device: d, c: c.several, node: node, shut: make(chan struct{})}, nil
+	return medium{device: d, c: c.several, node: node, shut: new(bool)}, nil
 }
 
-func (c oneOf) Enter(ctx context.Context, path string, disk ondisk.ID, epoch uint64) (Medium, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c oneOf) Enter(ctx context.Context, path string, disk ondisk.ID, epoch uint64) (session.Medium, error) {
 	if epoch < c.epochs[disk] {
 		return nil, fmt.Errorf("fenced by %d", c.epochs[disk])
 	}
 	c.epochs[disk] = epoch
-	if !Remote(path) {
+	if !session.Remote(path) {
 		return nil, nil
 	}
 	m, err := c.Look(ctx, path)
@@ -109,35 +102,29 @@ func (c oneOf) Enter(ctx context.Context, path string, disk ondisk.ID, epoch uin
 	return x, nil
 }
 
-func (c oneOf) Records(context.Context) (map[ondisk.ID]*Record, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c oneOf) Records(context.Context) (map[ondisk.ID]*session.Record, error) {
 	return maps.Clone(c.records), nil
 }
 
 func (c oneOf) WriteRecord(ctx context.Context, group ondisk.ID, version uint64, pages map[int64][]byte) error {
-	c.mu.Lock()
 	hang, first := c.hang, c.first
 	c.first = nil
-	c.mu.Unlock()
 	if first != nil {
 		first()
 	}
-	if hang != nil {
-		hang <- struct{}{}
-		<-ctx.Done()
+	if hang {
+		c.hanging++
+		c.loop.Until(ctx, func() bool { return false })
 		return ctx.Err()
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	old := c.records[group]
 	if old == nil {
-		old = &Record{}
+		old = &session.Record{}
 	}
 	if old.Version != version || c.down[c.node] {
-		return ErrStale
+		return session.ErrStale
 	}
-	next := &Record{Version: version + 1, Pages: maps.Clone(old.Pages)}
+	next := &session.Record{Version: version + 1, Pages: maps.Clone(old.Pages)}
 	if next.Pages == nil {
 		next.Pages = map[int64][]byte{}
 	}
@@ -147,17 +134,14 @@ func (c oneOf) WriteRecord(ctx context.Context, group ondisk.ID, version uint64,
 }
 
 // twoNodes with a disk each, and a group over both for n1 to create.
-func twoNodes(t *testing.T) (*several, map[string]*Set, *recordpb.Group) {
+func twoNodes(t *testing.T) (*several, map[string]*machine, *recordpb.Group) {
 	t.Helper()
-	c := &several{records: map[ondisk.ID]*Record{}, paths: map[string]string{}, epochs: map[ondisk.ID]uint64{}, down: map[string]bool{}}
-	sets := map[string]*Set{}
+	c := &several{loop: loopOf(t), records: map[ondisk.ID]*session.Record{}, paths: map[string]string{}, epochs: map[ondisk.ID]uint64{}, down: map[string]bool{}}
+	sets := map[string]*machine{}
 	for i, node := range []string{"n1", "n2"} {
 		path := files(t, 1)[0]
-		s, err := Open(Options{Host: diskgroup.Host{ID: ondisk.ID{byte(i + 1)}, Name: node, Boot: ondisk.ID{byte(i + 1)}}, Directory: t.TempDir(), Paths: []string{path}, OnlyPaths: true, Cluster: oneOf{c, node}})
-		if err == nil {
-			_, err = s.Init(t.Context(), path, InitOptions{})
-		}
-		if err != nil {
+		s := nodeIn(t, t.TempDir(), byte('a'+i), oneOf{c, node}, path)
+		if _, err := Init(path, InitOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		c.paths[node], sets[node] = path, s
@@ -186,9 +170,7 @@ func TestSharedGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c.mu.Lock()
 	c.down["n1"] = true
-	c.mu.Unlock()
 	second, err := importing(t, sets["n2"], "data", diskgroup.ImportOptions{Shared: true, Cause: cause("import")})
 	if err != nil {
 		t.Fatal(err)
@@ -196,20 +178,18 @@ func TestSharedGroup(t *testing.T) {
 	if got := second.Config().VolumeSets; len(got) != 1 {
 		t.Errorf("what n1 has committed is lost: %v", second.Config())
 	}
-	c.mu.Lock()
 	c.down["n1"] = false // it was only away
-	c.mu.Unlock()
 	if err := first.Commit(t.Context(), next, cause("late")); err == nil {
 		t.Error("the node that has lost the group changes it")
 	}
 	first.Close()
-	if refused := second.Rescan(t.Context()); len(refused) > 0 {
+	if refused := second.Rescan(t.Context(), sets["n2"].Scan(t.Context())); len(refused) > 0 {
 		t.Errorf("the disk of n1 does not come back: %v", refused)
 	}
 	if err := second.Commit(t.Context(), second.Config(), cause("again")); err != nil {
 		t.Error(err)
 	}
-	if err := second.Deport(t.Context(), DeportOptions{Cause: cause("deport")}); err != nil {
+	if err := second.Deport(t.Context(), session.DeportOptions{Cause: cause("deport")}); err != nil {
 		t.Error(err)
 	}
 	third, err := importing(t, sets["n1"], "data", diskgroup.ImportOptions{Shared: true, Cause: cause("import")})
@@ -218,35 +198,27 @@ func TestSharedGroup(t *testing.T) {
 	}
 
 	// It is lost while a change waits for the other node, and is this node's again at once.
-	hang := make(chan struct{}, 8)
-	c.mu.Lock()
-	c.hang = hang
-	c.mu.Unlock()
-	changed, closed := make(chan error), make(chan struct{})
-	go func() {
-		other := proto.CloneOf(third.Config())
-		other.VolumeSets = nil
-		changed <- third.Commit(context.Background(), other, cause("change"))
-	}()
-	<-hang
-	<-hang
-	c.mu.Lock()
-	c.hang = nil
-	c.mu.Unlock()
-	go func() { third.Close(); close(closed) }()
-	if err := <-changed; !errors.Is(err, ErrClosed) {
+	c.hang = true
+	lost := third
+	c.loop.Go(func() {
+		c.loop.Until(t.Context(), func() bool { return c.hanging >= 2 })
+		c.hang = false
+		lost.Close()
+	})
+	other := proto.CloneOf(third.Config())
+	other.VolumeSets = nil
+	if err := third.Commit(t.Context(), other, cause("change")); !errors.Is(err, session.ErrClosed) {
 		t.Errorf("a change of a group that was closed: %v", err)
 	}
 	third, err = importing(t, sets["n1"], "data", diskgroup.ImportOptions{Shared: true, Cause: cause("import")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	<-closed
 	third.Close()
 
 	// A disk that both nodes reach by themselves.
-	c.paths["n1"], c.paths["n2"] = sets["n2"].paths()[0], ""
-	if _, err := importing(t, sets["n2"], "data", diskgroup.ImportOptions{Shared: true, Cause: cause("import")}); !errors.Is(err, errUnfenced) {
+	c.paths["n1"], c.paths["n2"] = sets["n2"].Named[0], ""
+	if _, err := importing(t, sets["n2"], "data", diskgroup.ImportOptions{Shared: true, Cause: cause("import")}); !errors.Is(err, session.ErrUnfenced) {
 		t.Errorf("the group was imported over it: %v", err)
 	}
 }
@@ -263,13 +235,11 @@ func TestTakenWhileItChanges(t *testing.T) {
 	next := proto.CloneOf(first.Config())
 	next.VolumeSets = []*recordpb.VolumeSet{{Name: "mark", Id: make([]byte, 16)}}
 	next.VolumeSets[0].Id[0] = 1
-	c.mu.Lock()
 	c.first = func() {
 		if err := first.Commit(t.Context(), next, cause("mark")); err != nil {
 			t.Error(err)
 		}
 	}
-	c.mu.Unlock()
 	second, err := importing(t, sets["n2"], "data", diskgroup.ImportOptions{Shared: true, Cause: cause("import")})
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
@@ -22,8 +23,8 @@ type device struct {
 	// block is the size of a sector in bytes.
 	block int
 	id    node
-	// other: it is a disk of another node, or of an NBD server, and all of the above is of no use.
-	other Medium
+	// other: it is a disk of an NBD server, and all of the above is of no use.
+	other session.Medium
 }
 
 // node tells whether two paths lead to the same thing.
@@ -88,13 +89,16 @@ func open(path string, flags int) (*device, error) {
 		err = fmt.Errorf("sectors of %d bytes; 512 and 4096 can be used", d.block)
 	}
 	if err != nil {
-		d.close()
+		d.Close()
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
 	return d, nil
 }
 
-func (d *device) close() {
+func (d *device) Size() int64    { return d.size }
+func (d *device) BlockSize() int { return d.block }
+
+func (d *device) Close() {
 	if d.other != nil {
 		d.other.Close()
 		return

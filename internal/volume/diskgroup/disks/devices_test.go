@@ -1,10 +1,8 @@
 package disks
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -59,7 +58,7 @@ func TestBlockDevices(t *testing.T) {
 			if n := g.Config().GetDisks()[0].GetBlockSize(); int(n) != sector {
 				t.Error(n)
 			}
-			if err := g.Deport(t.Context(), DeportOptions{Cause: cause("deport")}); err != nil {
+			if err := g.Deport(t.Context(), session.DeportOptions{Cause: cause("deport")}); err != nil {
 				t.Fatal(err)
 			}
 			b := host(t, 'b', paths[2], paths[0])
@@ -86,9 +85,7 @@ func TestHangingDisk(t *testing.T) {
 	}
 	s := host(t, 'a', paths...)
 	g := create(t, s, paths...)
-	if err := g.until(t.Context(), func() bool { return g.machine.Quiet() }); err != nil { // a majority was enough until now
-		t.Fatal(err)
-	}
+	g.Quiet(t.Context()) // a majority was enough until now
 	mount, err := os.Open(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -114,16 +111,14 @@ func TestHangingDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if took := time.Since(began); took > s.o.Timeout/2 {
+	if took := time.Since(began); took > timeout/2 {
 		t.Errorf("three changes took %v", took)
 	}
 	if d := lookAt(paths[2]); d.Err != nil || d.Configs[d.Slot()].GetVolumes() != nil {
 		t.Error(d.Err, "it did not hang")
 	}
 	melt()
-	if err := g.until(t.Context(), func() bool { return g.machine.Quiet() }); err != nil {
-		t.Fatal(err)
-	}
+	g.Quiet(t.Context())
 	d := lookAt(paths[2])
 	if d.Err != nil || d.Configs[d.Slot()].GetVolumes()[0].GetComment() != "2" {
 		t.Error(d.Err, "it was left behind")
@@ -134,7 +129,7 @@ func TestHangingDisk(t *testing.T) {
 func TestCopiedFile(t *testing.T) {
 	paths := files(t, 1)
 	g := create(t, host(t, 'a', paths...), paths...)
-	if err := g.Deport(t.Context(), DeportOptions{Cause: cause("deport")}); err != nil {
+	if err := g.Deport(t.Context(), session.DeportOptions{Cause: cause("deport")}); err != nil {
 		t.Fatal(err)
 	}
 	copied := filepath.Join(t.TempDir(), "copy")
@@ -149,7 +144,7 @@ func TestCopiedFile(t *testing.T) {
 	if !errors.Is(err, diskgroup.ErrDouble) || !strings.Contains(err.Error(), copied) {
 		t.Error(err)
 	}
-	if _, err := host(t, 'b', paths[0], copied).Identify(t.Context(), paths[0]); !errors.Is(err, ErrNoCopy) {
+	if err := host(t, 'b', paths[0], copied).Scan(t.Context()).Copied(paths[0]); !errors.Is(err, session.ErrNoCopy) {
 		t.Error("the original is given up:", err)
 	}
 	dir := t.TempDir()
@@ -168,7 +163,10 @@ func TestCopiedFile(t *testing.T) {
 	}
 	g.Close()
 	both := host(t, 'c', paths[0], copied)
-	if d, err := both.Identify(t.Context(), copied); err != nil || !d.GroupID().IsZero() || both.Scan(t.Context()).Disk(d.Disk) == nil {
+	if err := both.Scan(t.Context()).Copied(copied); err != nil {
+		t.Error(err)
+	}
+	if d, err := Identify(copied); err != nil || !d.GroupID().IsZero() || both.Scan(t.Context()).Disk(d.Disk) == nil {
 		t.Error("it has no identity of its own:", err)
 	}
 }
@@ -177,11 +175,12 @@ func TestCopiedFile(t *testing.T) {
 func TestOneDaemon(t *testing.T) {
 	paths := files(t, 3)
 	dir := t.TempDir()
-	g := create(t, hostIn(t, dir, 'a', paths...), paths...)
+	s := hostIn(t, dir, 'a', paths...)
+	g := create(t, s, paths...)
 	if _, err := importing(t, hostIn(t, dir, 'a', paths...), "data", diskgroup.ImportOptions{}); !errors.Is(err, diskgroup.ErrUndecided) || !strings.Contains(err.Error(), ErrLocked.Error()) {
 		t.Error(err)
 	}
-	if _, err := importing(t, g.set, "data", diskgroup.ImportOptions{}); err == nil || !strings.Contains(err.Error(), "imported here already") {
+	if _, err := importing(t, s, "data", diskgroup.ImportOptions{}); err == nil || !strings.Contains(err.Error(), "imported here already") {
 		t.Error(err)
 	}
 	if err := g.Commit(t.Context(), comment(g, "x"), cause("change")); err != nil {
@@ -226,8 +225,7 @@ func TestSaved(t *testing.T) {
 func TestRoomIsWatched(t *testing.T) {
 	paths := files(t, 3)
 	s := host(t, 'a', paths...)
-	var log bytes.Buffer
-	s.o.Log = slog.New(slog.NewTextHandler(&log, nil))
+	log := &s.log
 	g := &recordpb.Group{Name: "data"}
 	var small *recordpb.Disk
 	for i, path := range paths {
@@ -235,11 +233,11 @@ func TestRoomIsWatched(t *testing.T) {
 		if i == 2 {
 			private = 4 << 20
 		}
-		d, err := s.Init(t.Context(), path, InitOptions{Private: private})
+		d, err := Init(path, InitOptions{Private: private})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if small = d.Record(fmt.Sprint("disk", i), s.o.Host); i < 2 {
+		if small = d.Record(fmt.Sprint("disk", i), s.host); i < 2 {
 			g.Disks = append(g.Disks, small)
 		}
 	}
@@ -264,7 +262,7 @@ func TestRoomIsWatched(t *testing.T) {
 	for n := 0; ; n += 500 {
 		next := proto.CloneOf(group.Config())
 		for i := range 500 {
-			id := newID()
+			id := NewID()
 			next.Volumes = append(next.Volumes, &recordpb.Volume{Name: fmt.Sprint("v", n+i), Id: id[:]})
 		}
 		if err := group.Commit(t.Context(), next, cause("create")); err != nil {
@@ -285,28 +283,28 @@ func TestDisksComeAndGo(t *testing.T) {
 	paths := files(t, 3)
 	s := host(t, 'a', paths...)
 	g := create(t, s, paths[:2]...)
-	if _, err := s.Init(t.Context(), paths[0], InitOptions{Force: true}); !errors.Is(err, ErrLocked) && !errors.Is(err, ErrMember) {
+	if _, err := Init(paths[0], InitOptions{Force: true}); !errors.Is(err, ErrLocked) && !errors.Is(err, session.ErrMember) {
 		t.Error(err)
 	}
-	d, err := s.Init(t.Context(), paths[2], InitOptions{})
+	d, err := Init(paths[2], InitOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	next := proto.CloneOf(g.Config())
-	next.Disks = append(next.Disks[1:], d.Record("disk03", s.o.Host))
+	next.Disks = append(next.Disks[1:], d.Record("disk03", s.host))
 	if err := g.Commit(t.Context(), next, cause("replace")); err != nil {
 		t.Fatal(err)
 	}
 	if old := lookAt(paths[0]); old.Err != nil || !old.GroupID().IsZero() {
 		t.Error("it is not free", old.Err)
 	}
-	if err := s.Clear(t.Context(), paths[0], false); err != nil {
+	if err := Clear(paths[0], false); err != nil {
 		t.Error("it can't be used otherwise:", err)
 	}
-	if _, err := s.Init(t.Context(), paths[0], InitOptions{}); err != nil {
+	if _, err := Init(paths[0], InitOptions{}); err != nil {
 		t.Error("something is left of it:", err)
 	}
-	if err := g.Deport(t.Context(), DeportOptions{Cause: cause("destroy"), Destroy: true}); err != nil {
+	if err := g.Deport(t.Context(), session.DeportOptions{Cause: cause("destroy"), Destroy: true}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := importing(t, s, "data", diskgroup.ImportOptions{Force: true}); !errors.Is(err, diskgroup.ErrDestroyed) {
@@ -314,15 +312,15 @@ func TestDisksComeAndGo(t *testing.T) {
 	}
 	// Its disks are free for another group, as they are or made anew.
 	again := s.Scan(t.Context()).Disk(ondisk.IDOf(next.Disks[0].Id))
-	other, err := s.Create(t.Context(), &recordpb.Group{Name: "other", Disks: []*recordpb.Disk{again.Record("disk01", s.o.Host)}}, false, cause("create"))
+	other, err := s.Create(t.Context(), &recordpb.Group{Name: "other", Disks: []*recordpb.Disk{again.Record("disk01", s.host)}}, false, cause("create"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	other.Close()
-	if _, err := s.Init(t.Context(), paths[2], InitOptions{Force: true}); err != nil {
+	if _, err := Init(paths[2], InitOptions{Force: true}); err != nil {
 		t.Error(err)
 	}
-	if _, err := importing(t, s, "none", diskgroup.ImportOptions{}); !errors.Is(err, ErrNoGroup) {
+	if _, err := importing(t, s, "none", diskgroup.ImportOptions{}); !errors.Is(err, session.ErrNoGroup) {
 		t.Error(err)
 	}
 }
@@ -342,10 +340,10 @@ func TestBadDisks(t *testing.T) {
 		}
 	}
 	write("XFSB", 0)
-	if _, err := s.Init(t.Context(), path, InitOptions{}); !errors.Is(err, ErrHasData) || !strings.Contains(err.Error(), "an XFS file system") {
+	if _, err := Init(path, InitOptions{}); !errors.Is(err, ErrHasData) || !strings.Contains(err.Error(), "an XFS file system") {
 		t.Error(err)
 	}
-	if _, err := s.Init(t.Context(), path, InitOptions{Force: true}); err != nil {
+	if _, err := Init(path, InitOptions{Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	write("XFSB", 0)
@@ -359,10 +357,10 @@ func TestBadDisks(t *testing.T) {
 	if err := os.Truncate(path, 1<<20); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Init(t.Context(), path, InitOptions{Force: true}); !errors.Is(err, ondisk.ErrSize) {
+	if _, err := Init(path, InitOptions{Force: true}); !errors.Is(err, ondisk.ErrSize) {
 		t.Error(err)
 	}
-	if _, err := s.Init(t.Context(), filepath.Dir(path), InitOptions{}); err == nil {
+	if _, err := Init(filepath.Dir(path), InitOptions{}); err == nil {
 		t.Error("a directory")
 	}
 }

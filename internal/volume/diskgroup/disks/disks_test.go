@@ -1,8 +1,10 @@
 package disks
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,7 +13,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/holdfast-ha/holdfast/internal/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -34,18 +38,51 @@ func files(t *testing.T, n int) (paths []string) {
 }
 
 // host that sees some paths.
-func host(t *testing.T, name byte, paths ...string) *Set {
+func host(t *testing.T, name byte, paths ...string) *machine {
 	t.Helper()
 	return hostIn(t, t.TempDir(), name, paths...)
 }
 
-func hostIn(t *testing.T, dir string, name byte, paths ...string) *Set {
+// machine is a host's session on real devices.
+type machine struct {
+	*session.Set
+	*Devices
+	host diskgroup.Host
+	log  bytes.Buffer
+}
+
+const timeout = 30 * time.Second
+
+// loops by test: all hosts of a test share one, so that each goes on while another one waits.
+var loops = map[*testing.T]*live.Loop{}
+
+func loopOf(t *testing.T) *live.Loop {
+	if loops[t] == nil {
+		loops[t] = live.New()
+		t.Cleanup(loops[t].Close)
+	}
+	return loops[t]
+}
+
+func hostIn(t *testing.T, dir string, name byte, paths ...string) *machine {
 	t.Helper()
-	s, err := Open(Options{Host: diskgroup.Host{ID: ondisk.ID{name}, Name: string(name), Boot: ondisk.ID{name, 1}}, Directory: dir, Paths: paths, OnlyPaths: true, Timeout: 30 * time.Second, Settle: 50 * time.Millisecond})
+	return nodeIn(t, dir, name, nil, paths...)
+}
+
+func nodeIn(t *testing.T, dir string, name byte, cluster session.Cluster, paths ...string) *machine {
+	t.Helper()
+	devices, err := Open(loopOf(t), Options{HostName: string(name), Directory: dir, Named: paths, OnlyNamed: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s
+	m := &machine{Devices: devices}
+	m.host = diskgroup.Host{ID: ondisk.ID{name}, Name: string(name), Boot: ondisk.ID{name, 1}}
+	logger := slog.New(slog.NewTextHandler(&m.log, nil))
+	m.Set = session.New(session.Options{
+		Env:  session.Env{Scheduler: loopOf(t).Scheduler, Date: time.Now, NewID: NewID, Log: logger},
+		Host: m.host, Devices: devices, Cluster: cluster, Timeout: timeout,
+	})
+	return m
 }
 
 func cause(action string) *recordpb.Cause {
@@ -53,15 +90,15 @@ func cause(action string) *recordpb.Cause {
 }
 
 // create a group of all paths.
-func create(t *testing.T, s *Set, paths ...string) *Group {
+func create(t *testing.T, s *machine, paths ...string) *session.Group {
 	t.Helper()
 	g := &recordpb.Group{Name: "data"}
 	for i, path := range paths {
-		d, err := s.Init(t.Context(), path, InitOptions{})
+		d, err := Init(path, InitOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		g.Disks = append(g.Disks, d.Record(fmt.Sprintf("disk%02d", i+1), s.o.Host))
+		g.Disks = append(g.Disks, d.Record(fmt.Sprintf("disk%02d", i+1), s.host))
 	}
 	group, err := s.Create(t.Context(), g, false, cause("create"))
 	if err != nil {
@@ -71,7 +108,7 @@ func create(t *testing.T, s *Set, paths ...string) *Group {
 	return group
 }
 
-func comment(g *Group, text string) *recordpb.Group {
+func comment(g *session.Group, text string) *recordpb.Group {
 	next := proto.CloneOf(g.Config())
 	id := ondisk.ID{9}
 	next.Volumes = []*recordpb.Volume{{Name: "v", Id: id[:], Comment: text}}
@@ -79,7 +116,7 @@ func comment(g *Group, text string) *recordpb.Group {
 }
 
 // importing a group that s sees now.
-func importing(t *testing.T, s *Set, name string, o diskgroup.ImportOptions) (*Group, error) {
+func importing(t *testing.T, s *machine, name string, o diskgroup.ImportOptions) (*session.Group, error) {
 	return s.Import(t.Context(), s.Scan(t.Context()), name, o)
 }
 
@@ -95,7 +132,7 @@ func TestLife(t *testing.T) {
 			if _, err := importing(t, b, "data", diskgroup.ImportOptions{}); !errors.Is(err, diskgroup.ErrInUse) {
 				t.Fatal(err)
 			}
-			if err := g.Deport(t.Context(), DeportOptions{Cause: cause("deport")}); err != nil {
+			if err := g.Deport(t.Context(), session.DeportOptions{Cause: cause("deport")}); err != nil {
 				t.Fatal(err)
 			}
 			g, err := importing(t, b, "data", diskgroup.ImportOptions{})

@@ -60,14 +60,14 @@ func attribute(dir, name string) string {
 }
 
 // blockDevices of this machine that may be disks: what has a size, and is not memory.
-func (s *Set) blockDevices() (paths []string) {
+func (s *Devices) blockDevices() (paths []string) {
 	list, _ := os.ReadDir("/sys/class/block") // none without sysfs
 	for _, e := range list {
 		dir := filepath.Join("/sys/class/block", e.Name())
 		if size := attribute(dir, "size"); size == "" || size == "0" || strings.HasPrefix(e.Name(), "ram") || strings.HasPrefix(e.Name(), "zram") {
 			continue
 		}
-		if path := "/dev/" + strings.ReplaceAll(e.Name(), "!", "/"); s.o.Skip == nil || !s.o.Skip(path) {
+		if path := "/dev/" + strings.ReplaceAll(e.Name(), "!", "/"); s.Skip == nil || !s.Skip(path) {
 			paths = append(paths, path)
 		}
 	}

@@ -49,11 +49,10 @@ func TestForeignEnds(t *testing.T) {
 			if seen := command(t, "wipefs", path); seen == "" && !strings.Contains(end, "lvm") {
 				t.Fatal("wipefs finds nothing: the test has no point")
 			}
-			s := host(t, 'a', path)
-			if _, err := s.Init(t.Context(), path, InitOptions{}); !errors.Is(err, ErrHasData) {
+			if _, err := Init(path, InitOptions{}); !errors.Is(err, ErrHasData) {
 				t.Errorf("it was taken for an empty disk: %v", err)
 			}
-			if _, err := s.Init(t.Context(), path, InitOptions{Force: true}); err != nil {
+			if _, err := Init(path, InitOptions{Force: true}); err != nil {
 				t.Fatal(err)
 			}
 			if seen := command(t, "wipefs", path); seen != "" {

@@ -2,7 +2,6 @@ package disks
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +11,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/signature"
-	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -26,51 +25,16 @@ type InitOptions struct {
 	Time  *timestamppb.Timestamp
 }
 
-// Refusals of Init.
-var (
-	// ErrHasData: there is something on the device. InitOptions.Force overwrites it.
-	ErrHasData = errors.New("there is something on it already")
-	// ErrMember: the device is a disk of a group that was not destroyed. Nothing overrides this.
-	ErrMember = errors.New("it belongs to a disk group")
-)
+// ErrHasData: there is something on the device. InitOptions.Force overwrites it.
+var ErrHasData = errors.New("there is something on it already")
 
 // Init makes a disk of a device or file. Its content is lost.
-func (s *Set) Init(ctx context.Context, path string, o InitOptions) (*Device, error) {
-	var r *Device
-	err := s.limited(ctx, path, func() (err error) {
-		r, err = initDisk(path, o)
-		return err
-	})
-	return r, err
-}
-
-// limited work on one device: a hanging one is left to itself.
-func (s *Set) limited(ctx context.Context, path string, work func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, 4*s.o.Timeout)
-	defer cancel()
-	if !s.begin(ctx, path) {
-		return fmt.Errorf("%s %w", path, ErrHangs)
-	}
-	done := make(chan error, 1)
-	go func() {
-		err := work()
-		s.finish(path)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("%s %w", path, ErrHangs)
-	}
-}
-
-func initDisk(path string, o InitOptions) (*Device, error) {
+func Init(path string, o InitOptions) (*session.Device, error) {
 	d, err := open(path, toInit)
 	if err != nil {
 		return nil, err
 	}
-	defer d.close()
+	defer d.Close()
 	if err := d.lock(); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -81,7 +45,7 @@ func initDisk(path string, o InitOptions) (*Device, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}
-	h := &ondisk.Header{Disk: newID(), Layout: l, DiskHeader: &recordpb.DiskHeader{
+	h := &ondisk.Header{Disk: NewID(), Layout: l, DiskHeader: &recordpb.DiskHeader{
 		Sequence: 1, Made: o.Time, Size: d.size, BlockSize: uint32(d.block), Regions: l.Regions(), Fingerprint: fingerprint(path),
 	}}
 	if err := format(d, h); err != nil {
@@ -95,7 +59,7 @@ func initDisk(path string, o InitOptions) (*Device, error) {
 func free(d *device, force bool) error {
 	h, err := ondisk.ReadIdentity(d, d.size)
 	if err == nil && member(h) {
-		return fmt.Errorf("%s: %w, %s, as disk %s: take it out of that (holdfast dg remove-disk %s %s), or destroy the group", d.path, ErrMember, h.GetGroupName(), h.GetDiskName(), h.GetGroupName(), h.GetDiskName())
+		return fmt.Errorf("%s: %w, %s, as disk %s: take it out of that (holdfast dg remove-disk %s %s), or destroy the group", d.path, session.ErrMember, h.GetGroupName(), h.GetDiskName(), h.GetGroupName(), h.GetDiskName())
 	}
 	if err == nil && h.GroupID().IsZero() || force {
 		return nil
@@ -166,31 +130,15 @@ func (d *device) zero(spans ...ondisk.Span) error {
 	return nil
 }
 
-// Record of the disk for a group, which calls it name.
-func (d *Device) Record(name string, h diskgroup.Host) *recordpb.Disk {
-	return &recordpb.Disk{
-		Name: name, Id: d.Disk[:], Size: d.GetSize(), BlockSize: d.GetBlockSize(), PublicOffset: d.Layout.Public.Offset, PublicLength: d.Layout.Public.Length,
-		Serial: d.GetFingerprint(), LastPath: d.Path, LastHost: h.Name,
-	}
-}
-
 func (o *Options) records() string { return filepath.Join(o.Directory, "records") }
 func (o *Options) saved() string   { return filepath.Join(o.Directory, "saved") }
 
 // recordSlot is the room for a configuration in a host's own record. Files there are sparse.
 const recordSlot = 8 << 20
 
-// ownRecord of a group: the host's, or its cluster's.
-func (s *Set) ownRecord(ctx context.Context, group ondisk.ID, shared bool) (*Device, error) {
-	if shared {
-		return s.clusterRecord(ctx, group)
-	}
-	return s.record(group)
-}
-
 // record makes this host's own record of a group, if there is none.
-func (s *Set) record(group ondisk.ID) (*Device, error) {
-	path := filepath.Join(s.o.records(), group.String())
+func (s *Devices) record(group ondisk.ID) (*session.Device, error) {
+	path := filepath.Join(s.records(), group.String())
 	if _, err := os.Stat(path); err != nil {
 		l, size := ondisk.PlanRecord(recordSlot)
 		temporary := path + ".new"
@@ -206,10 +154,10 @@ func (s *Set) record(group ondisk.ID) (*Device, error) {
 		if err != nil {
 			return nil, err
 		}
-		err = format(d, &ondisk.Header{Disk: newID(), Layout: l, DiskHeader: &recordpb.DiskHeader{
-			Sequence: 1, Size: size, BlockSize: 512, Regions: l.Regions(), Group: group[:], HostRecord: s.o.Host.Name,
+		err = format(d, &ondisk.Header{Disk: NewID(), Layout: l, DiskHeader: &recordpb.DiskHeader{
+			Sequence: 1, Size: size, BlockSize: 512, Regions: l.Regions(), Group: group[:], HostRecord: s.HostName,
 		}})
-		d.close()
+		d.Close()
 		if err == nil {
 			err = atomicfile.Rename(temporary, path)
 		}
@@ -220,4 +168,15 @@ func (s *Set) record(group ondisk.ID) (*Device, error) {
 	r := lookAt(path)
 	r.Own = true
 	return r, r.Err
+}
+
+// Record implements [session.Devices].
+func (s *Devices) Record(group ondisk.ID) (d *session.Device, err error) {
+	s.loop.Outside(func() { d, err = s.record(group) })
+	return d, err
+}
+
+// DropRecord implements [session.Devices]. If it fails no harm is done: nobody looks at a record of no group.
+func (s *Devices) DropRecord(group ondisk.ID) {
+	s.loop.Outside(func() { _ = os.Remove(filepath.Join(s.records(), group.String())) })
 }

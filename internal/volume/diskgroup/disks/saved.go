@@ -16,23 +16,14 @@ import (
 // keepSaved is how many configurations of a group this host keeps in files.
 const keepSaved = 20
 
-// save the configuration to a file of this host: for the day on which all copies are lost.
-func (g *Group) save() {
-	c := g.Config()
-	if c.GetCause().GetProgress() {
-		return
-	}
-	g.saving.Add(1)
-	go func() {
-		defer g.saving.Done()
-		if err := g.set.saveConfig(c); err != nil {
-			g.set.o.Log.Warn("the configuration could not be saved on this host", "group", c.GetName(), "error", err)
-		}
-	}()
+// Save implements [session.Devices].
+func (s *Devices) Save(c *recordpb.Group) (err error) {
+	s.loop.Outside(func() { err = s.saveConfig(c) })
+	return err
 }
 
-func (s *Set) saveConfig(c *recordpb.Group) error {
-	dir := filepath.Join(s.o.saved(), ondisk.IDOf(c.GetId()).String())
+func (s *Devices) saveConfig(c *recordpb.Group) error {
+	dir := filepath.Join(s.saved(), ondisk.IDOf(c.GetId()).String())
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -56,8 +47,8 @@ func (s *Set) saveConfig(c *recordpb.Group) error {
 }
 
 // Saved lists the files with configurations of a group that this host has kept, oldest first.
-func (s *Set) Saved(group ondisk.ID) []string {
-	list, _ := filepath.Glob(filepath.Join(s.o.saved(), group.String(), "*.json")) // the pattern is a good one
+func (s *Devices) Saved(group ondisk.ID) []string {
+	list, _ := filepath.Glob(filepath.Join(s.saved(), group.String(), "*.json")) // the pattern is a good one
 	slices.Sort(list)
 	return list
 }

@@ -1,0 +1,107 @@
+package vold
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+)
+
+// plain answers: compressing what stays in this cluster costs more than it saves.
+var plain = connect.WithAcceptCompression("gzip", nil, nil)
+
+// A service is another daemon. It implements [manager.Service].
+type service struct {
+	loop   *live.Loop
+	client *http.Client
+	url    string
+	// caller in whose name another node is asked.
+	caller string
+}
+
+// localService listens on a unix socket.
+func localService(loop *live.Loop, socket string) service {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
+	}
+	client := &http.Client{Transport: &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 16}}
+	return service{loop: loop, client: client, url: "http://localhost"}
+}
+
+// anyMessage lets connect, which wants a type for each method, carry a message of any.
+type anyMessage struct{ proto.Message }
+
+// Call the method that takes the request.
+func (s service) Call(ctx context.Context, q proto.Message) (proto.Message, error) {
+	method := methodOf(q)
+	kind, err := protoregistry.GlobalTypes.FindMessageByName(method.Output().FullName())
+	if err != nil {
+		return nil, err
+	}
+	answer := kind.New().Interface()
+	receive := connect.WithResponseInitializer(func(_ connect.Spec, into any) error {
+		into.(*anyMessage).Message = answer
+		return nil
+	})
+	address := fmt.Sprintf("%s/%s/%s", s.url, method.Parent().FullName(), method.Name())
+	request := connect.NewRequest(&anyMessage{q})
+	if s.caller != "" {
+		request.Header().Set(callerHeader, s.caller)
+	}
+	s.loop.Outside(func() {
+		_, err = connect.NewClient[anyMessage, anyMessage](s.client, address, plain, receive).CallUnary(ctx, request)
+	})
+	return answer, forManager(err)
+}
+
+// methodOf a request. Each has a type of its own, in the file of its service.
+func methodOf(q proto.Message) protoreflect.MethodDescriptor {
+	input := q.ProtoReflect().Descriptor()
+	services := input.ParentFile().Services()
+	for i := range services.Len() {
+		methods := services.Get(i).Methods()
+		for j := range methods.Len() {
+			if methods.Get(j).Input() == input {
+				return methods.Get(j)
+			}
+		}
+	}
+	panic("vold: no method takes " + input.FullName())
+}
+
+const (
+	watchFirst = 10 * time.Millisecond
+	watchMost  = 250 * time.Millisecond
+)
+
+// watch a stream of another daemon for as long as ctx lasts. Each connection that has brought something is ended.
+func watch[Q, R any](
+	ctx context.Context, open func(context.Context, *connect.Request[Q]) (*connect.ServerStreamForClient[R], error),
+	q *Q, each func(message *R, first bool), ended func(error),
+) {
+	for pause := watchFirst; ctx.Err() == nil; pause = min(pause+watchFirst, watchMost) {
+		if stream, err := open(ctx, connect.NewRequest(q)); err == nil {
+			first := true
+			for ; stream.Receive(); first = false {
+				pause = watchFirst
+				each(stream.Msg(), first)
+			}
+			if !first && ctx.Err() == nil {
+				ended(stream.Err())
+			}
+			_ = stream.Close()
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+	}
+}

@@ -1,0 +1,225 @@
+package vold
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/node/attach"
+	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+)
+
+// Files below volumes/ in the state directory: which files and NBD servers are disks, as no scan finds these, and
+// which disks other nodes may use.
+const (
+	filesName  = "files.json"
+	sharedName = "shared.json"
+)
+
+// machine implements [manager.Machine] and [manager.Tools].
+type machine struct {
+	*disks.Devices
+	*reservations
+	vold *vold
+	// remembering is held by who writes the list of files.
+	remembering fiber.Lock
+}
+
+func (v *vold) openMachine(host diskgroup.Host) (*machine, error) {
+	files, err := readPaths(v.statePath(filesName), "name the files again: holdfast dg import GROUP PATH")
+	if err != nil {
+		return nil, err
+	}
+	devices, err := disks.Open(v.loop, disks.Options{
+		HostName: host.Name, Directory: v.statePath("groups"), Named: files, OnlyNamed: v.OnlyFiles, Skip: v.presents,
+	})
+	return &machine{Devices: devices, reservations: newReservations(v.loop, v.Log, host), vold: v}, err
+}
+
+func (v *vold) statePath(name string) string { return filepath.Join(v.StateDir, "volumes", name) }
+
+// readPaths from a file that need not exist. remedy says how they are had back without it.
+func readPaths(file, remedy string) (paths []string, err error) {
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &paths)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s: %w: repair it, or remove it and %s", file, err, remedy)
+	}
+	return paths, nil
+}
+
+func (m *machine) writePaths(name string, paths []string) error {
+	text, err := json.Marshal(paths)
+	if err == nil {
+		m.loop.Outside(func() { err = atomicfile.Write(m.vold.statePath(name), text, 0o600) })
+	}
+	return err
+}
+
+func (m *machine) KeepShared(paths []string) error { return m.writePaths(sharedName, paths) }
+
+func (m *machine) Remembers(path string) bool { return slices.Contains(m.Named, path) }
+
+func (m *machine) Remember(paths []string, known bool) error {
+	defer m.loop.Lock(&m.remembering)()
+	files := slices.Clone(m.Named)
+	m.loop.Outside(func() {
+		for _, path := range paths {
+			files = slices.DeleteFunc(files, func(f string) bool { return f == path })
+			if info, err := os.Stat(path); known && (err == nil && info.Mode().IsRegular() || remote.IsURI(path)) {
+				files = append(files, path)
+			}
+		}
+	})
+	if slices.Equal(files, m.Named) {
+		return nil
+	}
+	err := m.writePaths(filesName, files)
+	if err == nil {
+		m.Named = files
+	}
+	return err
+}
+
+func (m *machine) Resolve(path string) string {
+	m.loop.Outside(func() {
+		if resolved, err := filepath.EvalSymlinks(path); err == nil {
+			path = resolved
+		}
+	})
+	return path
+}
+
+func (m *machine) Init(path string, force bool, create, private int64) (d *session.Device, err error) {
+	m.loop.Outside(func() {
+		if create != 0 {
+			if err = createFile(path, create); err != nil {
+				return
+			}
+		}
+		d, err = disks.Init(path, disks.InitOptions{Force: force, Private: private, Time: timestamppb.Now()})
+		if err != nil && create != 0 {
+			_ = os.Remove(path)
+		}
+	})
+	return d, err
+}
+
+func createFile(path string, size int64) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return manager.Refused.Errorf("%s is there already; leave --create out to use it", path)
+	}
+	if err != nil {
+		return manager.Invalid.Errorf("%v", err)
+	}
+	if err := errors.Join(f.Truncate(size), f.Close()); err != nil {
+		_ = os.Remove(path)
+		return manager.Invalid.Errorf("%s: %v", path, err)
+	}
+	return nil
+}
+
+func (m *machine) Clear(path string, force bool) (err error) {
+	m.loop.Outside(func() { err = disks.Clear(path, force) })
+	return err
+}
+
+func (m *machine) Identify(path string) (d *session.Device, err error) {
+	m.loop.Outside(func() { d, err = disks.Identify(path) })
+	return d, err
+}
+
+func (m *machine) Saved(group ondisk.ID) (list []*recordpb.Group) {
+	m.loop.Outside(func() {
+		for _, path := range m.Devices.Saved(group) {
+			if c, err := disks.Load(path); err == nil {
+				list = append(list, c)
+			} else {
+				m.log.Warn("a saved configuration can't be read", "path", path, "error", err)
+			}
+		}
+	})
+	return list
+}
+
+func (m *machine) CountUsers(volumes []*v1.VolumeInfo) {
+	m.loop.Outside(func() { countUsers(volumes) })
+}
+
+// countUsers of block devices: iod never looks at those that it serves. All processes are looked at once, and only for
+// devices that nothing else uses.
+func countUsers(volumes []*v1.VolumeInfo) {
+	openers := sync.OnceValue(blockdev.Openers)
+	for _, v := range volumes {
+		for _, e := range v.GetExports() {
+			if device, err := filepath.EvalSymlinks(e.Address); err == nil && strings.HasPrefix(device, "/dev/") {
+				users := blockdev.Holders(device)
+				if len(users) == 0 {
+					users = openers()[blockdev.Number(device)]
+				}
+				e.Clients = int32(len(users))
+			}
+		}
+	}
+}
+
+// presents says whether a block device is a volume of this machine, or of another host on its kernel.
+func (v *vold) presents(device string) bool {
+	backing, err := os.ReadFile(filepath.Join("/sys/class/block", filepath.Base(device), "loop/backing_file"))
+	if err == nil && strings.HasPrefix(string(backing), filepath.Join(v.RunDir, attach.Directory)) {
+		return true
+	}
+	links, _ := filepath.Glob(v.Devices + "/*/*") // the pattern is a good one
+	return slices.ContainsFunc(links, func(link string) bool {
+		to, err := filepath.EvalSymlinks(link)
+		return err == nil && to == device
+	})
+}
+
+// hostIdentity is random, made once, and goes with the state directory: two hosts never share one, whatever they are
+// called.
+func hostIdentity(dir string) (h diskgroup.Host, err error) {
+	h.Name, _ = os.Hostname()
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return h, err
+	}
+	if h.Boot, err = ondisk.ParseID(strings.TrimSpace(string(boot))); err != nil {
+		return h, err
+	}
+	path := filepath.Join(dir, "host-id")
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		h.ID = disks.NewID()
+		return h, atomicfile.Write(path, []byte(h.ID.String()+"\n"), 0o600)
+	}
+	if err != nil {
+		return h, err
+	}
+	if h.ID, err = ondisk.ParseID(strings.TrimSpace(string(text))); err != nil {
+		return h, fmt.Errorf("%s: %w: restore it from a backup; with another identity this machine's disk groups "+
+			"are those of another one (holdfast dg import --clear-lock)", path, err)
+	}
+	return h, nil
+}

@@ -1,0 +1,121 @@
+package vold
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/audit"
+	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager"
+)
+
+// watchEvery is how often watchers of tasks get their progress.
+const watchEvery = 250 * time.Millisecond
+
+// listen on the socket for root.
+func listen(path string) (net.Listener, error) {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	defer unix.Umask(unix.Umask(0o177))
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, fmt.Errorf("socket of vold: %w", err)
+	}
+	return l, nil
+}
+
+// serve the API on a listener, until the server is closed or vold ends.
+func (v *vold) serve(l net.Listener) *http.Server {
+	srv := &http.Server{
+		Handler: v.services, ReadHeaderTimeout: 10 * time.Second, Protocols: new(http.Protocols),
+		BaseContext: func(net.Listener) context.Context { return v.life }, ConnContext: withCaller,
+		ErrorLog: slog.NewLogLogger(v.Log.Handler(), slog.LevelDebug), // strangers that knock
+	}
+	srv.Protocols.SetHTTP1(true)
+	srv.Protocols.SetUnencryptedHTTP2(true) // gRPC
+	context.AfterFunc(v.life, func() { _ = srv.Close() })
+	v.work.Go(func() { _ = srv.Serve(l) })
+	return srv
+}
+
+// newServices are for people and programs of this machine, and for the other nodes of its cluster. The last
+// interceptor hands each unary call to the manager, so the handlers need no methods for them.
+func (v *vold) newServices(first connect.Interceptor) http.Handler {
+	last := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc { return v.command })
+	mux, managed := http.NewServeMux(), connect.WithInterceptors(first, last)
+	mux.Handle(v1.NewDiskServiceHandler(v1.UnimplementedDiskServiceHandler{}, managed))
+	mux.Handle(v1.NewDiskGroupServiceHandler(v1.UnimplementedDiskGroupServiceHandler{}, managed))
+	mux.Handle(v1.NewVolumeServiceHandler(v1.UnimplementedVolumeServiceHandler{}, managed))
+	mux.Handle(v1.NewTaskServiceHandler(taskService{vold: v}, managed))
+	return mux
+}
+
+func (v *vold) command(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
+	answer, err := v.do(ctx, r, r.Any().(proto.Message))
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&anyMessage{answer}), nil
+}
+
+// do a request for the caller of r.
+func (v *vold) do(ctx context.Context, r connect.AnyRequest, q proto.Message) (proto.Message, error) {
+	// An agent acts on its own node: what it takes down is never another node's.
+	from := manager.Caller{Local: r.Header().Get(audit.AgentHeader) != ""}
+	from.Name, _ = ctx.Value(callerKey{}).(string)
+	if strings.Contains(r.Peer().Addr, ":") { // not the unix socket
+		from.Peer, from.Name = true, cmp.Or(r.Header().Get(callerHeader), "another node")
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		from.Within = time.Until(deadline)
+	}
+	answer, err := live.Call(ctx, v.loop, func() (proto.Message, error) { return v.manager.Do(ctx, from, q) })
+	return answer, answered(err)
+}
+
+type taskService struct {
+	v1.UnimplementedTaskServiceHandler
+	vold *vold
+}
+
+// Watch implements v1.TaskServiceHandler.
+func (s taskService) Watch(
+	ctx context.Context, q *connect.Request[v1.WatchTasksRequest], out *connect.ServerStream[v1.ListTasksResponse],
+) error {
+	var last *v1.ListTasksResponse
+	for {
+		answer, err := s.vold.do(ctx, q, &v1.ListTasksRequest{Volume: q.Msg.Volume})
+		if err != nil {
+			return err
+		}
+		now := answer.(*v1.ListTasksResponse)
+		if !proto.Equal(now, last) {
+			if err := out.Send(now); err != nil {
+				return err
+			}
+		}
+		if last = now; len(now.Tasks) == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(watchEvery):
+		}
+	}
+}

@@ -1,0 +1,178 @@
+package disks
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+)
+
+// Options of a machine's devices.
+type Options struct {
+	// HostName stands in the host's own records.
+	HostName string
+	// Directory of these and of saved configurations. It is made with mode 0700.
+	Directory string
+	// Named files and devices are looked at beside all block devices of the machine.
+	Named []string
+	// OnlyNamed: do not look at the machine's block devices.
+	OnlyNamed bool
+	// Skip a block device: it is a volume, and who reads it may wait for the very daemon that serves it. Nil: none.
+	Skip func(path string) bool
+}
+
+// Devices implements [session.Devices]. Fibers of one loop call its methods, which block outside of that loop.
+type Devices struct {
+	Options
+	loop *live.Loop
+	// present are the devices that were there when Changed was last called.
+	present []string
+}
+
+// Open the devices of this machine.
+func Open(loop *live.Loop, o Options) (*Devices, error) {
+	return &Devices{Options: o, loop: loop}, errors.Join(os.MkdirAll(o.records(), 0o700), os.MkdirAll(o.saved(), 0o700))
+}
+
+// NewID is random.
+func NewID() (id ondisk.ID) {
+	_, _ = rand.Read(id[:]) // never fails
+	return id
+}
+
+// candidates may be disks.
+func (s *Devices) candidates() []string {
+	paths := slices.Clone(s.Named)
+	if !s.OnlyNamed {
+		s.loop.Outside(func() { paths = append(paths, s.blockDevices()...) })
+	}
+	return paths
+}
+
+// Paths implements [session.Devices].
+func (s *Devices) Paths() []string {
+	paths := s.candidates()
+	s.loop.Outside(func() {
+		records, _ := os.ReadDir(s.records()) // made by Open; without it there are none
+		for _, e := range records {
+			paths = append(paths, filepath.Join(s.records(), e.Name()))
+		}
+	})
+	return paths
+}
+
+// Changed says whether devices have come or gone since the last call. No disk is asked, but the servers of some.
+func (s *Devices) Changed() bool {
+	var present []string
+	paths := s.candidates()
+	s.loop.Outside(func() {
+		for _, path := range paths {
+			var st unix.Stat_t
+			if !remote.IsURI(path) {
+				if unix.Stat(path, &st) == nil {
+					present = append(present, fmt.Sprintf("%s %v", path, nodeOf(&st)))
+				}
+			} else if d, err := open(path, forReading); err == nil {
+				d.Close()
+				present = append(present, path)
+			}
+		}
+	})
+	slices.Sort(present)
+	changed := !slices.Equal(present, s.present)
+	s.present = present
+	return changed
+}
+
+// Look implements [session.Devices].
+func (s *Devices) Look(path string) (d *session.Device) {
+	s.loop.Outside(func() { d = lookAt(path) })
+	d.Own = d.Err == nil && filepath.Dir(path) == s.records()
+	return d
+}
+
+func lookAt(path string) *session.Device {
+	d, err := open(path, forReading)
+	if err != nil {
+		return &session.Device{Found: diskgroup.Found{Path: path}, Err: err}
+	}
+	defer d.Close()
+	r := session.Read(path, d)
+	if r.Err == nil {
+		r.Fingerprint = fingerprint(path)
+	}
+	return r
+}
+
+// Open implements [session.Devices].
+func (s *Devices) Open(path string) (_ session.Medium, err error) {
+	var d *device
+	s.loop.Outside(func() {
+		if d, err = open(path, forWriting); err != nil {
+			return
+		}
+		if err = d.lock(); err != nil {
+			d.Close()
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return ForFibers(s.loop, d), nil
+}
+
+// ForFibers wraps a medium that blocks, so that it only stops the fiber that uses it.
+func ForFibers(loop *live.Loop, m session.Medium) session.Medium { return outside{m, loop} }
+
+type outside struct {
+	session.Medium
+	loop *live.Loop
+}
+
+func (o outside) ReadAt(b []byte, at int64) (n int, err error) {
+	o.loop.Outside(func() { n, err = o.Medium.ReadAt(b, at) })
+	return n, err
+}
+
+func (o outside) WriteAt(b []byte, at int64) (n int, err error) {
+	o.loop.Outside(func() { n, err = o.Medium.WriteAt(b, at) })
+	return n, err
+}
+
+func (o outside) Close() { o.loop.Outside(o.Medium.Close) }
+
+// Inspect all that can be read of a device, however damaged it is. Nothing is written.
+func Inspect(ctx context.Context, path string) (*ondisk.Inspection, int64, error) {
+	type result struct {
+		v    *ondisk.Inspection
+		size int64
+		err  error
+	}
+	done := make(chan result, 1)
+	go func() {
+		d, err := open(path, forReading)
+		if err != nil {
+			done <- result{err: err}
+			return
+		}
+		defer d.Close()
+		done <- result{ondisk.Inspect(d, d.size), d.size, nil}
+	}()
+	select {
+	case r := <-done:
+		return r.v, r.size, r.err
+	case <-ctx.Done():
+		return nil, 0, fmt.Errorf("%s %w", path, session.ErrHangs)
+	}
+}

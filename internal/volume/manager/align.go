@@ -1,0 +1,139 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// align decides what iod waits for, and brings iod in line with what the group has decided. It does nothing where
+// nothing differs. One step that fails hinders no other; its error means that align is to be repeated. The caller has
+// g.change.
+func (g *group) align(ctx context.Context) error {
+	if err := context.Cause(g.life); err != nil {
+		return err
+	}
+	iod := g.m.iod
+	state, err := iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	life, generation := iod.life, g.Config().Generation
+	faults := []error{g.answer(ctx, state)}
+	patience := time.Duration(0)
+	if g.unserved(state) {
+		patience = iodPatience
+	}
+	g.reach(ctx, g.Config(), patience)
+	if iod.life != life || !iod.up {
+		return errNoIod // that its disks are not open says nothing about them
+	}
+	faults = append(faults, g.giveUp(ctx, state), g.dismissDeparted(ctx, state))
+	if g.Config().Generation != generation {
+		if state, err = iod.state(ctx); err != nil {
+			return err
+		}
+	}
+	faults = append(faults, g.serve(ctx, state), g.present(ctx))
+	g.aligned = life
+	return errors.Join(faults...)
+}
+
+// unserved: iod has no volume of the group, or lacks one that is not known to be idle.
+func (g *group) unserved(state *iodpb.StateResponse) bool {
+	some := false
+	for _, v := range g.Config().Volumes {
+		served := volumeState(state, v.Id) != nil
+		if !served && !v.Stopped && startable(v) && g.idle[string(v.Id)] == "" {
+			return true
+		}
+		some = some || served
+	}
+	return !some
+}
+
+// serve gives iod the tables that it lacks, and notes the volumes that it can't serve.
+func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
+	config := g.Config()
+	want, err := served(config)
+	if err != nil {
+		return err
+	}
+	idle := map[string]string{}
+	var first, late []*tablepb.Table // what somebody uses waits for no others
+	for _, t := range want {
+		now, v := volumeState(state, t.Volume), volumeByID(config, t.Volume)
+		switch {
+		case now != nil && same(now.Table, t):
+		case now == nil && g.lacking(config, v.Id) != "":
+			idle[string(v.Id)] = missingDisk(g.lacking(config, v.Id))
+		case v.Attached || len(v.Users) > 0:
+			first = append(first, t)
+		default:
+			late = append(late, t)
+		}
+	}
+	var gone [][]byte
+	for _, v := range config.Volumes {
+		if (v.Stopped || !startable(v)) && volumeState(state, v.Id) != nil {
+			gone = append(gone, v.Id)
+		}
+	}
+	faults := []error{g.m.iod.remove(ctx, gone, false), g.load(ctx, first, idle)}
+	if len(first) > 0 && len(late) > 0 {
+		_ = g.present(ctx) // the caller does it again
+	}
+	for some := range slices.Chunk(late, atOnce) {
+		faults = append(faults, g.load(ctx, some, idle))
+	}
+	for _, v := range config.Volumes {
+		if why := idle[string(v.Id)]; why != "" && why != g.idle[string(v.Id)] {
+			g.m.Log.Error("a volume can't be served", "volume", config.Name+"/"+v.Name, "reason", why)
+			g.stirred++
+		}
+	}
+	g.idle = idle
+	return errors.Join(faults...)
+}
+
+// load tables, all at once; if one is refused each on its own, and idle has those that were.
+func (g *group) load(ctx context.Context, tables []*tablepb.Table, idle map[string]string) error {
+	if len(tables) == 0 {
+		return nil
+	}
+	err := g.m.iod.load(ctx, tables...)
+	switch {
+	case err == nil:
+		g.misaligned++ // the maps that iod has read may show that a copy lacks something
+		return nil
+	case KindOf(err) != Refused:
+		return err
+	case len(tables) == 1:
+		g.noteSpoiler(err)
+		idle[string(tables[0].Volume)] = err.Error()
+		return err
+	}
+	var faults []error
+	for one := range slices.Chunk(tables, 1) {
+		faults = append(faults, g.load(ctx, one, idle))
+	}
+	return errors.Join(faults...)
+}
+
+// dismissDeparted users of volumes, which have left the cluster: who comes next need not fear them.
+func (g *group) dismissDeparted(ctx context.Context, state *iodpb.StateResponse) error {
+	view := g.m.cluster.view
+	if !g.Shared() || !departed(g.Config(), view) {
+		return nil
+	}
+	return g.amend(ctx, cause{"vold", "nodes have left the cluster"}, state, func(next *recordpb.Group) {
+		for _, v := range next.Volumes {
+			v.Users = slices.DeleteFunc(v.Users, func(u *recordpb.User) bool { return memberOf(view, u.Node) == nil })
+		}
+	})
+}

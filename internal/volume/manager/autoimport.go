@@ -1,0 +1,210 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// keepImporting the groups that this host had: when their disks come late, and when the cluster answers.
+func (m *Manager) keepImporting() {
+	type news struct {
+		iod             uint64
+		view, stopping  bool
+		leaseForAwaited bool
+	}
+	now := func() news {
+		view := m.cluster.view
+		return news{m.iod.life, view != nil, view.GetStopping(), view.GetLease() && len(m.awaited) > 0}
+	}
+	owed := func() bool { return m.cluster.view != nil && !m.surveyed || now().leaseForAwaited }
+	var last news
+	keep(m.life, m, lookEvery, now, func() error {
+		if seen := now(); owed() || seen != last || m.Machine.Changed() {
+			last = seen
+			m.autoimport(m.life)
+		}
+		if owed() {
+			return errAwaited
+		}
+		return nil
+	})
+}
+
+// autoimport the groups that this host had, and end what iod has of the others.
+func (m *Manager) autoimport(ctx context.Context) {
+	m.survey(ctx)
+	scan := m.set.Scan(ctx) // imports for commands do not wait for this one
+	for _, f := range scan.Groups {
+		if m.lookup(f.Group.String()) != nil {
+			continue
+		}
+		mine, _ := f.Autoimport(m.Host)
+		switch shared := len(f.Lock.GetCluster()) > 0; {
+		case !shared && mine:
+			m.reimport(ctx, f.Group, f.Name)
+		case shared && !m.surveyed && f.Config != nil && m.had(f.Group, f.Lock) && m.awaits(f.Group.String()) == nil:
+			m.awaited = append(m.awaited, &session.SharedGroup{ID: f.Group, Lock: f.Lock, Config: f.Config.Group})
+		case !shared && f.Config != nil && !m.locks(f.Lock):
+			_ = m.disown(ctx, f.Group, f.Config.Group)
+		}
+	}
+	for _, g := range slices.Clone(m.awaited) {
+		if m.cluster.view.GetLease() && m.surveyed {
+			m.reimport(ctx, g.ID, g.Config.Name)
+		}
+	}
+}
+
+// survey the cluster's records for groups that a vold before this one had.
+func (m *Manager) survey(ctx context.Context) {
+	if m.cluster.view == nil {
+		return
+	}
+	if groups, err := m.set.Shared(ctx); err == nil {
+		m.await(groups)
+	}
+}
+
+func (m *Manager) await(groups []*session.SharedGroup) {
+	var awaited []*session.SharedGroup
+	for _, g := range groups {
+		switch {
+		case m.lookup(g.ID.String()) != nil || !m.had(g.ID, g.Lock):
+		case m.cluster.view.GetStopping():
+			m.givenUp[g.ID] = true
+		case m.surveyed && m.admin.Held() && m.awaits(g.ID.String()) == nil: // this vold is importing it
+		default:
+			awaited = append(awaited, g)
+		}
+	}
+	m.awaited, m.surveyed = awaited, true
+}
+
+// locks: this host holds the lock.
+func (m *Manager) locks(l *recordpb.Lock) bool {
+	return l.GetState() == recordpb.LockState_LOCK_STATE_HELD && ondisk.IDOf(l.GetHost()) == m.Host.ID
+}
+
+// had: this machine has imported a shared group since it was started, and has not given it up.
+func (m *Manager) had(group ondisk.ID, l *recordpb.Lock) bool {
+	return m.locks(l) && ondisk.IDOf(l.GetBoot()) == m.Host.Boot && !m.givenUp[group]
+}
+
+// awaits a group by name or identity; "": any.
+func (m *Manager) awaits(name string) *session.SharedGroup {
+	for _, g := range m.awaited {
+		if name == "" || cmp.Or(g.Lock.GetAs(), g.Config.Name) == name || g.ID.String() == name {
+			return g
+		}
+	}
+	return nil
+}
+
+func (m *Manager) stopAwaiting(id ondisk.ID) {
+	m.awaited = slices.DeleteFunc(m.awaited, func(g *session.SharedGroup) bool { return g.ID == id })
+}
+
+// reimport a group, if a scan of this moment shows that it is still this host's.
+func (m *Manager) reimport(ctx context.Context, id ondisk.ID, name string) {
+	err := m.importAs(ctx, id, func(f *diskgroup.Finding) (diskgroup.ImportOptions, error) {
+		o := diskgroup.ImportOptions{
+			Cause: m.record(cause{"vold", "import at start"}), Shared: len(f.Lock.GetCluster()) > 0,
+			After: f.Lock, Temporary: f.Lock.GetTemporary(), Rename: f.Lock.GetAs(),
+		}
+		switch mine, why := f.Autoimport(m.Host); {
+		case o.Shared && !m.had(id, f.Lock):
+			m.givenUp[id] = true
+			m.stopAwaiting(id)
+			return o, errors.New("its cluster decides which node imports it")
+		case !o.Shared && !mine:
+			return o, errors.New(why)
+		case m.lookup(cmp.Or(o.Rename, f.Name)) != nil:
+			return o, fmt.Errorf("another group of this name is imported: holdfast dg import %v --as NAME", id)
+		}
+		return o, nil
+	})
+	_ = m.report(err, "a disk group is left alone; holdfast dg list says more", "group", name)
+}
+
+// take a shared group, unless somebody has taken it after that lock.
+func (m *Manager) take(ctx context.Context, id ondisk.ID, after *recordpb.Lock, why cause) error {
+	return m.importAs(ctx, id, func(*diskgroup.Finding) (diskgroup.ImportOptions, error) {
+		return diskgroup.ImportOptions{Shared: true, After: after, Cause: m.record(why)}, nil
+	})
+}
+
+// importAs imports a group by the manager's own decision, if it is not here.
+func (m *Manager) importAs(
+	ctx context.Context, id ondisk.ID, options func(*diskgroup.Finding) (diskgroup.ImportOptions, error),
+) error {
+	m.awaitEnded(ctx)
+	defer m.Lock(&m.admin)()
+	if m.lookup(id.String()) != nil {
+		return nil
+	}
+	scan := m.set.Scan(ctx)
+	f, err := scan.Find(id.String())
+	if err != nil {
+		return err
+	}
+	o, err := options(f)
+	if err != nil {
+		return err
+	}
+	imported, err := m.set.Import(ctx, scan, id.String(), o)
+	if err == nil {
+		m.add(imported, scan).start()
+	}
+	return err
+}
+
+// awaitEnded groups: what was just given up here may be this node's to import again, once iod has let go of it.
+func (m *Manager) awaitEnded(ctx context.Context) {
+	m.Until(ctx, func() bool {
+		return !slices.ContainsFunc(m.groups, func(g *group) bool { return g.life.Err() != nil })
+	})
+}
+
+// seize what iod has of a group that is about to be imported, if another host may have had it since: a mirror would go
+// on with what it knew then, and bring old data back.
+func (m *Manager) seize(ctx context.Context, f *diskgroup.Finding) error {
+	shared := len(f.Lock.GetCluster()) > 0
+	switch {
+	case shared && m.cluster.view.GetStopping():
+		return errNoLease
+	case f.Config == nil || m.locks(f.Lock) && !m.givenUp[f.Group]:
+		return nil
+	}
+	if err := m.cutOff(ctx, f.Config.Group); shared || err != errNoIod {
+		return err
+	}
+	return nil // the next iod has no volumes before it gets them
+}
+
+// disown a group that is not this host's: whoever uses its volumes here must neither wait for ever, nor write.
+func (m *Manager) disown(ctx context.Context, id ondisk.ID, config *recordpb.Group) error {
+	state, err := m.iod.state(ctx)
+	if err == nil && serves(state, config) {
+		defer m.Lock(&m.admin)()
+		if m.lookup(id.String()) == nil && m.awaits(id.String()) == nil {
+			err = m.cutOff(ctx, config)
+		}
+	}
+	return m.report(err, "users of volumes that another host has may wait for them", "group", config.Name)
+}
+
+// serves: iod has a volume of a group, or a block device that waits for one.
+func serves(state *iodpb.StateResponse, config *recordpb.Group) bool {
+	return slices.ContainsFunc(config.Volumes, func(v *recordpb.Volume) bool {
+		return volumeState(state, v.Id) != nil || holds(state.GetLeft(), v.Id)
+	})
+}

@@ -1,0 +1,147 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+const (
+	// strikesToBlame is how often a disk answers with errors before it is failing: V11.
+	strikesToBlame = 3
+	// forgiveAfter is how long a failure counts.
+	forgiveAfter = 10 * time.Minute
+)
+
+// pauses before a disk is tried again, by the number of its recent failures. Each try that fails holds I/O.
+var pauses = []time.Duration{time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second}
+
+// suspicion is what a disk has done wrong since it was last away.
+type suspicion struct {
+	// failed: I/O has failed on it, and it has not been tried since. confirmed: a later scan has found it.
+	failed, confirmed bool
+	// hurtUsers: they got errors, as no other copy stood in. perhaps: it may have been another disk of its plex.
+	hurtUsers, perhaps bool
+	// failures counts all, strikes those in which the disk itself has answered with an error.
+	failures, strikes int
+	// last failure.
+	at  time.Duration
+	why string
+}
+
+// suspect a disk. All that fails on it before it is tried again counts once.
+func (g *group) suspect(id []byte, why string) *disk {
+	d := g.disk(id)
+	if d.failed {
+		return d
+	}
+	if g.m.Now()-d.at > forgiveAfter {
+		d.suspicion = suspicion{}
+	}
+	d.failed, d.confirmed, d.at, d.why = true, false, g.m.Now(), why
+	if d.failures++; mediumError(why) {
+		d.strikes++
+	}
+	g.stirred++
+	return d
+}
+
+// wayError: the way to a disk has failed, which says nothing about the disk. iod reports errors as text.
+func wayError(text string) bool { return says(text, block.ErrGone, block.ErrFenced) }
+
+// mediumError: the disk itself has answered with an error.
+func mediumError(text string) bool {
+	return says(text, block.ErrIO, block.ErrReadOnly, block.ErrNoSpace, errNotPermitted) && !wayError(text)
+}
+
+func says(text string, errs ...error) bool {
+	return slices.ContainsFunc(errs, func(err error) bool { return strings.Contains(text, err.Error()) })
+}
+
+// errNotPermitted is what Linux says of a write to a block device that was set read-only.
+var errNotPermitted = errors.New("operation not permitted")
+
+// rested: the pause after the disk's last failure is over.
+func (d *disk) rested(now time.Duration) bool {
+	return d.failures == 0 || now-d.at >= pauses[min(d.failures, len(pauses))-1]
+}
+
+// try disks that have failed, or have plexes that wait to return: each must take a write. It returns those that did.
+func (g *group) try(ctx context.Context) (proven map[string]bool) {
+	config := g.Config()
+	var tried []*recordpb.Disk
+	for _, r := range config.Disks {
+		d := g.disk(r.Id)
+		if d.path != "" && d.rested(g.m.Now()) && (d.failed && d.confirmed || !d.failed && g.wanted(r)) {
+			g.Probe(ondisk.IDOf(r.Id))
+			tried = append(tried, r)
+		}
+	}
+	g.Quiet(ctx)
+	proven = map[string]bool{}
+	for _, r := range tried {
+		switch d, s := g.disk(r.Id), g.Standing(ondisk.IDOf(r.Id)); {
+		case s.Late:
+		case s.Err != nil:
+			d.failed, d.perhaps = false, false
+			g.suspect(r.Id, s.Err.Error())
+		default:
+			d.failed, proven[string(r.Id)] = false, true
+		}
+	}
+	return proven
+}
+
+// wanted: a plex waits for the disk, in a volume that is served.
+func (g *group) wanted(d *recordpb.Disk) bool {
+	c := g.Config()
+	waits := func(p *recordpb.Plex) bool {
+		return p.State == plexStale && layout.PlexUses(p, d.Id) && g.gone(c, p) == ""
+	}
+	for v, part := range partsOf(c) {
+		if !v.Stopped && startable(v) && g.idle[string(v.Id)] == "" && slices.ContainsFunc(part.Plexes, waits) {
+			return true
+		}
+	}
+	return false
+}
+
+// blame disks that are here and fail again and again. Their copies wait for a spare or a person from then on.
+func (g *group) blame(ctx context.Context) error {
+	for _, r := range g.Config().Disks {
+		d := g.disk(r.Id)
+		out := d.strikes >= strikesToBlame
+		if !d.failed || !d.confirmed || !out && !d.hurtUsers {
+			continue
+		}
+		why := cause{"vold", fmt.Sprintf("disk %s has failed: %s", r.Name, d.why)}
+		err := g.edit(ctx, why, false, func(next *recordpb.Group) error {
+			if x := diskByID(next, r.Id); x != nil && !d.perhaps {
+				x.Failing = true
+			}
+			for _, part := range partsOf(next) {
+				for _, p := range part.Plexes {
+					if out && p.State == plexStale && layout.PlexUses(p, r.Id) {
+						p.State, p.Reason = plexIOFail, d.why
+					}
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		if d.hurtUsers = false; !r.Failing && !d.perhaps {
+			g.m.announce("volume.disk-failing", "disk %s of group %s is failing: %s", r.Name, g.Config().Name, d.why)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,160 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// cause of a change, for the group's history.
+type cause struct{ actor, action string }
+
+// progress is the action of changes that histories leave out.
+const progress = "progress"
+
+func (m *Manager) record(why cause) *recordpb.Cause {
+	return &recordpb.Cause{
+		Time: timestamppb.New(m.Date()), Actor: why.actor, Action: why.action, Progress: why.action == progress,
+	}
+}
+
+// An edit changes a copy of a group's records.
+type edit func(next *recordpb.Group) error
+
+// edit the group for a command. Volumes that it stops or deletes must not be in use, unless force.
+func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
+	defer g.m.Lock(&g.change)()
+	unaligned := g.align(ctx) // V2
+	c, err := g.draft(f)
+	if c == nil {
+		return err
+	}
+	if len(c.tables)+len(c.gone) > 0 && KindOf(unaligned) == Unavailable {
+		return unaligned
+	}
+	if slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return diskByID(c.old, d.Id) == nil }) {
+		g.see(g.m.set.Scan(ctx), c.next) // iod needs the new ones open for the tables
+		g.reach(ctx, c.next, iodPatience)
+	}
+	// What is not served because disks are missing, and still could not be, does not hinder a change.
+	c.tables = slices.DeleteFunc(c.tables, func(t *tablepb.Table) bool {
+		return g.idle[string(t.Volume)] != "" && g.lacking(c.next, t.Volume) != ""
+	})
+	err = g.m.iod.remove(ctx, c.gone, force)
+	kept := func(id []byte) bool { return volumeByID(c.next, id) != nil }
+	if KindOf(err) == Lost && !slices.ContainsFunc(c.gone, kept) {
+		err = nil // nobody misses the last writes of a volume that is deleted
+	}
+	if err == nil {
+		err = g.decide(ctx, why, c)
+	}
+	if err != nil {
+		g.restore(ctx)
+		return err
+	}
+	if err := g.m.iod.closeDisks(ctx, left(c.old, c.next)); err != nil {
+		g.m.Log.Warn("the data path still has disks that are out of the group", "group", c.next.Name, "error", err)
+	}
+	if g.present(ctx) != nil {
+		g.misaligned++
+	}
+	return nil
+}
+
+// amend the states of copies, by the manager's own decision. It starts no volume that iod does not serve. The caller
+// has g.change.
+func (g *group) amend(ctx context.Context, why cause, state *iodpb.StateResponse, f func(next *recordpb.Group)) error {
+	c, err := g.draft(func(next *recordpb.Group) error { f(next); return nil })
+	if c == nil {
+		return err
+	}
+	c.tables = slices.DeleteFunc(c.tables, func(t *tablepb.Table) bool { return volumeState(state, t.Volume) == nil })
+	return g.decide(ctx, why, c)
+}
+
+// A draft is a change that is valid and not decided yet.
+type draft struct {
+	old, next *recordpb.Group
+	// tables that are new or others, and volumes that are no longer served.
+	tables []*tablepb.Table
+	gone   [][]byte
+}
+
+// draft a change; nil: it changes nothing, or is refused.
+func (g *group) draft(f edit) (*draft, error) {
+	if err := context.Cause(g.life); err != nil {
+		return nil, err
+	}
+	old := g.Config()
+	next := proto.CloneOf(old)
+	if err := f(next); err != nil || proto.Equal(old, next) {
+		return nil, err
+	}
+	if err := layout.Change(old, next); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(next.Disks, func(a, b *recordpb.Disk) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(next.Volumes, func(a, b *recordpb.Volume) int { return strings.Compare(a.Name, b.Name) })
+	if err := layout.Check(next); err != nil {
+		return nil, err
+	}
+	tables, gone, err := difference(old, next)
+	if err != nil {
+		return nil, err
+	}
+	return &draft{old, next, tables, gone}, nil
+}
+
+// decide a draft: V1.
+func (g *group) decide(ctx context.Context, why cause, c *draft) error {
+	iod := g.m.iod
+	err := iod.prepare(ctx, c.tables)
+	if g.noteSpoiler(err); err == nil {
+		err = g.commit(ctx, c.next, why)
+	}
+	if err != nil {
+		if iod.up {
+			_ = iod.resume(ctx, c.tables, true) // else the hold ends at its limit
+		}
+		return err
+	}
+	if err := iod.resume(ctx, c.tables, false); err != nil {
+		g.m.Log.Warn("the data path does not have the new tables yet", "group", c.next.Name, "error", err)
+		g.misaligned++
+		return nil
+	}
+	for _, t := range c.tables {
+		delete(g.idle, string(t.Volume))
+	}
+	return nil
+}
+
+// commit until it is known whether the change is decided. A caller that has gone ends nothing halfway.
+func (g *group) commit(ctx context.Context, next *recordpb.Group, why cause) error {
+	ctx, cancel := g.m.WithTimeout(context.WithoutCancel(ctx), holdLimit)
+	defer cancel()
+	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
+		err := g.Commit(ctx, next, g.m.record(why))
+		g.noticeFailures()
+		if !errors.Is(err, diskgroup.ErrUnknown) || !g.m.Sleep(ctx, pause) {
+			return err
+		}
+	}
+}
+
+// restore what iod gave up for a change that did not come about.
+func (g *group) restore(ctx context.Context) {
+	if !g.m.iod.up || g.align(ctx) != nil {
+		g.misaligned++
+	}
+}

@@ -1,0 +1,294 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+)
+
+// peerPatience with another node when its disks are looked at.
+const peerPatience = 2 * time.Second
+
+// cluster is what the manager has of the cluster that the machine belongs to, if it does. It implements
+// [session.Cluster].
+type cluster struct {
+	m *Manager
+	// view is the newest. It stays while clusterd is away: its nodes still serve their disks.
+	view *v1.ClusterView
+	// news counts views, records, and groups that come or go here. memberships counts the views that clusterd
+	// expects an answer to.
+	news, memberships uint64
+	// listed disks of other nodes, by NODE:PATH.
+	listed map[string][16]byte
+
+	sharing
+	// following is held by who changes which volumes this node uses.
+	following fiber.Lock
+	// orphans are groups that are used and have no master, since then. This node is importing those in claiming.
+	orphans  map[ondisk.ID]time.Duration
+	claiming map[ondisk.ID]bool
+}
+
+// View reports a view of the cluster. first: it is the first of a connection to clusterd.
+func (m *Manager) View(view *v1.ClusterView, first bool) {
+	c := m.cluster
+	old := c.view
+	if view.Epoch < old.GetEpoch() && view.Cluster == old.GetCluster() { // V6: clusterd reads its log again
+		now := proto.CloneOf(old)
+		now.Lease, now.Stopping = view.Lease, view.Stopping
+		view = now
+	}
+	c.view = view
+	c.news++
+	same := func(a, b *v1.ClusterMember) bool { return proto.Equal(a, b) }
+	if !first && view.Epoch == old.GetEpoch() && slices.EqualFunc(old.GetMembers(), view.Members, same) {
+		return
+	}
+	c.memberships++
+	for _, x := range old.GetMembers() {
+		if memberOf(view, x.Node) == nil {
+			m.Log.Info("a node has left the view: its disks are given up", "node", x.Node, "epoch", view.Epoch)
+		}
+	}
+	for _, g := range m.groups {
+		for _, d := range g.disks {
+			if c.left(cmp.Or(d.path, d.hangsAt)) {
+				g.miss(d)
+			}
+		}
+		g.misaligned++
+		g.stirred++
+	}
+}
+
+// nodeOf a path, if it is that of another node's disk.
+func nodeOf(path string) string {
+	if node, _, _ := strings.Cut(path, ":"); session.Remote(path) {
+		return node
+	}
+	return ""
+}
+
+// left: the path is that of a disk whose node is out of the view.
+func (c *cluster) left(path string) bool {
+	return nodeOf(path) != "" && memberOf(c.view, nodeOf(path)) == nil
+}
+
+// keepAbandoning what is on its way to disks of nodes that have gone: their plexes fail now, not after a time-out.
+func (c *cluster) keepAbandoning() {
+	m := c.m
+	keep(m.life, m, time.Hour, func() uint64 { return c.memberships }, func() error {
+		if c.view == nil {
+			return nil
+		}
+		state, err := m.iod.state(m.life) // it alone knows all: a vold before this one may have opened them
+		for _, d := range state.GetDisks() {
+			if c.left(d.Path) {
+				q := &iodpb.AbandonRequest{
+					Disks: [][]byte{d.Id}, Why: "node " + nodeOf(d.Path) + " has left the cluster",
+				}
+				err = errors.Join(err, tell(m.life, m.iod, q))
+			}
+		}
+		return err
+	})
+}
+
+// whileMember is ctx, for a limited time and as long as a node is in the view: nobody waits for one that has gone.
+func (c *cluster) whileMember(ctx context.Context, node string, limit time.Duration) (context.Context, func()) {
+	ctx, stop := c.m.WithTimeout(ctx, limit)
+	ctx, cancel := c.m.While(ctx, func() bool { return memberOf(c.view, node) != nil })
+	return ctx, func() { cancel(); stop() }
+}
+
+// addressesOf the node that serves a disk; none: this one has it.
+func (c *cluster) addressesOf(path string) []string {
+	if node := memberOf(c.view, nodeOf(path)); node != nil {
+		return c.m.Peers.DiskAddresses(node)
+	}
+	return nil
+}
+
+// importer is this host as the gates of disks know it.
+func (m *Manager) importer() []byte {
+	id := remote.Importer(m.Host.ID[:], m.Host.Boot[:])
+	return id[:]
+}
+
+// ID implements [session.Cluster].
+func (c *cluster) ID() ondisk.ID {
+	id, _ := ondisk.ParseID(c.view.GetCluster()) // zero without a view
+	return id
+}
+
+// Node implements [session.Cluster].
+func (c *cluster) Node() string { return c.view.GetNode() }
+
+// Disks implements [session.Cluster].
+func (c *cluster) Disks(ctx context.Context) []string {
+	members, listed := c.view.GetMembers(), map[string][16]byte{}
+	fiber.Each(c.m.Scheduler, members, len(members), func(node *v1.ClusterMember) {
+		if node.Node == c.Node() {
+			return
+		}
+		ctx, cancel := c.whileMember(ctx, node.Node, peerPatience)
+		defer cancel()
+		list, _ := c.m.Peers.Disks(ctx, node) // its disks are missing then
+		for _, d := range list {
+			listed[node.Node+":"+d.Path] = d.ID
+		}
+	})
+	maps.Copy(c.listed, listed)
+	return slices.Sorted(maps.Keys(listed))
+}
+
+// Look implements [session.Cluster].
+func (c *cluster) Look(ctx context.Context, path string) (session.Medium, error) {
+	id, ok := c.listed[path]
+	if !ok {
+		return nil, fmt.Errorf("%s is not shared", path)
+	}
+	return c.open(ctx, path, remote.Look(id))
+}
+
+// Enter implements [session.Cluster].
+func (c *cluster) Enter(ctx context.Context, path string, disk ondisk.ID, epoch uint64) (session.Medium, error) {
+	by := remote.Import{Epoch: epoch, Host: [16]byte(c.m.importer())}
+	if session.Remote(path) {
+		return c.open(ctx, path, remote.Name(disk, by, "records"))
+	}
+	if err := c.m.Machine.Reserve(c.ID(), path, disk); err != nil {
+		return nil, err
+	}
+	return nil, c.m.iod.open(ctx, &iodpb.Disk{Id: disk[:], Path: path, Epoch: epoch, Importer: by.Host[:]})
+}
+
+// Shield implements [session.Cluster].
+func (c *cluster) Shield(path string, disk ondisk.ID, several bool) error {
+	return c.m.Machine.Shield(path, disk, several)
+}
+
+func (c *cluster) open(ctx context.Context, path, name string) (session.Medium, error) {
+	node := memberOf(c.view, nodeOf(path))
+	if node == nil {
+		return nil, fmt.Errorf("node %s is not in the cluster now", nodeOf(path))
+	}
+	ctx, cancel := c.whileMember(ctx, node.Node, peerPatience)
+	defer cancel()
+	medium, err := c.m.Peers.Open(ctx, node, name)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return medium, nil
+}
+
+// Records implements [session.Cluster].
+func (c *cluster) Records(ctx context.Context) (map[ondisk.ID]*session.Record, error) {
+	if c.ID().IsZero() {
+		return nil, nil
+	}
+	r, err := ask[*v1.ListRecordsResponse](ctx, c.m.Monitor, &v1.ListRecordsRequest{})
+	if err != nil {
+		return nil, passing{refused("clusterd does not answer: %v; holdfast status says more", err)}
+	}
+	list := map[ondisk.ID]*session.Record{}
+	for _, one := range r.Records {
+		id, err := ondisk.ParseID(one.Group)
+		if err != nil {
+			return nil, err
+		}
+		list[id] = &session.Record{Version: one.Version, Pages: one.Pages}
+	}
+	return list, nil
+}
+
+// WriteRecord implements [session.Cluster].
+func (c *cluster) WriteRecord(ctx context.Context, group ondisk.ID, version uint64, pages map[int64][]byte) error {
+	err := tell(ctx, c.m.Monitor, &v1.WriteRecordRequest{Group: group.String(), Version: version, Pages: pages})
+	if KindOf(err) == Stale {
+		return fmt.Errorf("%w: %w", session.ErrStale, err)
+	}
+	return err
+}
+
+// forgetDestroyed groups: once no disk names them any more, nobody can have them back.
+func (c *cluster) forgetDestroyed(ctx context.Context, scan *session.Scan) (err error) {
+	ctx, cancel := c.m.WithTimeout(ctx, holdLimit)
+	defer cancel()
+	for id, version := range scan.Forgotten {
+		q := &v1.WriteRecordRequest{Group: id.String(), Version: version, Delete: true}
+		err = errors.Join(err, tell(ctx, c.m.Monitor, q))
+	}
+	return err
+}
+
+func (c *cluster) sharedGroups(ctx context.Context) ([]*session.SharedGroup, error) {
+	switch {
+	case c.ID().IsZero() && c.m.InCluster:
+		return nil, passing{errNoCluster}
+	case c.ID().IsZero():
+		return nil, errNoCluster
+	}
+	return c.m.set.Shared(ctx)
+}
+
+// sharedGroup by name or identity; nil: the cluster has none such, or there is no cluster.
+func (c *cluster) sharedGroup(ctx context.Context, name string) (*session.SharedGroup, error) {
+	groups, err := c.m.set.Shared(ctx)
+	for _, g := range groups {
+		if g.Config.Name == name || g.ID.String() == name {
+			return g, nil
+		}
+	}
+	return nil, err
+}
+
+// master of a shared group: the member of the view that its lock names; nil: none.
+func (c *cluster) master(g *session.SharedGroup) *v1.ClusterMember {
+	if g == nil || g.Lock.GetState() != recordpb.LockState_LOCK_STATE_HELD {
+		return nil
+	}
+	return memberOf(c.view, g.Lock.GetHostName())
+}
+
+// otherMaster is the master of a group, unless that is this node.
+func (c *cluster) otherMaster(g *session.SharedGroup) *v1.ClusterMember {
+	if node := c.master(g); node.GetNode() != c.Node() {
+		return node
+	}
+	return nil
+}
+
+func memberOf(view *v1.ClusterView, node string) *v1.ClusterMember {
+	for _, m := range view.GetMembers() {
+		if m.Node == node {
+			return m
+		}
+	}
+	return nil
+}
+
+// host that would import a group as it was found: for the cluster, if that has it.
+func (c *cluster) host(f *diskgroup.Finding) diskgroup.Host {
+	h, id := c.m.Host, c.ID()
+	if ondisk.IDOf(f.Lock.GetCluster()) == id {
+		h.Cluster = id
+	}
+	return h
+}

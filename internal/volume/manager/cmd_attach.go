@@ -1,0 +1,103 @@
+package manager
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*v1.AttachVolumeResponse, error) {
+	if q.Here {
+		return s.attachHere(ctx, q)
+	}
+	g, v, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	if len(v.Users) > 0 {
+		return nil, refused("node %s has volume %s as a block device of its own: with --here this node can, too, if "+
+			"they agree", v.Users[0].Node, q.Volume)
+	}
+	if v.Stopped || !startable(v) {
+		return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
+	}
+	e, err := s.iod.exportDevice(ctx, v.Id, s.linkOf(g.Config(), v), q.ReadOnly)
+	if KindOf(err) == NotFound {
+		err = passing{refused("volume %s is not served yet: holdfast volume show %[1]s says why", q.Volume)}
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.change(ctx, q.Volume, "attach", false,
+		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			v.Attached, v.AttachedReadOnly = true, q.ReadOnly
+			return v, nil
+		})
+	return &v1.AttachVolumeResponse{Device: e.GetAddress(), Kind: e.GetKind()}, err
+}
+
+func (s volumeService) Detach(ctx context.Context, q *v1.DetachVolumeRequest) (*v1.DetachVolumeResponse, error) {
+	if q.Here {
+		return &v1.DetachVolumeResponse{}, s.detachHere(ctx, q)
+	}
+	g, _, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.change(ctx, q.Volume, "detach", false,
+		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			v.Attached, v.AttachedReadOnly = false, false
+			return v, g.withdraw(ctx, v, s.linkOf(g.Config(), v), q.Force)
+		})
+	return &v1.DetachVolumeResponse{}, err
+}
+
+func (s volumeService) Export(ctx context.Context, q *v1.ExportVolumeRequest) (*v1.ExportVolumeResponse, error) {
+	g, v, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	l := &recordpb.Listener{
+		Address: q.Address, Certificate: q.Certificate, Key: q.Key, ClientCa: q.ClientCa, ReadOnly: q.ReadOnly,
+	}
+	for _, path := range []string{l.Certificate, l.Key, l.ClientCa} {
+		if !filepath.IsAbs(path) {
+			return nil, invalid("a certificate, its key and the certificate authority of the clients are needed, as "+
+				"paths that begin with /: %q", path)
+		}
+	}
+	e, err := g.listen(ctx, v, l)
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.change(ctx, q.Volume, "export", false,
+		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			v.Listeners = append(slices.DeleteFunc(v.Listeners, func(x *recordpb.Listener) bool {
+				return x.Address == l.Address
+			}), l)
+			return v, nil
+		})
+	return &v1.ExportVolumeResponse{Export: &v1.ExportInfo{Kind: e.Kind, Address: e.Address, ReadOnly: e.ReadOnly}}, err
+}
+
+func (s volumeService) Unexport(ctx context.Context, q *v1.UnexportVolumeRequest) (*v1.UnexportVolumeResponse, error) {
+	g, v, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(v.Listeners, func(l *recordpb.Listener) bool { return l.Address == q.Address }) {
+		return nil, notFound("volume %s is not exported at %s; holdfast volume show %s has its addresses",
+			q.Volume, q.Address, q.Volume)
+	}
+	_, err = s.change(ctx, q.Volume, "unexport", false,
+		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			v.Listeners = slices.DeleteFunc(v.Listeners, func(l *recordpb.Listener) bool {
+				return l.Address == q.Address
+			})
+			return v, g.withdraw(ctx, v, q.Address, q.Force)
+		})
+	return &v1.UnexportVolumeResponse{}, err
+}

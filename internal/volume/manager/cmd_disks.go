@@ -1,0 +1,227 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+)
+
+func (s diskService) List(ctx context.Context, _ *v1.ListDisksRequest) (*v1.ListDisksResponse, error) {
+	return &v1.ListDisksResponse{Disks: s.diskInfos(s.set.Scan(ctx))}, nil
+}
+
+// diskInfos of all devices, and of disks that imported groups miss.
+func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
+	seen := map[ondisk.ID]int{}
+	for _, d := range scan.Devices {
+		if d.Err == nil {
+			seen[d.Disk]++
+		}
+	}
+	for _, d := range scan.Devices {
+		if !d.Own && !d.Cluster {
+			list = append(list, m.deviceInfo(d, d.Err == nil && seen[d.Disk] > 1))
+		}
+	}
+	for _, g := range m.imported() {
+		c := g.Config()
+		free := layout.Free(c)
+		for _, d := range c.Disks {
+			i := slices.IndexFunc(list, func(x *v1.DiskInfo) bool { return x.Id == ondisk.IDOf(d.Id).String() })
+			if i < 0 {
+				list = append(list, &v1.DiskInfo{
+					Id: ondisk.IDOf(d.Id).String(), Size: d.Size, BlockSize: d.BlockSize,
+					State: v1.DiskState_DISK_STATE_MISSING, Fault: "was " + d.LastPath,
+				})
+				i = len(list) - 1
+			}
+			x := list[i]
+			x.Name, x.Group, x.Free, x.Domains = d.Name, c.Name, free[d.Name], d.Domains
+			x.Spare, x.Reserve, x.Failing = d.Spare, d.Reserve, d.Failing
+			if d.Removed {
+				x.State = v1.DiskState_DISK_STATE_REMOVED
+			}
+			if d.Leaving && x.Fault == "" {
+				x.Fault = "leaves the group as soon as all of it is copied"
+			}
+		}
+	}
+	slices.SortStableFunc(list, func(a, b *v1.DiskInfo) int {
+		return strings.Compare(a.Group+"/"+a.Name, b.Group+"/"+b.Name)
+	})
+	return list
+}
+
+func (m *Manager) deviceInfo(d *session.Device, double bool) *v1.DiskInfo {
+	x := &v1.DiskInfo{
+		Path: d.Path, Size: d.Size, BlockSize: uint32(d.BlockSize), State: v1.DiskState_DISK_STATE_FREE,
+		Shared: m.cluster.shares(d.Path),
+	}
+	if d.Err != nil {
+		x.State, x.Fault = v1.DiskState_DISK_STATE_ERROR, d.Err.Error()
+		return x
+	}
+	x.Id, x.Name, x.Group = d.Disk.String(), d.GetDiskName(), d.GetGroupName()
+	lock := d.GetLock()
+	switch {
+	case double:
+		x.State, x.Fault = v1.DiskState_DISK_STATE_CLONE, "another device has the same identity; holdfast disk "+
+			"identify PATH gives the copy one of its own"
+		if d.Clone() {
+			x.Fault = "this is the copy of another device; holdfast disk identify " + d.Path + " gives it an " +
+				"identity of its own"
+		}
+	case d.GroupID().IsZero(), lock.GetState() == recordpb.LockState_LOCK_STATE_DESTROYED:
+		x.Name, x.Group = "", ""
+	default:
+		x.State = v1.DiskState_DISK_STATE_FOREIGN
+		if _, err := m.group(d.GroupID().String()); err == nil {
+			x.State = v1.DiskState_DISK_STATE_ONLINE
+		} else if lock.GetState() == recordpb.LockState_LOCK_STATE_HELD && ondisk.IDOf(lock.GetHost()) != m.Host.ID {
+			x.ImportedBy = lock.GetHostName()
+		}
+	}
+	return x
+}
+
+func (s diskService) Init(ctx context.Context, q *v1.InitDiskRequest) (*v1.InitDiskResponse, error) {
+	defer s.Lock(&s.admin)()
+	m := &v1.InitDiskResponse{}
+	for _, path := range q.Paths {
+		d, err := s.prepare(ctx, path, q.Force, q.CreateSize, 0)
+		if err != nil {
+			return nil, err
+		}
+		m.Disks = append(m.Disks, s.deviceInfo(d, false))
+	}
+	return m, nil
+}
+
+// prepare a device as [Tools.Init] does.
+func (m *Manager) prepare(
+	ctx context.Context, path string, force bool, create, private int64,
+) (*session.Device, error) {
+	if !filepath.IsAbs(path) && !remote.IsURI(path) {
+		return nil, badPath(path)
+	}
+	d, err := m.set.Alter(ctx, path, func() (*session.Device, error) {
+		return m.Tools.Init(path, force, create, private)
+	})
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, refused("%s does not exist; holdfast disk init --create SIZE %[1]s makes a file of it", path)
+	case err != nil:
+		return nil, cmp.Or(KindOf(err), Refused).Errorf("%v", err)
+	}
+	m.cluster.offered = nil // a shared path may have another identity now
+	return d, m.Tools.Remember([]string{path}, true)
+}
+
+// meet disks that were made elsewhere, or when this machine had another memory.
+func (m *Manager) meet(ctx context.Context, paths []string) error {
+	for _, path := range paths {
+		if !filepath.IsAbs(path) && !remote.IsURI(path) {
+			return badPath(path)
+		}
+		found := m.set.LookAt(ctx, []string{path})
+		if len(found) == 0 {
+			return refused("%s is no disk of Holdfast", path)
+		}
+		if found[0].Err != nil {
+			return refused("%s can't be used: %v", path, found[0].Err)
+		}
+	}
+	if len(paths) == 0 {
+		return nil
+	}
+	return m.Tools.Remember(paths, true)
+}
+
+func badPath(path string) error {
+	return invalid("%s: a path begins with /, the address of an NBD server with nbd:// or nbd+unix://", path)
+}
+
+// away: what was named once is not there any more, and no group that is here waits for it. It need not be looked for.
+// An NBD server may only be down: that takes force.
+func (s diskService) away(ctx context.Context, path string, force bool) bool {
+	known := s.Tools.Remembers(path)
+	for _, g := range s.imported() {
+		known = known && !slices.ContainsFunc(g.Config().Disks, func(d *recordpb.Disk) bool {
+			return d.LastPath == path && !d.Removed
+		})
+	}
+	if !known || remote.IsURI(path) && !force {
+		return false
+	}
+	found := s.set.LookAt(ctx, []string{path})
+	return len(found) == 1 && found[0].Err != nil && (remote.IsURI(path) || errors.Is(found[0].Err, fs.ErrNotExist))
+}
+
+func (s diskService) Clear(ctx context.Context, q *v1.ClearDiskRequest) (*v1.ClearDiskResponse, error) {
+	defer s.Lock(&s.admin)()
+	if err := s.cluster.uses(ctx, q.Path); err != nil {
+		return nil, err
+	}
+	_, err := s.set.Alter(ctx, q.Path, func() (*session.Device, error) { return nil, s.Tools.Clear(q.Path, q.Force) })
+	if err == nil && s.cluster.shares(q.Path) {
+		err = s.cluster.share(ctx, []string{q.Path}, false)
+	}
+	if err == nil || s.away(ctx, q.Path, q.Force) {
+		err = s.Tools.Remember([]string{q.Path}, false)
+	} else {
+		err = refused("%v", err)
+	}
+	return &v1.ClearDiskResponse{}, err
+}
+
+func (s diskService) Identify(ctx context.Context, q *v1.IdentifyDiskRequest) (*v1.IdentifyDiskResponse, error) {
+	defer s.Lock(&s.admin)()
+	if err := s.set.Scan(ctx).Copied(q.Path); err != nil {
+		return nil, refused("%v", err)
+	}
+	d, err := s.set.Alter(ctx, q.Path, func() (*session.Device, error) { return s.Tools.Identify(q.Path) })
+	if err != nil {
+		return nil, refused("%v", err)
+	}
+	return &v1.IdentifyDiskResponse{Disk: s.deviceInfo(d, false)}, nil
+}
+
+func (s diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.ShareDisksResponse, error) {
+	defer s.Lock(&s.admin)()
+	if s.cluster.ID().IsZero() {
+		return nil, errNoCluster
+	}
+	scan := s.set.Scan(ctx)
+	var paths []string
+	for _, path := range q.Paths {
+		path = s.Machine.Resolve(path)
+		i := slices.IndexFunc(scan.Devices, func(d *session.Device) bool {
+			return d.Path == path && d.Err == nil && !session.Remote(path)
+		})
+		if i < 0 {
+			return nil, refused("%s is not prepared: holdfast disk init %s", path, path)
+		}
+		d := scan.Devices[i]
+		if g, err := s.group(d.GroupID().String()); err == nil && !g.Shared() && !q.Stop {
+			return nil, refused("%s belongs to disk group %s, which this machine has for itself", path, g.Config().Name)
+		}
+		if q.Stop {
+			if err := s.cluster.uses(ctx, path); err != nil {
+				return nil, err
+			}
+		}
+		paths = append(paths, path)
+	}
+	return &v1.ShareDisksResponse{}, s.cluster.share(ctx, paths, !q.Stop)
+}

@@ -1,0 +1,292 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+func (s groupService) Import(ctx context.Context, q *v1.ImportDiskGroupRequest) (*v1.ImportDiskGroupResponse, error) {
+	if err := s.meet(ctx, q.Paths); err != nil {
+		return nil, err
+	}
+	s.awaitEnded(ctx)
+	if g := s.lookup(q.Group); g != nil && !requestOf(ctx).Peer {
+		return nil, refused("disk group %s is imported here already", g.Config().Name)
+	}
+	var g *group
+	err := s.patiently(ctx, func() (err error) {
+		g, err = s.obtain(ctx, q)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.ImportDiskGroupResponse{Group: g.info()}, nil
+}
+
+// obtain a group: from its disks, or from the living node that has it.
+func (s groupService) obtain(ctx context.Context, q *v1.ImportDiskGroupRequest) (*group, error) {
+	c := s.cluster
+	shared, err := c.sharedGroup(ctx, q.Group)
+	switch {
+	case q.Shared && err != nil:
+		return nil, err
+	case q.Shared && c.view == nil && s.InCluster:
+		return nil, passing{errNoCluster}
+	case shared == nil || q.Force || q.ClearLock:
+		return s.importFound(ctx, q, nil)
+	case !c.view.Lease:
+		return nil, errNoLease
+	case requestOf(ctx).Peer: // the master has released the group, though this node may not have read that yet
+		return s.importFound(ctx, q, shared)
+	}
+	if master := c.otherMaster(shared); master != nil {
+		_, err := c.ship(ctx, master, &v1.SetMasterRequest{Group: q.Group, Node: c.Node()}, shipPatience)
+		switch {
+		case err == nil, KindOf(err) == NotFound, s.lookup(q.Group) != nil:
+		case memberOf(c.view, master.Node) == nil:
+			s.Log.Warn("the node that has a disk group has left the cluster: it is taken from it",
+				"group", q.Group, "node", master.Node)
+		case KindOf(err) == Unavailable:
+			return nil, passing{refused("node %s has disk group %s, and its vold does not answer: %v. If nothing uses "+
+				"the group there, --clear-lock takes it", master.Node, q.Group, err)}
+		default:
+			return nil, err
+		}
+	}
+	return s.importFound(ctx, q, shared)
+}
+
+// importFound imports a group as a scan finds it. shared is the cluster's record of it, if that decides.
+func (s groupService) importFound(
+	ctx context.Context, q *v1.ImportDiskGroupRequest, shared *session.SharedGroup,
+) (*group, error) {
+	s.awaitEnded(ctx)
+	defer s.Lock(&s.admin)()
+	if g := s.lookup(q.Group); g != nil {
+		return g, context.Cause(g.life)
+	}
+	scan := s.set.Scan(ctx)
+	name, after := q.Group, (*recordpb.Lock)(nil)
+	if shared != nil {
+		name, after = shared.ID.String(), shared.Lock // disks of other machines may have a group of the same name
+	}
+	found, err := scan.Find(name)
+	switch {
+	case errors.Is(err, session.ErrNoGroup) && after != nil:
+		return nil, passing{notFound("%v: %s; holdfast disk list shows what this node sees",
+			session.ErrNoGroup, q.Group)}
+	case errors.Is(err, session.ErrNoGroup):
+		return nil, notFound("%v; files and NBD servers are named the first time: holdfast dg import %s PATH...",
+			err, q.Group)
+	case err != nil:
+		return nil, notFound("%v", err)
+	}
+	o, err := s.importOptions(ctx, q, found)
+	if err != nil {
+		return nil, err
+	}
+	o.After = after
+	imported, err := s.set.Import(ctx, scan, found.Group.String(), o)
+	switch {
+	case err != nil && after != nil && importMayPass(err):
+		return nil, passing{refused("%v", err)}
+	case err != nil:
+		return nil, refused("%v", err)
+	case q.Adopt:
+		scan = s.set.Scan(ctx) // the copies are the disks now
+	}
+	g := s.add(imported, scan)
+	defer g.start()
+	if q.NoStart { // before iod hears of them
+		defer s.Lock(&g.change)()
+		next := proto.CloneOf(g.Config())
+		for _, v := range next.Volumes {
+			v.Stopped = true
+		}
+		if err := g.commit(ctx, next, byCaller(ctx, "dg import --no-start")); err != nil {
+			return nil, refused("disk group %s is imported, and its volumes are not stopped for good: %v",
+				next.Name, err)
+		}
+	}
+	return g, nil
+}
+
+// importMayPass: the import of a shared group has failed for a reason that needs no person.
+func importMayPass(err error) bool {
+	return passes(err) || errors.Is(err, diskgroup.ErrInUse) || errors.Is(err, session.ErrNoGroup)
+}
+
+func (s groupService) importOptions(
+	ctx context.Context, q *v1.ImportDiskGroupRequest, found *diskgroup.Finding,
+) (o diskgroup.ImportOptions, err error) {
+	ours := !s.cluster.host(found).Cluster.IsZero()
+	o = diskgroup.ImportOptions{
+		Cause: s.record(byCaller(ctx, "dg import "+q.Group)), Clear: q.ClearLock, Force: q.Force,
+		Temporary: q.Temporary, Rename: q.NewName, Adopt: q.Adopt, Shared: q.Shared || ours,
+		Destroyed: q.Group == found.Group.String(), // who names a destroyed group by its identity means it
+	}
+	if name := cmp.Or(o.Rename, found.Name); s.lookup(name) != nil {
+		return o, refused("a disk group %s is imported here already: give this one another name with --as", name)
+	}
+	if requestOf(ctx).Peer && !ours {
+		return o, refused("disk group %s is not the cluster's: its own node has to import it first", found.Name)
+	}
+	if q.Side != "" {
+		o.Choose, err = sideOf(found, q.Side)
+	}
+	if q.Restore != 0 && err == nil {
+		o.Restore, err = s.saved(found.Group, q.Restore)
+	}
+	return o, err
+}
+
+// saved configuration of a group, as this machine has kept it.
+func (s groupService) saved(group ondisk.ID, generation uint64) (*recordpb.Group, error) {
+	var have []string
+	for _, c := range s.Tools.Saved(group) {
+		if c.Generation == generation {
+			return c, nil
+		}
+		have = append(have, fmt.Sprint(c.Generation))
+	}
+	if len(have) == 0 {
+		return nil, notFound("this machine has saved no configuration of the group; another one that had it may have")
+	}
+	return nil, notFound("generation %d is not among those that this machine has saved: %s",
+		generation, strings.Join(have, ", "))
+}
+
+func (s groupService) Deport(ctx context.Context, q *v1.DeportDiskGroupRequest) (*v1.DeportDiskGroupResponse, error) {
+	unlock := s.Lock(&s.admin)
+	if g := s.awaits(q.Name); g != nil && q.Name != "" && q.Force { // its lock stays, and its cluster places it
+		defer unlock()
+		s.givenUp[g.ID] = true
+		s.stopAwaiting(g.ID)
+		return &v1.DeportDiskGroupResponse{}, s.cutOff(ctx, g.Config)
+	}
+	o := session.DeportOptions{Cause: s.record(byCaller(ctx, "dg deport "+q.Name))}
+	g, err := s.group(q.Name)
+	if err == nil && q.ToHost != "" {
+		if o.To.ID, err = ondisk.ParseID(q.ToHost); err != nil {
+			err = invalid("--to %s: %v; the other machine's identity is in its host-id file", q.ToHost, err)
+		}
+	}
+	if err == nil && q.NewName != "" {
+		err = s.rename(ctx, g, q.NewName)
+	}
+	if unlock(); err != nil {
+		return nil, err
+	}
+	_ = s.patiently(ctx, func() error {
+		defer s.Lock(&s.admin)()
+		defer s.Lock(&g.change)()
+		if err = g.release(ctx, q.Force, o); g.life.Err() != nil {
+			return nil // there is nothing left to try
+		}
+		return err
+	})
+	s.awaitEnded(ctx)
+	return &v1.DeportDiskGroupResponse{}, err
+}
+
+func (s groupService) Destroy(
+	ctx context.Context, q *v1.DestroyDiskGroupRequest,
+) (*v1.DestroyDiskGroupResponse, error) {
+	defer s.Lock(&s.admin)()
+	g, err := s.group(q.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Lock(&g.change)()
+	if n := len(g.Config().Volumes); n > 0 && !q.Force {
+		return nil, refused("disk group %s has %d volumes: delete them first, or --force", q.Name, n)
+	}
+	o := session.DeportOptions{Cause: s.record(byCaller(ctx, "dg destroy "+q.Name)), Destroy: true}
+	return &v1.DestroyDiskGroupResponse{}, g.release(ctx, false, o)
+}
+
+// SetMaster gives a group back here and has another node import it. Who uses its volumes waits meanwhile.
+func (s groupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v1.SetMasterResponse, error) {
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	name, to := g.Config().Name, memberOf(s.cluster.view, q.Node)
+	switch {
+	case !g.Shared():
+		return nil, refused("disk group %s belongs to this machine alone", name)
+	case to == nil:
+		return nil, passing{refused("node %q is no member of the cluster: holdfast volume cluster show", q.Node)}
+	case to.Node == s.cluster.Node():
+		return &v1.SetMasterResponse{}, nil
+	}
+	if err := g.handOver(ctx, byCaller(ctx, "dg master "+name+" --to "+to.Node)); err != nil {
+		return nil, err
+	}
+	_, err = s.cluster.ship(ctx, to, &v1.ImportDiskGroupRequest{Group: g.ID().String(), Shared: true}, shipPatience)
+	if err == nil {
+		return &v1.SetMasterResponse{}, nil
+	}
+	text := fmt.Sprintf("node %s could not import disk group %s: %v", to.Node, name, err)
+	given := &recordpb.Lock{Epoch: g.Config().Epoch}
+	if s.take(s.life, g.ID(), given, cause{"vold", "node " + to.Node + " could not import it"}) == nil {
+		text += "; this node has it again"
+	}
+	if passes(err) {
+		return nil, passing{refused("%s", text)}
+	}
+	return nil, refused("%s", text)
+}
+
+// handOver releases a group although other nodes use its volumes: they go on with the next master.
+func (g *group) handOver(ctx context.Context, why cause) error {
+	m := g.m
+	defer m.Lock(&m.admin)()
+	defer m.Lock(&g.change)()
+	state, err := m.iod.state(ctx)
+	for _, v := range g.Config().Volumes {
+		if err == nil && g.life.Err() == nil {
+			err = m.iod.unexport(ctx, v.Id, presented(state, v.Id, lent), true)
+		}
+	}
+	if err != nil {
+		g.restore(ctx)
+		return err
+	}
+	if err = g.release(ctx, false, session.DeportOptions{Cause: m.record(why)}); KindOf(err) == Lost {
+		return passing{err} // a disk has failed just now, and the volumes are served here again
+	}
+	return err
+}
+
+// sideOf a disk that is given by its name or identity.
+func sideOf(f *diskgroup.Finding, disk string) (id ondisk.ID, err error) {
+	for _, d := range f.Disks {
+		if d.GetDiskName() == disk && disk != "" {
+			if !id.IsZero() {
+				return id, refused("several disks were called %s: name one by its identity; holdfast inspect disk "+
+					"PATH shows it", disk)
+			}
+			id = d.Disk
+		}
+	}
+	if id.IsZero() {
+		if id, err = ondisk.ParseID(disk); err != nil {
+			return id, invalid("--side %s: no disk of group %s that is here has that name, or it is no identity",
+				disk, f.Name)
+		}
+	}
+	return id, nil
+}

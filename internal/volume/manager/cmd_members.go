@@ -1,0 +1,291 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// members makes records of "PATH" or "NAME=PATH" for a group that has some already. Names that are not given are
+// group01, group02 ….
+func (m *Manager) members(
+	ctx context.Context, group string, have []*recordpb.Disk, args []string, init bool,
+) ([]*recordpb.Disk, error) {
+	var out []*recordpb.Disk
+	taken := func(name string) bool {
+		return slices.ContainsFunc(slices.Concat(have, out), func(d *recordpb.Disk) bool { return d.Name == name })
+	}
+	scan := m.set.Scan(ctx)
+	for _, arg := range args {
+		name, path, named := strings.Cut(arg, "=")
+		if !named || strings.Contains(name, "/") {
+			name, path = "", arg
+		}
+		path = m.Machine.Resolve(path)
+		i := slices.IndexFunc(scan.Devices, func(d *session.Device) bool { return d.Path == path })
+		var device *session.Device
+		switch {
+		case i >= 0 && scan.Devices[i].Err == nil:
+			device = scan.Devices[i]
+		case session.Remote(path):
+			return nil, m.cluster.notShared(path)
+		case init:
+			d, err := m.prepare(ctx, path, false, 0, 0)
+			if err != nil {
+				return nil, err
+			}
+			device = d
+		default:
+			return nil, refused("%s is not prepared: holdfast disk init %s, or --init here", path, path)
+		}
+		for n := 1; name == ""; n++ {
+			if next := fmt.Sprintf("%.60s%02d", group, n); !taken(next) {
+				name = next
+			}
+		}
+		if taken(name) {
+			return nil, refused("the group has a disk %s already", name)
+		}
+		out = append(out, m.cluster.record(device, name))
+	}
+	return out, nil
+}
+
+// strangers says whether disks are new to a group; one may take its own place.
+func strangers(g *recordpb.Group, place string, members []*recordpb.Disk) error {
+	for _, m := range members {
+		for _, d := range g.Disks {
+			if bytes.Equal(d.Id, m.Id) && d.Name != place {
+				return refused("%s is disk %s of group %s already", m.LastPath, d.Name, g.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func (s groupService) AddDisk(ctx context.Context, q *v1.AddDiskRequest) (*v1.AddDiskResponse, error) {
+	defer s.Lock(&s.admin)()
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkDomains(q.Domains); err != nil {
+		return nil, err
+	}
+	members, err := s.members(ctx, g.Config().Name, g.Config().Disks, q.Disks, q.Init)
+	if err == nil {
+		err = strangers(g.Config(), "", members)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if g.Shared() {
+		if err := s.cluster.contribute(ctx, members); err != nil {
+			return nil, err
+		}
+	}
+	err = g.edit(ctx, byCaller(ctx, "dg add-disk"), false, func(next *recordpb.Group) error {
+		for _, d := range members {
+			d.Domains = slices.Compact(slices.Sorted(slices.Values(append(d.Domains, q.Domains...))))
+		}
+		next.Disks = append(next.Disks, members...)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	m := &v1.AddDiskResponse{}
+	for _, d := range members {
+		m.Disks = append(m.Disks, s.diskInfo(ctx, g, d.Name))
+	}
+	return m, nil
+}
+
+func (m *Manager) diskInfo(ctx context.Context, g *group, name string) *v1.DiskInfo {
+	scan := m.set.Scan(ctx)
+	g.see(scan, g.Config())
+	for _, d := range m.diskInfos(scan) {
+		if d.Group == g.Config().Name && d.Name == name {
+			return d
+		}
+	}
+	return nil
+}
+
+// checkDomains are "KIND=NAME"; "" is none.
+func checkDomains(list []string) error {
+	for _, d := range list {
+		kind, name, _ := strings.Cut(d, "=")
+		if d != "" && cmp.Or(layout.CheckName("domain", kind), layout.CheckName("domain", name)) != nil {
+			return invalid("domain %q: write KIND=NAME, such as host=n1 or rack=7", d)
+		}
+	}
+	return nil
+}
+
+func (s groupService) SetDisk(ctx context.Context, q *v1.SetDiskRequest) (*v1.SetDiskResponse, error) {
+	if err := checkDomains(q.Domains); err != nil {
+		return nil, err
+	}
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	name := q.Disk
+	err = g.edit(ctx, byCaller(ctx, "dg set-disk "+name), false, func(next *recordpb.Group) error {
+		d, err := diskNamed(next, name)
+		if err != nil {
+			return err
+		}
+		if q.Spare != nil {
+			d.Spare = *q.Spare
+		}
+		if q.Reserve != nil {
+			d.Reserve = *q.Reserve
+		}
+		if q.Failing != nil {
+			if *q.Failing {
+				return invalid("that a disk is failing is found by itself")
+			}
+			d.Failing, g.disk(d.Id).suspicion = false, suspicion{}
+		}
+		if q.NewName != nil {
+			name = *q.NewName
+			layout.RenameDisk(next, d, name)
+		}
+		if len(q.Domains) > 0 {
+			d.Domains = slices.Sorted(slices.Values(slices.DeleteFunc(q.Domains,
+				func(s string) bool { return s == "" })))
+		}
+		if q.TakeBack {
+			return replaced(next)(layout.GoHome(next, d.Name))
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.SetDiskResponse{Disk: s.diskInfo(ctx, g, name)}, nil
+}
+
+func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (*v1.RemoveDiskResponse, error) {
+	defer s.Lock(&s.admin)()
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	err = g.edit(ctx, byCaller(ctx, "dg remove-disk "+q.Disk), false, func(next *recordpb.Group) error {
+		d, err := diskNamed(next, q.Disk)
+		if err != nil {
+			return err
+		}
+		if q.Evacuate && slices.ContainsFunc(next.Volumes,
+			func(v *recordpb.Volume) bool { return layout.UsesDisk(v, d.Id) }) {
+			return replaced(next)(layout.Evacuate(next, d.Name, g.has))
+		}
+		var users []string
+		for _, v := range next.Volumes {
+			if !layout.UsesDisk(v, d.Id) {
+				continue
+			}
+			users = append(users, v.Name)
+			for _, part := range layout.Parts(v) {
+				g.lose(next, part, func(x *recordpb.Disk) bool { return x == d || !g.here(x) })
+			}
+			if q.KeepName && slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool {
+				return slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
+					return p.State == plexActive && layout.PlexUses(p, d.Id)
+				})
+			}) {
+				return refused("volume %s has its last complete copy on disk %s", v.Name, d.Name)
+			}
+		}
+		if len(users) > 0 && !q.KeepName {
+			return refused("volumes lie on disk %s: %s. With --evacuate they are copied to other disks first; with "+
+				"--keep-name it goes all the same, and another device takes its place", d.Name,
+				strings.Join(users, ", "))
+		}
+		if len(users) > 0 {
+			d.Removed = true
+			return nil
+		}
+		if len(next.Disks) == 1 {
+			return refused("disk %s is the last one: holdfast dg destroy %s", d.Name, next.Name)
+		}
+		next.Disks = slices.DeleteFunc(next.Disks, func(x *recordpb.Disk) bool { return x == d })
+		return nil
+	})
+	g.see(s.set.Scan(ctx), g.Config())
+	return &v1.RemoveDiskResponse{}, err
+}
+
+func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest) (*v1.ReplaceDiskResponse, error) {
+	defer s.Lock(&s.admin)()
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	old, err := diskNamed(g.Config(), q.Disk)
+	if err != nil {
+		return nil, err
+	}
+	members, err := s.members(ctx, q.Group, nil, []string{q.Path}, q.Init)
+	if err == nil {
+		err = strangers(g.Config(), q.Disk, members)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if members[0].PublicOffset > old.PublicOffset { // a larger device keeps more for records
+		device, err := s.prepare(ctx, members[0].LastPath, false, 0, old.PublicOffset)
+		if err != nil {
+			return nil, err
+		}
+		members[0] = s.cluster.record(device, members[0].Name)
+	}
+	if g.Shared() {
+		if err := s.cluster.contribute(ctx, members); err != nil {
+			return nil, err
+		}
+	}
+	var lost []string
+	err = g.edit(ctx, byCaller(ctx, "dg replace-disk "+q.Disk), false, func(next *recordpb.Group) error {
+		old, err := diskNamed(next, q.Disk)
+		if err != nil {
+			return err
+		}
+		if g.here(old) {
+			err := replaced(next)(layout.Exchange(next, old.Name, members[0], g.has))
+			if !errors.Is(err, layout.ErrNoSpace) {
+				return err
+			}
+		}
+		changed, gone, err := layout.ReplaceDisk(next, q.Disk, members[0])
+		if err != nil {
+			return err
+		}
+		if len(gone) > 0 && !q.Force {
+			return refused("no other complete copy is there of: %s. Bring the old disk back, or give them up with "+
+				"--force", strings.Join(gone, ", "))
+		}
+		lost, next.Disks, next.Volumes = gone, changed.Disks, changed.Volumes
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	m := &v1.ReplaceDiskResponse{Disk: s.diskInfo(ctx, g, q.Disk), Lost: lost}
+	if d := diskByID(g.Config(), old.Id); d.GetLeaving() {
+		m.Former = d.Name
+	}
+	return m, nil
+}

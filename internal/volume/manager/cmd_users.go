@@ -1,0 +1,213 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// SetUser: the group's master alone decides who uses a volume, and how (R 10.18).
+func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) (*v1.SetVolumeUserResponse, error) {
+	asked := q.GetUser()
+	u := &recordpb.User{Node: asked.GetNode(), Shared: asked.GetShared(), ReadOnly: asked.GetReadOnly()}
+	g, _, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	if !g.Shared() || memberOf(s.cluster.view, u.Node) == nil && !q.Remove {
+		return nil, passing{refused("volume %s is no volume of the cluster, or node %q is no member: holdfast "+
+			"volume cluster show", q.Volume, u.Node)}
+	}
+	_, err = s.change(ctx, q.Volume, "user "+u.Node, false,
+		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			view := s.cluster.view
+			others := slices.DeleteFunc(slices.Clone(v.Users), func(x *recordpb.User) bool {
+				return x.Node == u.Node || memberOf(view, x.Node) == nil
+			})
+			if q.Remove {
+				v.Users = others
+				return v, nil
+			}
+			switch {
+			case v.Stopped || !startable(v):
+				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
+			case v.Attached:
+				return nil, refused("volume %s is attached wherever its group is imported: holdfast volume detach "+
+					"%s first",
+					q.Volume, q.Volume)
+			}
+			// What it holds back for itself would go over what others write.
+			if x := userOf(v, u.Node); x != nil && modeOf(x) != modeOf(u) {
+				return nil, refused("node %s has volume %s for %s: detach it there first (holdfast volume detach %s "+
+					"--here)", u.Node, q.Volume, modeOf(x), q.Volume)
+			}
+			for _, x := range others {
+				if !agree(x, u) {
+					return nil, refused("node %s has volume %s for %s, which leaves no room for %s: detach it there "+
+						"first (holdfast volume detach %s --here)", x.Node, q.Volume, modeOf(x), modeOf(u), q.Volume)
+				}
+			}
+			v.Users = slices.SortedFunc(slices.Values(append(others, u)), func(a, b *recordpb.User) int {
+				return strings.Compare(a.Node, b.Node)
+			})
+			return v, nil
+		})
+	return &v1.SetVolumeUserResponse{}, err
+}
+
+// agree says whether two nodes may use a volume at once, as the field's activation modes do (10.18).
+func agree(a, b *recordpb.User) bool {
+	return a.Shared == b.Shared && (a.Shared || a.ReadOnly && b.ReadOnly) ||
+		a.Shared && a.ReadOnly || b.Shared && b.ReadOnly
+}
+
+// modeOf a user in the field's words.
+func modeOf(u *recordpb.User) string {
+	switch {
+	case u.Shared && u.ReadOnly:
+		return "shared reading"
+	case u.Shared:
+		return "shared writing"
+	case u.ReadOnly:
+		return "reading alone"
+	}
+	return "exclusive writing"
+}
+
+// attachHere makes a block device on this node of a volume that another one may serve.
+func (s volumeService) attachHere(ctx context.Context, q *v1.AttachVolumeRequest) (*v1.AttachVolumeResponse, error) {
+	c := s.cluster
+	g, v, err := c.findShared(ctx, q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.tellMaster(ctx, g, v, &v1.VolumeUser{Shared: q.Shared, ReadOnly: q.ReadOnly}, false); err != nil {
+		return nil, err
+	}
+	late := c.follow(ctx)
+	state, err := s.iod.state(ctx)
+	if e := presented(state, hereID(v.Id), s.linkOf(g.Config, v)); e != nil {
+		return &v1.AttachVolumeResponse{Device: e.Address, Kind: e.Kind}, nil
+	}
+	return nil, passing{refused("volume %s/%s is this node's to use, and has no block device yet: %v",
+		g.Config.Name, v.Name, cmp.Or(late, err, errors.New("this node has not read the master's record")))}
+}
+
+// tellMaster of a volume's group how this node uses the volume. A group that has none is taken.
+func (c *cluster) tellMaster(
+	ctx context.Context, g *session.SharedGroup, v *recordpb.Volume, u *v1.VolumeUser, remove bool,
+) error {
+	u.Node = c.Node()
+	q := &v1.SetVolumeUserRequest{Volume: g.Config.Name + "/" + v.Name, User: u, Remove: remove}
+	if master := c.otherMaster(g); master != nil {
+		_, err := c.ship(ctx, master, q, iodPatience)
+		if KindOf(err) != NotFound {
+			return err
+		}
+		// It lacks the volume or the group. Only the second is a reason to take the group.
+		_, err = c.ship(ctx, master, &v1.ListVolumeSetsRequest{Group: g.Config.Name}, iodPatience)
+		if KindOf(err) != NotFound {
+			return stale("volume %s has changed meanwhile: try again", q.Volume)
+		}
+	}
+	if !c.view.Lease {
+		return errNoLease
+	}
+	if err := c.m.take(ctx, g.ID, g.Lock, cause{"vold", "node " + u.Node + " uses it"}); err != nil {
+		refusal := refused("no node has disk group %s imported, and this one can't: %v", g.Config.Name, err)
+		if importMayPass(err) {
+			return passing{refusal}
+		}
+		return refusal
+	}
+	_, err := volumeService{c.m}.SetUser(ctx, q)
+	if KindOf(err) == NotFound {
+		return passing{err} // the group has gone again
+	}
+	return err
+}
+
+func (s volumeService) detachHere(ctx context.Context, q *v1.DetachVolumeRequest) error {
+	c := s.cluster
+	defer s.Lock(&c.following)() // the volume would come back before the master knows
+	g, v, err := c.findShared(ctx, q.Volume)
+	if err != nil {
+		return err
+	}
+	id := [][]byte{hereID(v.Id)}
+	if q.Force {
+		err = s.iod.revoke(ctx, id)
+	} else if err = s.iod.remove(ctx, id, false); err == nil {
+		err = s.iod.closeDisks(ctx, id)
+	}
+	if err != nil || c.view.Stopping { // the master dismisses a node that has left
+		return err
+	}
+	return c.tellMaster(ctx, g, v, &v1.VolumeUser{}, true)
+}
+
+// findShared volume by "GROUP/VOLUME", or by its name where only one shared group has it.
+func (c *cluster) findShared(ctx context.Context, name string) (*session.SharedGroup, *recordpb.Volume, error) {
+	groups, err := c.sharedGroups(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	group, volume, full := strings.Cut(name, "/")
+	if !full {
+		volume = name
+	}
+	var in *session.SharedGroup
+	var found *recordpb.Volume
+	for _, g := range groups {
+		if v := layout.Find(g.Config, volume); v != nil && (!full || g.Config.Name == group) {
+			if in != nil {
+				return nil, nil, refused("several groups have a volume %s: write GROUP/%s", name, name)
+			}
+			in, found = g, v
+		}
+	}
+	if in == nil {
+		return nil, nil, notFound("the cluster has no volume %s; holdfast volume cluster show has all", name)
+	}
+	return in, found, nil
+}
+
+func (s groupService) ShowCluster(
+	ctx context.Context, _ *v1.ShowVolumeClusterRequest,
+) (*v1.ShowVolumeClusterResponse, error) {
+	view := s.cluster.view
+	m := &v1.ShowVolumeClusterResponse{Cluster: view.GetCluster(), Epoch: view.GetEpoch(), Node: view.GetNode()}
+	if view == nil {
+		return m, nil
+	}
+	for _, x := range view.Members {
+		m.Nodes = append(m.Nodes, x.Node)
+	}
+	groups, err := s.cluster.sharedGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	state := s.look(ctx).state
+	for _, g := range groups {
+		x := &v1.SharedGroup{
+			Name: g.Config.Name, Id: g.ID.String(), Master: s.cluster.master(g).GetNode(), Epoch: g.Config.Epoch,
+		}
+		for _, v := range g.Config.Volumes {
+			one := &v1.SharedVolume{Name: v.Name, Size: v.Length, Users: usersOf(v)}
+			if link := s.linkOf(g.Config, v); presented(state, hereID(v.Id), link) != nil ||
+				holds(state.GetLeft(), hereID(v.Id)) {
+				one.Device = link
+			}
+			x.Volumes = append(x.Volumes, one)
+		}
+		m.Groups = append(m.Groups, x)
+	}
+	return m, nil
+}

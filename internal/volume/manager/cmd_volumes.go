@@ -1,0 +1,435 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+func (s volumeService) List(ctx context.Context, q *v1.ListVolumesRequest) (*v1.ListVolumesResponse, error) {
+	if q.Group == "" {
+		here := s.volumeInfos(ctx, s.imported()...)
+		return &v1.ListVolumesResponse{Volumes: append(here, s.cluster.volumesElsewhere(ctx)...)}, nil
+	}
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.ListVolumesResponse{Volumes: s.volumeInfos(ctx, g)}, nil
+}
+
+func (s volumeService) Show(ctx context.Context, q *v1.ShowVolumeRequest) (*v1.ShowVolumeResponse, error) {
+	g, v, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.ShowVolumeResponse{Volume: s.info(ctx, g, v.Name)}, nil
+}
+
+func rulesOf(r *v1.VolumeRules) *recordpb.Rules {
+	return &recordpb.Rules{
+		Layout: r.GetLayout(), Mirrors: r.GetMirrors(), Columns: r.GetColumns(), StripeUnit: r.GetStripeUnit(),
+		Disks: r.GetDisks(), Apart: r.GetApart(),
+	}
+}
+
+// without the disks that are missing: nothing new is put there, but for a volume that they have a part of.
+func (g *group) without(c *recordpb.Group, v *recordpb.Volume) *recordpb.Group {
+	c = proto.CloneOf(c)
+	for _, d := range c.Disks {
+		d.Removed = d.Removed || g.missing(d.Id) && (v == nil || !layout.UsesDisk(v, d.Id))
+	}
+	return c
+}
+
+func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*v1.CreateVolumeResponse, error) {
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	spec := layout.Spec{
+		Name: q.Name, Length: q.Size, Rules: rulesOf(q.Rules), NoChecksums: q.NoChecksums, ReadPolicy: q.ReadPolicy,
+		Comment: q.Comment, Tags: q.Tags,
+	}
+	create := func(next *recordpb.Group) (*recordpb.Volume, error) {
+		next = g.without(next, nil)
+		if spec.Length == 0 {
+			most, err := layout.Largest(next, spec.Rules, !spec.NoChecksums)
+			if err != nil {
+				return nil, err
+			}
+			if most == 0 {
+				return nil, refused("group %s has no room for such a volume; holdfast dg show %s says what is free",
+					next.Name, next.Name)
+			}
+			spec.Length = most
+		}
+		v, err := layout.Create(next, spec, s.newID)
+		if err == nil {
+			err = cmp.Or(prefers(v, spec.ReadPolicy), words(spec.Comment, spec.Tags))
+		}
+		return v, err
+	}
+	if q.DryRun {
+		c := g.Config()
+		v, err := create(c)
+		if err != nil {
+			return nil, err
+		}
+		info := describe(c, v, nil)
+		info.Conditions = []string{"nothing was made: --dry-run"}
+		return &v1.CreateVolumeResponse{Volume: info}, nil
+	}
+	err = g.edit(ctx, byCaller(ctx, "volume create "+spec.Name), false, func(next *recordpb.Group) error {
+		v, err := create(next)
+		if err != nil {
+			return err
+		}
+		next.Volumes = append(next.Volumes, v)
+		return g.blank(ctx, next, nil, v)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.CreateVolumeResponse{Volume: s.info(ctx, g, spec.Name)}, nil
+}
+
+func (s volumeService) Largest(_ context.Context, q *v1.LargestVolumeRequest) (*v1.LargestVolumeResponse, error) {
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	most, err := layout.Largest(g.without(g.Config(), nil), rulesOf(q.Rules), !q.NoChecksums)
+	return &v1.LargestVolumeResponse{Size: most}, err
+}
+
+// A volumeEdit gets a volume in a copy of the records, and returns what takes its place.
+type volumeEdit func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error)
+
+// change one volume.
+func (s volumeService) change(
+	ctx context.Context, name, action string, force bool, f volumeEdit,
+) (*v1.VolumeInfo, error) {
+	g, v, err := s.find(name)
+	if err != nil {
+		return nil, err
+	}
+	now := v.Name
+	err = g.edit(ctx, byCaller(ctx, "volume "+action+" "+v.Name), force, func(next *recordpb.Group) error {
+		i := slices.IndexFunc(next.Volumes, func(x *recordpb.Volume) bool { return string(x.Id) == string(v.Id) })
+		if i < 0 {
+			return notFound("volume %s was deleted meanwhile", name)
+		}
+		changed, err := f(next, next.Volumes[i])
+		if err != nil {
+			return err
+		}
+		if changed == nil {
+			next.Volumes = slices.Delete(next.Volumes, i, i+1)
+			return nil
+		}
+		next.Volumes[i], now = changed, changed.Name
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.info(ctx, g, now), nil
+}
+
+func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*v1.DeleteVolumeResponse, error) {
+	_, err := s.change(ctx, q.Volume, "delete", q.Force,
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			for _, set := range next.VolumeSets {
+				if slices.Contains(set.Volumes, v.Name) {
+					return nil, refused("volume %s belongs to volume set %s: take it out first", v.Name, set.Name)
+				}
+			}
+			endScrub(next, v.Name)
+			return nil, nil
+		})
+	return &v1.DeleteVolumeResponse{}, err
+}
+
+func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1.StartVolumeResponse, error) {
+	g, _, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	info, err := s.change(ctx, q.Volume, "start", false,
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			return v, g.startVolume(next, v, q.Force)
+		})
+	return &v1.StartVolumeResponse{Volume: info}, err
+}
+
+// startVolume: each of its parts needs a complete copy whose disks are here; force makes one where there is none.
+func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool) error {
+	v.Stopped = false
+	away := func(p *recordpb.Plex) bool { return g.away(next, p) != "" }
+	for _, part := range layout.Parts(v) {
+		switch {
+		case slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.State == plexActive && !away(p) }):
+		case !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return !away(p) }):
+			return refused("the disks of volume %s are missing: %s; holdfast disk list shows where they were",
+				v.Name, g.away(next, part.Plexes[0]))
+		case !force:
+			return refused("volume %s has no complete copy here: what there is may lack writes that were confirmed. "+
+				"Bring back the disks that are missing (holdfast disk list), or take what there is with --force",
+				v.Name)
+		default:
+			takeNewest(part, away)
+		}
+	}
+	return nil
+}
+
+// takeNewest copy for complete: the one that went out of service last is not known, so one that was returning goes
+// first, then one with an error, then one whose disk was missing. What the others have beyond it is given up: they lack
+// everything.
+func takeNewest(part *recordpb.Volume, away func(*recordpb.Plex) bool) {
+	order := []recordpb.PlexState{plexActive, plexReturning, plexIOFail,
+		plexStale, plexOffline, plexTemp}
+	best := slices.MinFunc(slices.DeleteFunc(slices.Clone(part.Plexes), away), func(a, b *recordpb.Plex) int {
+		return slices.Index(order, a.State) - slices.Index(order, b.State)
+	})
+	best.State, best.Reason, best.BeginAgain = plexActive, "", false
+	for _, p := range part.Plexes {
+		const reason = "the volume was started by force from another copy"
+		switch {
+		case p == best:
+		case away(p) && inUse(p.State):
+			p.State, p.Reason, p.BeginAgain = plexStale, reason, true
+		case away(p), p.State == plexOffline:
+			p.BeginAgain = true
+		default:
+			p.State, p.Reason, p.BeginAgain = plexTemp, reason, false
+		}
+	}
+}
+
+func (s volumeService) Stop(ctx context.Context, q *v1.StopVolumeRequest) (*v1.StopVolumeResponse, error) {
+	_, err := s.change(ctx, q.Volume, "stop", q.Force,
+		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			v.Stopped = true
+			return v, nil
+		})
+	return &v1.StopVolumeResponse{}, err
+}
+
+func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*v1.ResizeVolumeResponse, error) {
+	g, _, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	info, err := s.change(ctx, q.Volume, "resize", false,
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			changed, err := layout.Resize(g.without(next, v), v.Name, q.Size)
+			if err == nil && changed.Length < v.Length && !q.Force {
+				return nil, refused("volume %s would shrink from %s to %s, and what lies behind is lost: shrink the "+
+					"file system first, then repeat this with --force", v.Name, layout.Bytes(v.Length),
+					layout.Bytes(changed.Length))
+			}
+			if err != nil {
+				return nil, err
+			}
+			return changed, g.blank(ctx, next, v, changed)
+		})
+	return &v1.ResizeVolumeResponse{Volume: info}, err
+}
+
+func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.SetVolumeResponse, error) {
+	info, err := s.change(ctx, q.Volume, "set", false,
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			if q.NewName != nil {
+				if layout.Find(next, *q.NewName) != nil {
+					return nil, refused("group %s has a volume %s already", next.Name, *q.NewName)
+				}
+				if v.Attached || len(v.Users) > 0 {
+					return nil, refused("volume %s has a block device by its old name: holdfast volume detach %s/%s "+
+						"first",
+						v.Name, next.Name, v.Name)
+				}
+				for _, set := range next.VolumeSets {
+					if i := slices.Index(set.Volumes, v.Name); i >= 0 {
+						set.Volumes[i] = *q.NewName
+					}
+				}
+				if t := scrubOf(next, v.Name); t != nil {
+					t.Volume = *q.NewName
+				}
+				v.Name = *q.NewName
+			}
+			if err := words(q.GetComment(), q.Tags); err != nil {
+				return nil, err
+			}
+			if q.Comment != nil {
+				v.Comment = *q.Comment
+			}
+			if q.ReadPolicy != nil {
+				if err := prefers(v, *q.ReadPolicy); err != nil {
+					return nil, err
+				}
+				v.ReadPolicy = *q.ReadPolicy
+			}
+			if q.ReadOnly != nil {
+				v.ReadOnly = *q.ReadOnly
+			}
+			if q.CopyRate != nil {
+				v.CopyRate = *q.CopyRate
+			}
+			if err := limit(v, q); err != nil {
+				return nil, err
+			}
+			for k, value := range q.Tags {
+				if v.Tags == nil {
+					v.Tags = map[string]string{}
+				}
+				if v.Tags[k] = value; value == "" {
+					delete(v.Tags, k)
+				}
+			}
+			return v, nil
+		})
+	return &v1.SetVolumeResponse{Volume: info}, err
+}
+
+// prefers says whether a read policy is one that the volume can have: a copy that it names is there.
+func prefers(v *recordpb.Volume, policy string) error {
+	p, number, err := layout.ReadPolicy(policy)
+	if err != nil || p != tablepb.ReadPolicy_READ_POLICY_PREFER {
+		return err
+	}
+	for _, part := range layout.Parts(v) {
+		if slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.Number == number }) {
+			return nil
+		}
+	}
+	return invalid("read policy %s: volume %s has no plex %d", policy, v.Name, number)
+}
+
+// maxWords is the length of a comment or of a tag's value in bytes: they have their place in each copy of the
+// configuration, and in its history.
+const maxWords = 500
+
+// words that people have for a volume go into tables and onto terminals as they are.
+func words(comment string, tags map[string]string) error {
+	check := func(what, text string) error {
+		if len(text) > maxWords || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			return invalid("%s: one line of printable characters, of %d bytes at most", what, maxWords)
+		}
+		return nil
+	}
+	if err := check("comment", comment); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
+		if err := cmp.Or(layout.CheckName("tag", name), check("tag "+name, tags[name])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// limit what the users of a volume get, as far as the request says.
+func limit(v *recordpb.Volume, q *v1.SetVolumeRequest) error {
+	if q.Iops == nil && q.Bandwidth == nil && q.Burst == nil {
+		return nil
+	}
+	l := v.Limits
+	if l == nil {
+		l = &recordpb.Limits{}
+	}
+	if q.Iops != nil {
+		l.Iops = *q.Iops
+	}
+	if q.Bandwidth != nil {
+		l.Bandwidth = *q.Bandwidth
+	}
+	if q.Burst != nil {
+		l.Burst = q.Burst.AsDuration().Milliseconds()
+	}
+	if l.Iops < 0 || l.Bandwidth < 0 || l.Burst < 0 || l.Burst > time.Hour.Milliseconds() {
+		return refused("limits are 0 (none) or more, and a burst lasts an hour at most")
+	}
+	if v.Limits = l; l.Iops == 0 && l.Bandwidth == 0 {
+		v.Limits = nil
+	}
+	return nil
+}
+
+func (s volumeService) AddMirror(ctx context.Context, q *v1.AddMirrorRequest) (*v1.AddMirrorResponse, error) {
+	g, _, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	info, err := s.change(ctx, q.Volume, "add mirror", false,
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			return layout.AddMirror(g.without(next, v), v.Name, q.Disks, q.Apart)
+		})
+	return &v1.AddMirrorResponse{Volume: info}, err
+}
+
+func (s volumeService) RemoveMirror(ctx context.Context, q *v1.RemoveMirrorRequest) (*v1.RemoveMirrorResponse, error) {
+	info, err := s.change(ctx, q.Volume, "remove mirror", false,
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			return layout.RemoveMirror(next, v.Name, q.Plex)
+		})
+	return &v1.RemoveMirrorResponse{Volume: info}, err
+}
+
+func (s volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.SetPlexResponse, error) {
+	g, _, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	info, err := s.change(ctx, q.Volume, "set plex", false,
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			found := false
+			for _, part := range layout.Parts(v) {
+				for _, p := range part.Plexes {
+					if p.Number != q.Plex {
+						continue
+					}
+					found = true
+					if err := setPlex(part, p, q.Online); err != nil {
+						return nil, err
+					}
+					if name := g.away(next, p); name != "" {
+						fail(p, plexStale, missingDisk(name))
+					}
+				}
+			}
+			if !found {
+				return nil, notFound("volume %s has no plex %d; holdfast volume show %s lists them",
+					v.Name, q.Plex, q.Volume)
+			}
+			return v, nil
+		})
+	return &v1.SetPlexResponse{Volume: info}, err
+}
+
+func setPlex(part *recordpb.Volume, p *recordpb.Plex, online bool) error {
+	switch {
+	case online && inUse(p.State):
+		p.MapFailed = false // it is tried again
+	case online:
+		comesBack(p)
+	case p.State == plexActive && !otherActive(part, p):
+		return refused("plex %d is the last complete copy of %s: it stays in service", p.Number, part.Name)
+	default:
+		p.State, p.Reason = plexOffline, "taken out by hand"
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// patience is how long a command without a deadline waits for a cause that can pass: V8.
+const patience = 5 * time.Second
+
+// A Caller asks for a command.
+type Caller struct {
+	// Name is for histories.
+	Name string
+	// Peer: another node asks. Local: the command is not to be shipped to another node.
+	Peer, Local bool
+	// Within this time the caller needs the answer; 0: it has no deadline.
+	Within time.Duration
+}
+
+// request is the caller of a command that is under way, and when its patience ends.
+type request struct {
+	Caller
+	until time.Duration
+}
+
+type requestKey struct{}
+
+func requestOf(ctx context.Context) request {
+	r, _ := ctx.Value(requestKey{}).(request)
+	return r
+}
+
+func byCaller(ctx context.Context, action string) cause {
+	return cause{cmp.Or(requestOf(ctx).Name, "root"), action}
+}
+
+// The services of the API.
+type (
+	diskService   struct{ *Manager }
+	groupService  struct{ *Manager }
+	volumeService struct{ *Manager }
+	taskService   struct{ *Manager }
+)
+
+// A command carries out requests of one type.
+type command struct {
+	takes func(q proto.Message) bool
+	run   func(ctx context.Context, q proto.Message) (proto.Message, error)
+	// repeatable: doing it twice is as doing it once.
+	repeatable bool
+}
+
+func once[Q, R proto.Message](run func(context.Context, Q) (R, error)) command {
+	return command{
+		takes: func(q proto.Message) bool { _, ok := q.(Q); return ok },
+		run:   func(ctx context.Context, q proto.Message) (proto.Message, error) { return run(ctx, q.(Q)) },
+	}
+}
+
+func repeatable[Q, R proto.Message](run func(context.Context, Q) (R, error)) command {
+	c := once(run)
+	c.repeatable = true
+	return c
+}
+
+func (m *Manager) commands() []command {
+	d, g, v, t := diskService{m}, groupService{m}, volumeService{m}, taskService{m}
+	return []command{
+		repeatable(d.List), once(d.Init), once(d.Clear), once(d.Identify), once(d.Share),
+
+		repeatable(g.List), repeatable(g.Show), repeatable(g.History), repeatable(g.ShowCluster), repeatable(g.Set),
+		once(g.Create), once(g.Import), once(g.Deport), once(g.Destroy), once(g.Rename), once(g.SetMaster),
+		once(g.AddDisk), once(g.RemoveDisk), once(g.ReplaceDisk), once(g.SetDisk),
+
+		repeatable(v.List), repeatable(v.Show), repeatable(v.Largest), repeatable(v.Start), repeatable(v.Stop),
+		repeatable(v.Attach), repeatable(v.Detach), repeatable(v.SetUser), repeatable(v.SetPlex),
+		repeatable(v.Resize), repeatable(v.Scrub), repeatable(v.ListSets), repeatable(v.RunSet),
+		once(v.Create), once(v.Delete), once(v.Set), once(v.AddMirror), once(v.RemoveMirror), once(v.Export),
+		once(v.Unexport), once(v.ChangeSet),
+
+		repeatable(t.List), once(t.Set),
+	}
+}
+
+// Do a request of the services in api/holdfast/v1/volumes.proto, in the calling fiber.
+func (m *Manager) Do(ctx context.Context, from Caller, q proto.Message) (answer proto.Message, err error) {
+	all := m.commands()
+	i := slices.IndexFunc(all, func(c command) bool { return c.takes(q) })
+	if i < 0 {
+		return nil, invalid("%s is no command of the volume manager", proto.MessageName(q))
+	}
+	wait := patience
+	switch {
+	case from.Within > 0:
+		wait = from.Within - time.Second
+	case isHere(q):
+		wait = iodPatience // it may have to see a new master chosen
+	}
+	ctx = context.WithValue(ctx, requestKey{}, request{from, m.Now() + wait})
+	m.settle(ctx, q)
+	route := func() error {
+		answer, err = m.route(ctx, q, all[i])
+		return err
+	}
+	if all[i].repeatable {
+		err = m.patiently(ctx, route)
+	} else {
+		err = route()
+	}
+	switch {
+	case err == nil:
+		return answer, nil
+	case from.Peer && passes(err):
+		return nil, stale("%v", forCaller(err))
+	}
+	return nil, forCaller(err)
+}
+
+// isHere: the request is about this node's own use of a volume, whichever node serves it.
+func isHere(q proto.Message) bool {
+	here, ok := q.(interface{ GetHere() bool })
+	return ok && here.GetHere()
+}
+
+// settle: a vold that has just started hears of its cluster in a moment, and then has the groups again that the one
+// before it had. Commands wait for both. What is taken down does not wait for the groups: they need a lease.
+func (m *Manager) settle(ctx context.Context, q proto.Message) {
+	name, until := aim(q), requestOf(ctx).until
+	if m.InCluster && m.lookup(name) == nil {
+		m.Within(ctx, min(until, m.began+patience)-m.Now(), func() bool { return m.surveyed })
+	}
+	if deport, _ := q.(*v1.DeportDiskGroupRequest); name != "" && !isHere(q) && !deport.GetForce() {
+		m.Within(ctx, until-m.Now(), func() bool { return m.awaits(name) == nil })
+	}
+}
+
+// patiently repeats try while its error can pass and the caller has time: V8. Another node repeats by itself, as it
+// may have to ask a third one by then.
+func (m *Manager) patiently(ctx context.Context, try func() error) error {
+	r := requestOf(ctx)
+	for pause := retryFirst; ; pause = min(2*pause, retryMost/2) {
+		if err := try(); !passes(err) || r.Peer || m.Now()+pause > r.until || !m.Sleep(ctx, pause) {
+			return err
+		}
+	}
+}

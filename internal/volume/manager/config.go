@@ -1,0 +1,112 @@
+package manager
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+)
+
+// Config is all that a manager has of the world. Methods of its parts may make the calling fiber wait; those with a
+// context return when it ends.
+type Config struct {
+	session.Env
+	Host diskgroup.Host
+	// InCluster: the machine is a node, so a view is to be expected.
+	InCluster bool
+	// Shared are the paths of the disks that other nodes may use.
+	Shared []string
+	// StateDir has the node's certificate, RunDir the sockets of volumes, DeviceDir the links of block devices.
+	StateDir, RunDir, DeviceDir string
+
+	Machine Machine
+	Tools   Tools
+	Iod     Iod
+	// Monitor is clusterd's MonitorService.
+	Monitor Service
+	Peers   Peers
+	// Event reports to the cluster what people should act on. Package eventcode lists the codes.
+	Event func(code, message string)
+}
+
+// A Service answers a request of its protocol. Its errors are of type [*Error].
+type Service interface {
+	Call(ctx context.Context, q proto.Message) (proto.Message, error)
+}
+
+// Iod is the data path of this machine.
+type Iod interface {
+	Service
+	// Waiting returns the events that wait for a decision now.
+	Waiting(ctx context.Context) ([]*iodpb.Event, error)
+	// Zero all of the volume that is exported at a socket.
+	Zero(ctx context.Context, socket string) error
+}
+
+// Peers are the other nodes of the cluster.
+type Peers interface {
+	// Admit commands from the members of a view, and from nobody else.
+	Admit(view *v1.ClusterView) error
+	// Manager of a node, asked in the name of a person.
+	Manager(node *v1.ClusterMember, caller string) Service
+	// DiskAddresses are where a node serves its disks and volumes.
+	DiskAddresses(node *v1.ClusterMember) []string
+	// Disks that a node shares.
+	Disks(ctx context.Context, node *v1.ClusterMember) ([]remote.Listed, error)
+	// Open one of them by a name of package remote.
+	Open(ctx context.Context, node *v1.ClusterMember, name string) (session.Medium, error)
+}
+
+// Machine is the one that the manager runs on.
+type Machine interface {
+	session.Devices
+	// Changed reports whether devices have come or gone since the last call.
+	Changed() bool
+	// Resolve the symbolic links in a path, if it exists.
+	Resolve(path string) string
+	// KeepShared stores Config.Shared for the next manager.
+	KeepShared(paths []string) error
+	// CountUsers of the block devices among the exports of volumes.
+	CountUsers(volumes []*v1.VolumeInfo)
+	// Shield is that of [session.Cluster]. Reserve then keeps other nodes away from a disk to which they have
+	// cables of their own, and Unreserve ends that.
+	Shield(path string, disk ondisk.ID, several bool) error
+	Reserve(cluster ondisk.ID, path string, disk ondisk.ID) error
+	Unreserve(cluster ondisk.ID, path string, disk ondisk.ID)
+}
+
+// Tools are for commands on devices and files that belong to no imported group.
+type Tools interface {
+	// Init makes a disk of a device. If create is not 0 it first makes a file of that size. private is how many
+	// bytes the disk keeps for records; 0: what its size suggests.
+	Init(path string, force bool, create, private int64) (*session.Device, error)
+	Clear(path string, force bool) error
+	Identify(path string) (*session.Device, error)
+	// Remember paths that scans do not find by themselves, or forget them.
+	Remember(paths []string, known bool) error
+	Remembers(path string) bool
+	// Saved configurations of a group, oldest first.
+	Saved(group ondisk.ID) []*recordpb.Group
+}
+
+// ask a service for an answer of type R.
+func ask[R proto.Message](ctx context.Context, s Service, q proto.Message) (none R, _ error) {
+	r, err := s.Call(ctx, q)
+	if err != nil {
+		return none, err
+	}
+	return r.(R), nil
+}
+
+// tell a service something whose answer is empty.
+func tell(ctx context.Context, s Service, q proto.Message) error {
+	_, err := s.Call(ctx, q)
+	return err
+}

@@ -1,0 +1,25 @@
+// Package manager is what vold decides: which disk groups this node imports, what iod serves of them, which copies
+// are in service, and what people are shown. It runs in fibers (package fiber), reads no clock and opens nothing:
+// its [Config] does that. vold and the simulator of volumes run the same code, commands included.
+//
+// News only wakes the manager. It then asks iod, the disks and the cluster how things stand, and acts on the
+// difference to what was decided. So news that comes early, twice or never changes no outcome.
+//
+//	V1   A change holds the I/O that it touches, is decided on the disks, and only then takes effect: prepare at iod,
+//	     commit, resume. What is not decided leaves nothing behind.
+//	V2   A group has one change at a time. A command first gives iod what earlier changes have decided.
+//	V3   vold keeps nothing that disks and iod do not have. It may be killed at any moment, and I/O does not notice.
+//	V4   A write that a copy has missed waits in iod until the loss is on the disks, however long vold takes.
+//	V5   Nothing is dropped. iod keeps what waits for a decision, and each pass over a group asks for all of it.
+//	V6   The newest counts: views by epoch, records by version and generation, open disks by iod's life.
+//	V7   Every call has a time limit. What is still owed is tried again for ever, and reported.
+//	V8   What can pass is waited for: until a second before the caller's deadline, or for 5 s without one.
+//	V9   A volume is healthy only if iod serves the decided table, every plex is ACTIVE and lacks nothing, and
+//	     nothing waits for a decision.
+//	V10  A copy gains by proof only. It returns while iod serves its mirror without it, after its disk has taken a
+//	     write, and becomes ACTIVE when iod reports it complete. An ACTIVE copy that lacks data is RETURNING.
+//	V11  Blame comes last. A plex that fails becomes STALE. Its disk is failing when it has answered with errors
+//	     three times, and was there all the time.
+//	V12  The end of the lease ends all shared groups here, and all use of other nodes' volumes.
+//	V13  A bad disk is alone. No decision that I/O waits for waits for a disk to be scanned or opened.
+package manager

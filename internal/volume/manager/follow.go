@@ -1,0 +1,211 @@
+package manager
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+const (
+	// turnToTake is how long each node that uses a group without a master leaves it to those before it in the
+	// alphabet to import it.
+	turnToTake = 2 * time.Second
+	// followed stands before the names of volumes that iod reaches through their master.
+	followed = "cluster:"
+)
+
+// keepFollowing the cluster's records.
+func (c *cluster) keepFollowing() {
+	m := c.m
+	keep(m.life, m, lookEvery, func() [2]uint64 { return [2]uint64{c.news, m.iod.life} }, func() error {
+		return m.report(c.follow(m.life), "volumes of other nodes can't be followed yet")
+	})
+}
+
+// follow has iod reach the volumes that this node uses through whichever node has their groups. It ends groups here
+// that the records give to another node, and takes those that are used and have lost their master.
+func (c *cluster) follow(ctx context.Context) error {
+	m := c.m
+	defer m.Lock(&c.following)()
+	if c.ID().IsZero() {
+		return nil
+	}
+	state, err := m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	groups, err := m.set.Shared(ctx)
+	stopping := c.view.Stopping // V12
+	if err != nil && !stopping {
+		return err
+	}
+	if err == nil {
+		m.await(groups)
+	}
+	faults := []error{err}
+	wanted := map[string]bool{}
+	var gone [][]byte
+	for _, g := range groups {
+		master := c.place(g, state)
+		var used []*recordpb.Volume
+		for _, v := range g.Config.Volumes {
+			id := hereID(v.Id)
+			switch {
+			case !stopping && volumeState(state, id).GetTable().GetGeneration() > g.Config.Generation:
+				wanted[string(id)] = true // V6
+			case !stopping && userOf(v, c.Node()) != nil:
+				wanted[string(id)], used = true, append(used, v)
+			case holds(state.Left, id):
+				gone = append(gone, id)
+			}
+		}
+		if master != nil { // without one their requests wait
+			fiber.Each(m.Scheduler, used, presentAtOnce, func(v *recordpb.Volume) {
+				err := c.use(ctx, g, v, master, state)
+				faults = append(faults, err)
+			})
+		}
+	}
+	var dropped [][]byte
+	for _, d := range state.Disks {
+		if name, ok := strings.CutPrefix(d.Path, followed); ok && !wanted[string(d.Id)] {
+			m.Log.Warn("a volume is no longer this node's to use: its requests fail", "volume", name)
+			dropped = append(dropped, d.Id)
+		}
+	}
+	return errors.Join(append(faults, m.iod.revoke(ctx, dropped), m.iod.remove(ctx, gone, true))...)
+}
+
+// place compares the record of a group with what this node has of it, and returns the node that serves it.
+func (c *cluster) place(g *session.SharedGroup, state *iodpb.StateResponse) *v1.ClusterMember {
+	m, master := c.m, c.master(g)
+	switch own := m.lookup(g.ID.String()); {
+	case own != nil:
+		if g.Lock.GetEpoch() > own.Config().Epoch && own.Shared() {
+			m.Go(func() { own.giveWay(fmt.Errorf("%w: host %s", diskgroup.ErrTaken, g.Lock.GetHostName())) })
+		}
+	case m.awaits(g.ID.String()) != nil:
+	default:
+		if serves(state, g.Config) {
+			m.Go(func() { _ = m.disown(m.life, g.ID, g.Config) })
+		}
+		// A lock that names this node is from before its restart. The others do not know.
+		if master = c.otherMaster(g); master == nil {
+			c.stepIn(g)
+			return nil
+		}
+	}
+	delete(c.orphans, g.ID)
+	return master
+}
+
+// use a volume through its master: as a block device, and on a socket for root.
+func (c *cluster) use(
+	ctx context.Context, g *session.SharedGroup, v *recordpb.Volume, master *v1.ClusterMember,
+	state *iodpb.StateResponse,
+) error {
+	m, u := c.m, userOf(v, c.Node())
+	id, name := hereID(v.Id), g.Config.Name+"/"+v.Name
+	live := volumeState(state, id)
+	if live == nil && !c.view.Lease {
+		return nil // iod would end it again
+	}
+	served, err := layout.Table(g.Config, v)
+	if err != nil {
+		return err
+	}
+	readOnly := u.ReadOnly || v.ReadOnly
+	way := &iodpb.Disk{Id: id, Path: followed + name, Way: &iodpb.Way{
+		Volume: v.Id, Epoch: g.Config.Epoch, Size: v.Length, BlockSize: served.BlockSize, ReadOnly: readOnly,
+		Shared: u.Shared,
+	}}
+	if master.Node != c.Node() {
+		way.Addresses = m.Peers.DiskAddresses(master)
+	}
+	c.awaitIntroduction(ctx)
+	if err := m.iod.open(ctx, way); err != nil {
+		return fmt.Errorf("volume %s: %w", name, err)
+	}
+	t := &tablepb.Table{
+		Volume: id, Name: name, Generation: g.Config.Generation, BlockSize: served.BlockSize, ReadOnly: readOnly,
+		Root: &tablepb.Target{Length: v.Length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id}}},
+	}
+	if live == nil || !same(live.Table, t) {
+		if err := m.iod.load(ctx, t); err != nil {
+			return err
+		}
+	}
+	if socket := m.socketOf("here", g.Config, v); presented(state, id, socket) == nil {
+		if err := m.iod.exportSocket(ctx, id, socket, readOnly); err != nil {
+			return err
+		}
+	}
+	if link := m.linkOf(g.Config, v); presented(state, id, link) == nil {
+		_, err = m.iod.exportDevice(ctx, id, link, readOnly)
+	}
+	return err
+}
+
+// stepIn as the master of a group that has none, if this node uses it. Several may: each has its turn.
+func (c *cluster) stepIn(g *session.SharedGroup) {
+	var users []string
+	for _, v := range g.Config.Volumes {
+		for _, u := range v.Users {
+			if memberOf(c.view, u.Node) != nil {
+				users = append(users, u.Node)
+			}
+		}
+	}
+	turn := slices.Index(slices.Compact(slices.Sorted(slices.Values(users))), c.Node())
+	switch {
+	case len(users) == 0:
+	case c.master(g) != nil: // this node, as the others believe: they wait for it
+		turn = 1
+	case turn >= 0 && g.Lock.GetState() != recordpb.LockState_LOCK_STATE_HELD:
+		turn++ // it is being handed over, and its next master is on its way
+	}
+	if turn < 0 || !c.view.Lease {
+		delete(c.orphans, g.ID)
+		return
+	}
+	m := c.m
+	if _, known := c.orphans[g.ID]; !known {
+		c.orphans[g.ID] = m.Now()
+	}
+	if wait := c.orphans[g.ID] + time.Duration(turn)*turnToTake - m.Now(); wait > 0 {
+		m.After(wait, func() { c.news++ })
+		return
+	}
+	if c.claiming[g.ID] {
+		return
+	}
+	c.claiming[g.ID] = true
+	m.Go(func() {
+		// This may have to wait, for another import or a slow disk: by then somebody else may have had a turn.
+		err := m.take(m.life, g.ID, g.Lock, cause{"vold", "the node that had it has left the cluster"})
+		if m.report(err, "a shared disk group has no master yet", "group", g.Config.Name) != nil {
+			m.Sleep(m.life, retryMost)
+		}
+		delete(c.claiming, g.ID)
+		c.news++
+	})
+}
+
+// hereID is the identity of what this node's iod makes of another node's volume.
+func hereID(volume []byte) []byte {
+	sum := sha256.Sum256(append([]byte("here"), volume...))
+	return sum[:len(volume)]
+}

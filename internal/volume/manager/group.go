@@ -1,0 +1,203 @@
+package manager
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// A group that is imported here. Its session keeps the records on the disks. Three fibers work for it: one guards its
+// lock, one aligns iod with its records, and one tends its disks. Only the last ever waits for a scan: V13.
+type group struct {
+	*session.Group
+	m *Manager
+	// life ends when the group is given back or given up; its cause says which.
+	life context.Context
+	end  context.CancelCauseFunc
+	// change is held by who changes the group (V2), scrubbing by who starts or ends a scrub.
+	change, scrubbing fiber.Lock
+
+	// disks by identity.
+	disks map[string]*disk
+	// refused devices by path: they are here, and must not be used.
+	refused map[string]error
+	// idle volumes by identity: why iod can't serve them, though it should.
+	idle map[string]string
+	// spoilers are plexes because of which iod has refused a table.
+	spoilers []*iodpb.PlexFailed
+	// aligned is the life of iod that has last got all that it could take.
+	aligned uint64
+	// misaligned and stirred count reasons to align iod, and to look at the disks.
+	misaligned, stirred uint64
+
+	// inherited: a vold before this one had the group, and its block devices should be there.
+	inherited  bool
+	lastOutage outage
+	absences   absences
+	// noteScrubs is when the progress of scrubs is recorded next, retryMaps when maps that have failed are tried.
+	noteScrubs, retryMaps time.Duration
+}
+
+// add a group that was imported. The caller starts it.
+func (m *Manager) add(s *session.Group, scan *session.Scan) *group {
+	g := &group{Group: s, m: m, disks: map[string]*disk{}, absences: absences{}}
+	g.inherited = m.awaits(g.ID().String()) != nil
+	g.life, g.end = context.WithCancelCause(m.life)
+	g.see(scan, g.Config())
+	m.groups = append(m.groups, g)
+	slices.SortFunc(m.groups, func(a, b *group) int { return strings.Compare(a.Config().Name, b.Config().Name) })
+	m.stopAwaiting(g.ID())
+	delete(m.givenUp, g.ID())
+	m.cluster.news++ // this node reaches the group's volumes here from now on
+	m.Go(g.guard)
+	return g
+}
+
+// start to serve a group, and wait for the first try.
+func (g *group) start() {
+	tried := false
+	g.m.Go(func() {
+		news := func() [2]uint64 { return [2]uint64{g.misaligned, g.m.iod.life} }
+		keep(g.life, g.m, time.Minute, news, func() error {
+			defer g.m.Lock(&g.change)()
+			err := g.align(g.life)
+			if tried = true; g.life.Err() != nil {
+				err = nil
+			}
+			return g.m.report(err, "volumes can't be served as decided yet", "group", g.Config().Name)
+		})
+	})
+	g.m.Until(g.life, func() bool { return tried })
+	g.m.Go(g.keepTending)
+}
+
+// drop a group that has ended.
+func (m *Manager) drop(g *group) {
+	m.groups = slices.DeleteFunc(m.groups, func(x *group) bool { return x == g })
+	if g.Shared() {
+		m.givenUp[g.ID()] = true // though its lock may still name this host
+	}
+	m.cluster.news++
+}
+
+// guard the group: whoever has lost it to another host stops writing there at once.
+func (g *group) guard() {
+	lost := func() error {
+		if g.Shared() && g.m.cluster.view.GetStopping() {
+			return errStopping // V12
+		}
+		return g.Taken()
+	}
+	for g.life.Err() == nil {
+		if g.m.Within(g.life, guardEvery, func() bool { return lost() != nil }) {
+			g.giveWay(lost())
+			return
+		}
+		g.Look()
+		g.noticeFailures()
+	}
+}
+
+// giveWay to the host that has taken the group, or may have. Nothing is flushed and nothing is recorded: all of that
+// would go over its data.
+func (g *group) giveWay(why error) {
+	if g.life.Err() != nil {
+		return
+	}
+	m, config := g.m, g.Config()
+	g.end(diskgroup.ErrTaken)
+	m.Log.Error("a disk group is given up: its volumes end here, and what was not flushed is lost",
+		"group", config.Name, "error", why)
+	cut := func() {
+		for {
+			err := m.cutOff(m.life, config)
+			if err == errNoIod { // the next one gets no table of this group
+				err = nil
+			}
+			_ = m.report(err, "the data path has not let go of a group that was taken", "group", config.Name)
+			if err == nil || !m.Sleep(m.life, retryFirst) {
+				return
+			}
+		}
+	}
+	cut()
+	g.Close() // a change that was under way ends now, and may have opened disks again
+	defer m.Lock(&g.change)()
+	cut()
+	m.drop(g)
+}
+
+// cutOff ends all that iod has of a group, and block devices of it that a former iod has left.
+func (m *Manager) cutOff(ctx context.Context, config *recordpb.Group) error {
+	if err := m.iod.revoke(ctx, disksOf(config)); err != nil {
+		return err
+	}
+	state, err := m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	foreign := func(id []byte) bool { return volumeByID(config, id) == nil }
+	return m.iod.remove(ctx, slices.DeleteFunc(state.Left, foreign), true)
+}
+
+// release a group in order. Its volumes are stopped in iod first, which also says whether they are in use. The caller
+// has g.change.
+func (g *group) release(ctx context.Context, force bool, o session.DeportOptions) error {
+	if err := context.Cause(g.life); err != nil {
+		return err
+	}
+	if err := g.stopServing(ctx, force); err != nil {
+		g.restore(ctx)
+		return err
+	}
+	if err := context.Cause(g.life); err != nil {
+		return err
+	}
+	g.end(session.ErrClosed)
+	g.m.drop(g)
+	err := g.Deport(context.WithoutCancel(ctx), o)
+	for _, d := range g.Config().Disks {
+		if path := g.disk(d.Id).path; g.Shared() && path != "" && !session.Remote(path) {
+			g.m.Machine.Unreserve(g.m.cluster.ID(), path, ondisk.IDOf(d.Id))
+		}
+	}
+	return err
+}
+
+func (g *group) stopServing(ctx context.Context, force bool) error {
+	iod, c := g.m.iod, g.Config()
+	state, err := iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	ids := [][]byte{g.blanking()}
+	for _, v := range c.Volumes {
+		if holds(state.Left, v.Id) && !force {
+			return passing{refused("volume %s has a block device that waits for its disks: --force ends it", v.Name)}
+		}
+		if err := iod.unexport(ctx, v.Id, presented(state, v.Id, g.m.linkOf(c, v)), force); err != nil {
+			return err
+		}
+		ids = append(ids, v.Id)
+	}
+	if err := iod.remove(ctx, ids, force); force && KindOf(err) == Lost {
+		g.m.Log.Warn("volumes were stopped by force", "group", c.Name, "error", err)
+	} else if err != nil {
+		return err
+	}
+	for _, d := range g.disks {
+		d.opened = 0
+	}
+	if g.Shared() { // gates keep what is still on its way from the next import, so no disk is waited for
+		return iod.revoke(ctx, disksOf(c))
+	}
+	return iod.closeDisks(ctx, disksOf(c))
+}

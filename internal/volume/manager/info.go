@@ -1,0 +1,293 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// A sight is what iod says at one moment. Its state is nil if iod does not answer.
+type sight struct {
+	state   *iodpb.StateResponse
+	waiting []*iodpb.Event
+}
+
+// look at iod, to show the volumes of some groups. One that has just started first gets their tables: V8.
+func (m *Manager) look(ctx context.Context, groups ...*group) (s sight) {
+	behind := func(g *group) bool { return g.aligned != m.iod.life && g.life.Err() == nil }
+	caughtUp := func() bool { return m.iod.up && !slices.ContainsFunc(groups, behind) }
+	for limit := min(requestOf(ctx).until, m.Now()+iodPatience); ; {
+		if m.Within(ctx, limit-m.Now(), caughtUp); !m.iod.up {
+			return sight{}
+		}
+		life := m.iod.life
+		var err error
+		if s.waiting, err = m.iod.waiting(ctx); err == nil {
+			s.state, err = m.iod.state(ctx)
+		}
+		if err == nil && life == m.iod.life || m.Now() >= limit || !m.Sleep(ctx, retryFirst) {
+			return s
+		}
+	}
+}
+
+// describe a volume by its records and iod's state, without judging it.
+func describe(g *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) *v1.VolumeInfo {
+	info := &v1.VolumeInfo{
+		Group: g.Name, Name: v.Name, Id: hex.EncodeToString(v.Id), Size: v.Length, Layout: v.Rules.GetLayout(),
+		ReadPolicy: cmp.Or(v.ReadPolicy, "select"), Comment: v.Comment, Tags: v.Tags, ReadOnly: v.ReadOnly,
+		Users: usersOf(v),
+	}
+	if l := v.Limits; l != nil {
+		burst := durationpb.New(time.Duration(l.Burst) * time.Millisecond)
+		info.Limits = &v1.VolumeLimits{Iops: l.Iops, Bandwidth: l.Bandwidth, Burst: burst}
+	}
+	for _, e := range live.GetExports() {
+		info.Exports = append(info.Exports,
+			&v1.ExportInfo{Kind: e.Kind, Address: e.Address, Clients: e.Clients, ReadOnly: e.ReadOnly})
+	}
+	for _, part := range layout.Parts(v) {
+		mirror := mirrorState(live, part.Id)
+		info.Checksums = info.Checksums || part.Checksums
+		info.Healed += mirror.GetHealed()
+		info.Lost += mirror.GetLost()
+		for _, p := range part.Plexes {
+			info.Plexes = append(info.Plexes, &v1.PlexInfo{
+				Volume: part.Name, Number: p.Number, State: layout.StateName(p.State), Reason: p.Reason,
+				Disks: diskNames(g, p), Missing: progressOf(mirror, p).GetMissing(),
+			})
+		}
+	}
+	return info
+}
+
+func diskNames(g *recordpb.Group, p *recordpb.Plex) (names []string) {
+	for _, d := range g.Disks {
+		if layout.PlexUses(p, d.Id) {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
+func progressOf(mirror *iodpb.MirrorState, p *recordpb.Plex) *iodpb.PlexProgress {
+	for _, x := range mirror.GetPlexes() {
+		if x.Number == p.Number {
+			return x
+		}
+	}
+	return nil
+}
+
+// A verdict collects what is wrong with a volume.
+type verdict struct {
+	syncing, degraded bool
+	conditions        []string
+}
+
+func (j *verdict) say(format string, args ...any) {
+	j.conditions = append(j.conditions, fmt.Sprintf(format, args...))
+}
+
+// volumeInfo is a volume of this group as people see it: V9.
+func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
+	c, live := g.Config(), volumeState(s.state, v.Id)
+	info := describe(c, v, live)
+	var j verdict
+	var damaged []string
+	for _, part := range layout.Parts(v) {
+		mirror := mirrorState(live, part.Id)
+		j.syncing = j.syncing || mirror.GetRecovering() > 0
+		for _, p := range part.Plexes {
+			g.judgePlex(&j, v, part, p, progressOf(mirror, p))
+		}
+		for _, d := range mirror.GetDamaged() {
+			damaged = append(damaged, fmt.Sprintf("%s: %d bytes at %d, wrong on plexes %v",
+				part.Name, d.Length, d.Offset, d.Plexes))
+		}
+	}
+	if info.Lost > 0 {
+		j.degraded = true
+		j.say("%d blocks are damaged on all copies: restore the files that are there from a backup (%s)",
+			info.Lost, few(damaged))
+	}
+	for _, e := range s.waiting {
+		if why := cmp.Or(e.GetPlexFailed().GetError(), e.GetMapFailed().GetError()); why != "" &&
+			bytes.Equal(e.Volume, v.Id) {
+			j.degraded = true
+			j.say("a copy has failed, and writes wait until the group has recorded that: %s", why)
+		}
+	}
+	info.State = v1.VolumeState_VOLUME_STATE_FAILED
+	switch decided, _ := layout.Table(c, v); { // it was checked before it was decided
+	case !startable(v):
+		j.say("no complete copy is left; bring its disks back, or take what there is: holdfast volume start %s/%s "+
+			"--force",
+			c.Name, v.Name)
+	case v.Stopped:
+		info.State = v1.VolumeState_VOLUME_STATE_STOPPED
+	case s.state == nil:
+		j.say("the data path (holdfast iod) does not answer; requests wait for it")
+	case live == nil:
+		j.say("it can't be served: %s", cmp.Or(g.idle[string(v.Id)], "the data path is about to begin"))
+	case g.onlyOn(c, v) != "":
+		j.say("%s, and no complete copy is elsewhere: the volume goes on when it is back", missingDisk(g.onlyOn(c, v)))
+	case j.degraded:
+		info.State = v1.VolumeState_VOLUME_STATE_DEGRADED
+	case j.syncing:
+		info.State = v1.VolumeState_VOLUME_STATE_SYNCING
+	case !same(live.Table, decided):
+		info.State = v1.VolumeState_VOLUME_STATE_SYNCING
+		j.say("its last change has not taken effect: %s",
+			cmp.Or(g.idle[string(v.Id)], "the data path is about to get it"))
+	default:
+		info.State = v1.VolumeState_VOLUME_STATE_HEALTHY
+	}
+	info.Conditions = j.conditions
+	return info
+}
+
+func (g *group) judgePlex(j *verdict, v, part *recordpb.Volume, p *recordpb.Plex, live *iodpb.PlexProgress) {
+	c := g.Config()
+	if live.GetSlow() {
+		j.say("plex %d of %s takes ten times as long as another one, and is read last: check %s",
+			p.Number, part.Name, strings.Join(diskNames(c, p), ", "))
+	}
+	gone := g.gone(c, p)
+	late := diskOf(c, p, func(d *recordpb.Disk) bool { return g.Standing(ondisk.IDOf(d.Id)).Late })
+	switch {
+	case !inUse(p.State):
+		reason := cmp.Or(p.Reason, "by hand")
+		if p.State == plexStale && gone != "" && !p.BeginAgain {
+			reason = missingDisk(gone) // it was taken out before a scan found that
+		}
+		j.degraded = true
+		j.say("plex %d of %s is out of service: %s; %s", p.Number, part.Name, reason, remedy(c, v, p))
+	case gone != "" && live != nil && g.onlyOn(c, v) == "": // the records have it until the next write finds out
+		j.degraded = true
+		j.say("%s, and with it plex %d of %s: it gets what it lacks when it is back",
+			missingDisk(gone), p.Number, part.Name)
+	case gone == "" && late != nil:
+		j.degraded = true
+		j.say("%s, and with it plex %d of %s", g.trouble(late), p.Number, part.Name)
+	default:
+		j.syncing = j.syncing || filling(p.State) || live.GetMissing() > 0 || p.Replaces != 0
+	}
+	if p.MapFailed {
+		j.say("plex %d of %s is the only complete copy, and its map can't be written: after a crash all of it is "+
+			"checked. Give the volume another mirror (holdfast plex add), then replace the disk; holdfast plex attach "+
+			"%s/%s %d tries again", p.Number, part.Name, c.Name, v.Name, p.Number)
+	}
+}
+
+// volumeInfos of all volumes of some groups.
+func (m *Manager) volumeInfos(ctx context.Context, groups ...*group) (list []*v1.VolumeInfo) {
+	s := m.look(ctx, groups...)
+	for _, g := range groups {
+		for _, v := range g.Config().Volumes {
+			list = append(list, g.volumeInfo(v, s))
+		}
+	}
+	m.Machine.CountUsers(list)
+	return list
+}
+
+// info of a volume as it is now; nil: there is none of that name.
+func (m *Manager) info(ctx context.Context, g *group, name string) *v1.VolumeInfo {
+	s := m.look(ctx, g)
+	v := layout.Find(g.Config(), name)
+	if v == nil {
+		return nil
+	}
+	info := g.volumeInfo(v, s)
+	m.Machine.CountUsers([]*v1.VolumeInfo{info})
+	return info
+}
+
+// onlyOn names a missing disk without which a part of the volume has no complete copy; "": none.
+func (g *group) onlyOn(c *recordpb.Group, v *recordpb.Volume) (name string) {
+	for _, part := range layout.Parts(v) {
+		if !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
+			gone := g.gone(c, p)
+			name = cmp.Or(name, gone)
+			return p.State == plexActive && gone == ""
+		}) {
+			return name
+		}
+	}
+	return ""
+}
+
+// remedy is what brings a plex back.
+func remedy(g *recordpb.Group, v *recordpb.Volume, p *recordpb.Plex) string {
+	for _, d := range g.Disks {
+		if layout.PlexUses(p, d.Id) && (d.Removed || d.Failing && p.State == plexIOFail) {
+			return fmt.Sprintf("replace its disk: holdfast dg replace-disk %s %s PATH", g.Name, d.Name)
+		}
+	}
+	if p.State == plexStale {
+		return "it returns by itself when its disk does"
+	}
+	return fmt.Sprintf("holdfast plex attach %s/%s %d", g.Name, v.Name, p.Number)
+}
+
+// few of a list that may be long.
+func few(all []string) string {
+	if len(all) > 8 {
+		all = append(slices.Clone(all[:8]), "…")
+	}
+	return strings.Join(all, "; ")
+}
+
+func usersOf(v *recordpb.Volume) (list []*v1.VolumeUser) {
+	for _, u := range v.Users {
+		list = append(list, &v1.VolumeUser{Node: u.Node, Shared: u.Shared, ReadOnly: u.ReadOnly})
+	}
+	return list
+}
+
+func groupInfo(g *recordpb.Group) *v1.DiskGroupInfo {
+	m := &v1.DiskGroupInfo{
+		Name: g.Name, Id: ondisk.IDOf(g.Id).String(), Disks: int32(len(g.Disks)), Volumes: int32(len(g.Volumes)),
+		Generation: g.Generation, NoAutoimport: g.NoAutoimport,
+	}
+	for _, d := range g.Disks {
+		m.Size += d.PublicLength
+	}
+	for _, n := range layout.Free(g) {
+		m.Free += n
+	}
+	return m
+}
+
+func (g *group) info() *v1.DiskGroupInfo {
+	c := g.Config()
+	m := groupInfo(c)
+	m.Imported, m.Shared, m.Outage = true, g.Shared(), g.outage()
+	free := layout.Free(c)
+	for _, d := range c.Disks {
+		if d.Removed || g.missing(d.Id) {
+			m.DisksMissing++
+			m.Free -= free[d.Name]
+			m.Conditions = append(m.Conditions, fmt.Sprintf("disk %s is missing", d.Name))
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(g.refused)) {
+		m.Conditions = append(m.Conditions, fmt.Sprintf("%s is not used: %v", path, g.refused[path]))
+	}
+	return m
+}

@@ -1,0 +1,183 @@
+package manager
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+const (
+	// iodPatience is how long one call of iod may take; a disk that hangs is iod's to give up.
+	iodPatience = 15 * time.Second
+	// startPatience with an iod that is just starting.
+	startPatience = 3 * time.Second
+	// holdLimit is how long I/O waits for a change to be decided, before it goes on as it was.
+	holdLimit = 5 * time.Second
+	// atOnce volumes are started, or get copies back, so that hundreds keep within that.
+	atOnce = 32
+)
+
+// dataPath is iod as the manager knows it.
+type dataPath struct {
+	m *Manager
+	// up: it answers. life counts how often it has begun to; each time it may have forgotten everything.
+	up   bool
+	life uint64
+}
+
+var errNoIod error = iodError{Unavailable.Errorf("it does not run")}
+
+// IodUp reports that iod answers anew, and that its events will be reported from now on.
+func (m *Manager) IodUp() { m.iod.up, m.iod.life = true, m.iod.life+1 }
+
+// IodDown reports that iod has gone.
+func (m *Manager) IodDown() { m.iod.up = false }
+
+// IodEvent reports an event of iod.
+func (m *Manager) IodEvent(e *iodpb.Event) {
+	for _, g := range m.groups {
+		if v := volumeByID(g.Config(), e.Volume); v != nil {
+			g.heard(g.Config().Name+"/"+v.Name, e)
+		}
+	}
+}
+
+// call iod within its time limit. An iod that is restarting is waited for.
+func call[R any](ctx context.Context, d *dataPath, f func(context.Context) (R, error)) (none R, _ error) {
+	if !d.m.Within(ctx, startPatience, func() bool { return d.up }) {
+		return none, errNoIod
+	}
+	ctx, cancel := d.m.WithTimeout(ctx, iodPatience)
+	defer cancel()
+	r, err := f(ctx)
+	if err != nil {
+		return none, iodError{err}
+	}
+	return r, nil
+}
+
+// Call implements [Service].
+func (d *dataPath) Call(ctx context.Context, q proto.Message) (proto.Message, error) {
+	return call(ctx, d, func(ctx context.Context) (proto.Message, error) { return d.m.Iod.Call(ctx, q) })
+}
+
+func (d *dataPath) waiting(ctx context.Context) ([]*iodpb.Event, error) {
+	return call(ctx, d, d.m.Iod.Waiting)
+}
+
+func (d *dataPath) state(ctx context.Context) (*iodpb.StateResponse, error) {
+	return ask[*iodpb.StateResponse](ctx, d, &iodpb.StateRequest{})
+}
+
+// open a disk, or the way to a volume.
+func (d *dataPath) open(ctx context.Context, disk *iodpb.Disk) error {
+	r, err := ask[*iodpb.OpenDisksResponse](ctx, d, &iodpb.OpenDisksRequest{Disks: []*iodpb.Disk{disk}})
+	if err == nil && r.Disks[0].Error != "" {
+		return errors.New(r.Disks[0].Error)
+	}
+	return err
+}
+
+func (d *dataPath) prepare(ctx context.Context, tables []*tablepb.Table) error {
+	if len(tables) == 0 {
+		return nil
+	}
+	return tell(ctx, d, &iodpb.PrepareRequest{Tables: tables, HoldLimit: uint32(holdLimit / time.Millisecond)})
+}
+
+func (d *dataPath) resume(ctx context.Context, tables []*tablepb.Table, abort bool) error {
+	if len(tables) == 0 {
+		return nil
+	}
+	// Volumes that are held must not wait for a caller that has gone.
+	return tell(context.WithoutCancel(ctx), d, &iodpb.ResumeRequest{Volumes: volumesOf(tables), Abort: abort})
+}
+
+// load tables that need no decision.
+func (d *dataPath) load(ctx context.Context, tables ...*tablepb.Table) error {
+	if err := d.prepare(ctx, tables); err != nil {
+		return err
+	}
+	return d.resume(ctx, tables, false)
+}
+
+func (d *dataPath) remove(ctx context.Context, volumes [][]byte, force bool) error {
+	if len(volumes) == 0 {
+		return nil
+	}
+	return tell(ctx, d, &iodpb.RemoveRequest{Volumes: volumes, Force: force})
+}
+
+// closeDisks that are given back.
+func (d *dataPath) closeDisks(ctx context.Context, disks [][]byte) error {
+	if len(disks) == 0 {
+		return nil
+	}
+	return tell(ctx, d, &iodpb.CloseDisksRequest{Ids: disks})
+}
+
+// revoke disks that another host has taken, or may take.
+func (d *dataPath) revoke(ctx context.Context, disks [][]byte) error {
+	if len(disks) == 0 {
+		return nil
+	}
+	return tell(ctx, d, &iodpb.RevokeRequest{Disks: disks})
+}
+
+func (d *dataPath) export(ctx context.Context, q *iodpb.ExportRequest) (*iodpb.ExportState, error) {
+	r, err := ask[*iodpb.ExportResponse](ctx, d, q)
+	return r.GetExport(), err
+}
+
+func (d *dataPath) exportSocket(ctx context.Context, volume []byte, path string, readOnly bool) error {
+	how := &iodpb.ExportRequest_NbdSocket{NbdSocket: &iodpb.NBDSocket{Path: path}}
+	return tell(ctx, d, &iodpb.ExportRequest{Volume: volume, ReadOnly: readOnly, How: how})
+}
+
+func (d *dataPath) exportDevice(ctx context.Context, volume []byte, link string, ro bool) (*iodpb.ExportState, error) {
+	how := &iodpb.ExportRequest_BlockDevice{BlockDevice: &iodpb.BlockDevice{Link: link}}
+	return d.export(ctx, &iodpb.ExportRequest{Volume: volume, ReadOnly: ro, How: how})
+}
+
+// unexport what presented has found; nil: nothing.
+func (d *dataPath) unexport(ctx context.Context, volume []byte, e *iodpb.ExportState, force bool) error {
+	if e == nil {
+		return nil
+	}
+	return tell(ctx, d, &iodpb.UnexportRequest{Volume: volume, Name: e.Name, Force: force})
+}
+
+func volumeState(s *iodpb.StateResponse, id []byte) *iodpb.VolumeState {
+	i := slices.IndexFunc(s.GetVolumes(), func(v *iodpb.VolumeState) bool {
+		return bytes.Equal(v.GetTable().GetVolume(), id)
+	})
+	if i < 0 {
+		return nil
+	}
+	return s.Volumes[i]
+}
+
+// presented is how iod presents a volume at an address; nil: it does not.
+func presented(s *iodpb.StateResponse, volume []byte, address string) *iodpb.ExportState {
+	for _, e := range volumeState(s, volume).GetExports() {
+		if e.Address == address {
+			return e
+		}
+	}
+	return nil
+}
+
+func mirrorState(v *iodpb.VolumeState, id []byte) *iodpb.MirrorState {
+	i := slices.IndexFunc(v.GetMirrors(), func(m *iodpb.MirrorState) bool { return bytes.Equal(m.Id, id) })
+	if i < 0 {
+		return nil
+	}
+	return v.Mirrors[i]
+}

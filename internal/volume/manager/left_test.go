@@ -1,0 +1,88 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// leavings is an iod that has block devices of a former one. It notes what it is asked to end.
+type leavings struct {
+	Iod
+	state *iodpb.StateResponse
+	ended []string
+}
+
+func (l *leavings) Call(_ context.Context, q proto.Message) (proto.Message, error) {
+	switch q := q.(type) {
+	case *iodpb.RemoveRequest:
+		l.ended = append(l.ended, fmt.Sprintf("remove %s force=%t", q.Volumes, q.Force))
+	case *iodpb.RevokeRequest:
+		l.ended = append(l.ended, fmt.Sprintf("revoke %s", q.Disks))
+	}
+	return proto.Clone(l.state), nil
+}
+
+// deadMonitor is a clusterd that does not run.
+type deadMonitor struct{}
+
+func (deadMonitor) Call(context.Context, proto.Message) (proto.Message, error) {
+	return nil, Unavailable.Errorf("no clusterd")
+}
+
+func managerOf(t *testing.T, iod Iod) *Manager {
+	fibers := &fiber.Scheduler{Now: func() time.Duration { return 0 }}
+	env := session.Env{Scheduler: fibers, Log: slog.New(slog.DiscardHandler)}
+	m := New(t.Context(), Config{Env: env, Iod: iod, Monitor: deadMonitor{}})
+	m.IodUp()
+	return m
+}
+
+// TestDisown: who uses a block device of a former iod waits for a group that this host is about to have again, and not
+// for one that another host has taken.
+func TestDisown(t *testing.T) {
+	group := func(volume string) *recordpb.Group {
+		return &recordpb.Group{
+			Disks: []*recordpb.Disk{
+				{Id: []byte("disk of " + volume)},
+			}, Volumes: []*recordpb.Volume{{Id: []byte(volume)}},
+		}
+	}
+	iod := &leavings{state: &iodpb.StateResponse{Left: [][]byte{[]byte("ours"), []byte("theirs")}}}
+	m := managerOf(t, iod)
+	m.awaited = []*session.SharedGroup{{ID: ondisk.ID{0}, Config: group("ours")}}
+	for i, volume := range []string{"ours", "theirs", "unused"} {
+		if err := m.disown(t.Context(), ondisk.ID{byte(i)}, group(volume)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := []string{"revoke [disk of theirs]", "remove [theirs] force=true"}; !slices.Equal(iod.ended, want) {
+		t.Errorf("%q, want %q", iod.ended, want)
+	}
+}
+
+// TestEndOfLease is V12: ways to other nodes' volumes end, though the records can't be read. This machine's disks stay.
+func TestEndOfLease(t *testing.T) {
+	iod := &leavings{state: &iodpb.StateResponse{Disks: []*iodpb.DiskState{
+		{Id: []byte("way"), Path: followed + "data/x"}, {Id: []byte("disk"), Path: "/dev/sda"},
+	}}}
+	m := managerOf(t, iod)
+	for _, want := range [][]string{nil, {"revoke [way]"}} {
+		m.View(&v1.ClusterView{Cluster: ondisk.ID{1}.String(), Stopping: want != nil}, false)
+		if err := m.cluster.follow(t.Context()); err == nil || !slices.Equal(iod.ended, want) {
+			t.Errorf("%q, want %q; error: %v", iod.ended, want, err)
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+const (
+	// retryFirst and retryMost bound the pause before something that has failed is tried again.
+	retryFirst = 20 * time.Millisecond
+	retryMost  = time.Second
+	// retryCalm is how much of that pause even news waits for.
+	retryCalm = 100 * time.Millisecond
+	// lookEvery is how often the manager looks for what sends no news, such as a disk that comes.
+	lookEvery = 5 * time.Second
+	// guardEvery is how often the locks of groups are read. A host that takes a group by force waits three times as
+	// long before it uses it.
+	guardEvery = time.Second
+)
+
+// A Manager has the disk groups of one machine.
+type Manager struct {
+	Config
+	life    context.Context
+	began   time.Duration
+	set     *session.Set
+	iod     *dataPath
+	cluster *cluster
+
+	// admin is held by who imports, deports or prepares disks.
+	admin fiber.Lock
+	// groups that are imported, sorted by name.
+	groups []*group
+	// awaited groups are shared, and a vold before this one had them. This one imports them once it can write their
+	// records. iod serves them meanwhile.
+	awaited []*session.SharedGroup
+	// surveyed: awaited follows from the cluster's records, and not only from this machine's disks.
+	surveyed bool
+	// givenUp are shared groups that this vold has lost or let go of: their cluster places them.
+	givenUp map[ondisk.ID]bool
+	// reported has the last error that was logged for each subject.
+	reported map[string]string
+}
+
+// New returns a manager that works until life ends, once it is started.
+func New(life context.Context, c Config) *Manager {
+	m := &Manager{
+		Config: c, life: life, began: c.Now(), givenUp: map[ondisk.ID]bool{}, reported: map[string]string{},
+	}
+	m.iod = &dataPath{m: m}
+	m.cluster = &cluster{
+		m: m, listed: map[string][16]byte{}, orphans: map[ondisk.ID]time.Duration{}, claiming: map[ondisk.ID]bool{},
+	}
+	m.set = session.New(session.Options{
+		Env: c.Env, Host: c.Host, Devices: c.Machine, Cluster: m.cluster, Seize: m.seize, GiveWay: 3 * guardEvery,
+	})
+	return m
+}
+
+// Start the manager. It returns when the groups that this host had for itself are imported again.
+func (m *Manager) Start() {
+	m.Go(m.cluster.keepSharing)
+	m.Go(m.cluster.keepAbandoning)
+	m.autoimport(m.life)
+	m.Go(m.keepImporting)
+	m.Go(m.cluster.keepFollowing)
+}
+
+// Close the groups after the end of the manager's life. They stay this host's, and iod serves on.
+func (m *Manager) Close() {
+	defer m.Lock(&m.admin)()
+	for _, g := range m.imported() {
+		unlock := m.Lock(&g.change)
+		g.Close()
+		unlock()
+	}
+}
+
+// keep doing something until ctx ends: at once when news has another value, after every, and soon after a failure.
+func keep[N comparable](ctx context.Context, m *Manager, every time.Duration, news func() N, do func() error) {
+	for pause := retryFirst; ctx.Err() == nil; {
+		seen, wait := news(), every
+		if do() == nil {
+			pause = retryFirst
+		} else {
+			m.Sleep(ctx, min(pause, retryCalm)) // a failure may cause the news that would repeat it
+			wait, pause = pause-retryCalm, min(2*pause, retryMost)
+		}
+		m.Within(ctx, wait, func() bool { return news() != seen })
+	}
+}
+
+// report an error once for as long as it stays the same, and return it. nil ends that.
+func (m *Manager) report(err error, text string, args ...any) error {
+	subject := text + fmt.Sprint(args...)
+	switch {
+	case err == nil:
+		delete(m.reported, subject)
+	case m.reported[subject] != err.Error() && m.life.Err() == nil:
+		m.reported[subject] = err.Error()
+		m.Log.Warn(text, append(args, "error", err)...)
+	}
+	return err
+}
+
+// announce something in the log and as an event.
+func (m *Manager) announce(code, format string, args ...any) {
+	message := fmt.Sprintf(format, args...)
+	m.Log.Warn(message, "code", code)
+	m.Event(code, message)
+}
+
+// imported groups, as a list that stays as it is while its user waits.
+func (m *Manager) imported() []*group { return slices.Clone(m.groups) }
+
+// lookup an imported group by name or identity; nil: it is not here.
+func (m *Manager) lookup(name string) *group {
+	for _, g := range m.groups {
+		if g.Config().Name == name || g.ID().String() == name {
+			return g
+		}
+	}
+	return nil
+}
+
+// group is lookup for a command.
+func (m *Manager) group(name string) (*group, error) {
+	if g := m.lookup(name); g != nil {
+		return g, nil
+	}
+	return nil, m.noGroup(name)
+}
+
+func (m *Manager) noGroup(name string) error {
+	if m.awaits(name) != nil {
+		return errAwaited
+	}
+	return notFound("disk group %s is not imported here; holdfast dg list has those that could be", name)
+}
+
+// find a volume by "GROUP/VOLUME", or by its name where only one group has it.
+func (m *Manager) find(name string) (*group, *recordpb.Volume, error) {
+	groupName, volume, full := strings.Cut(name, "/")
+	if !full {
+		groupName, volume = "", name
+	}
+	var groups []*group
+	var found *recordpb.Volume
+	for _, g := range m.groups {
+		if v := layout.Find(g.Config(), volume); v != nil && (!full || g.Config().Name == groupName) {
+			groups, found = append(groups, g), v
+		}
+	}
+	switch {
+	case len(groups) == 1:
+		return groups[0], found, nil
+	case len(groups) > 1:
+		return nil, nil, refused("%d groups have a volume %s: write GROUP/%s", len(groups), name, name)
+	case m.awaits(groupName) != nil:
+		return nil, nil, errAwaited
+	}
+	return nil, nil, notFound("there is no volume %s on this machine; holdfast volume list has all", name)
+}
+
+func (m *Manager) newID() []byte {
+	id := m.NewID()
+	return id[:]
+}

@@ -1,0 +1,50 @@
+package manager
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// outageLasts is how long after its end an outage is reported: a service may need a while to fail of it.
+const outageLasts = time.Minute
+
+// An outage is a time in which users of block devices got errors that say nothing about these users.
+type outage struct {
+	why   string
+	until time.Duration
+}
+
+func (g *group) noteOutage(format string, args ...any) {
+	g.lastOutage = outage{fmt.Sprintf(format, args...), g.m.Now() + outageLasts}
+}
+
+// checkOutage notes an attached volume of which no complete copy works now.
+func (g *group) checkOutage() {
+	c := g.Config()
+	broken := func(d *recordpb.Disk) bool { return g.missing(d.Id) || g.Standing(ondisk.IDOf(d.Id)).Err != nil }
+	works := func(p *recordpb.Plex) bool { return p.State == plexActive && diskOf(c, p, broken) == nil }
+	for v, part := range partsOf(c) {
+		switch {
+		case !v.Attached || v.Stopped || !startable(v):
+		case g.idle[string(v.Id)] != "":
+			g.noteOutage("volume %s/%s can't be served: %s", c.Name, v.Name, g.idle[string(v.Id)])
+		case !slices.ContainsFunc(part.Plexes, works):
+			g.noteOutage("volume %s/%s has lost the disks of all complete copies", c.Name, v.Name)
+		}
+	}
+}
+
+// outage says why users get errors, or have got some lately; "": they do not.
+func (g *group) outage() string {
+	switch g.checkOutage(); {
+	case g.m.Now() < g.lastOutage.until:
+		return g.lastOutage.why
+	case !g.m.iod.up || g.aligned != g.m.iod.life:
+		return "the data path is restarting"
+	}
+	return ""
+}

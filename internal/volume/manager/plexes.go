@@ -1,0 +1,300 @@
+package manager
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+const (
+	plexActive    = recordpb.PlexState_PLEX_STATE_ACTIVE
+	plexIOFail    = recordpb.PlexState_PLEX_STATE_IOFAIL
+	plexStale     = recordpb.PlexState_PLEX_STATE_STALE
+	plexOffline   = recordpb.PlexState_PLEX_STATE_OFFLINE
+	plexReturning = recordpb.PlexState_PLEX_STATE_RETURNING
+	plexTemp      = recordpb.PlexState_PLEX_STATE_TEMP
+)
+
+// heard an event of iod about a volume of the group.
+func (g *group) heard(volume string, e *iodpb.Event) {
+	logger := g.m.Log
+	switch k := e.Kind.(type) {
+	case *iodpb.Event_Healed:
+		logger.Warn("a damaged block was rewritten from another copy",
+			"volume", volume, "plex", k.Healed.Plex, "offset", k.Healed.Offset, "length", k.Healed.Length)
+	case *iodpb.Event_PlexSlow:
+		if k.PlexSlow.Over {
+			logger.Info("a copy is as fast as the others again", "volume", volume, "plex", k.PlexSlow.Plex)
+		} else {
+			g.m.announce("volume.slow", "plex %d of %s takes ten times as long as another one, and is read last",
+				k.PlexSlow.Plex, volume)
+		}
+	case *iodpb.Event_DiskFailed:
+		g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error).hurtUsers = mediumError(k.DiskFailed.Error)
+	default:
+		g.misaligned++
+	}
+}
+
+// noteSpoiler remembers the plex because of which iod has refused a table, if it names one.
+func (g *group) noteSpoiler(err error) {
+	e, ok := errors.AsType[*Error](err)
+	known := func(k *iodpb.PlexFailed) bool { return bytes.Equal(k.Mirror, e.Plex.Mirror) && k.Plex == e.Plex.Plex }
+	if ok && e.Plex != nil && !slices.ContainsFunc(g.spoilers, known) {
+		g.spoilers = append(g.spoilers, e.Plex)
+	}
+}
+
+// A reply is what the manager makes of something that iod has reported.
+type reply struct {
+	mirror []byte
+	action string
+	apply  func(next *recordpb.Group)
+}
+
+// answer all that iod waits for: V5. Failures come first, as writes wait for them.
+func (g *group) answer(ctx context.Context, state *iodpb.StateResponse) error {
+	events, err := g.m.iod.waiting(ctx)
+	if err != nil {
+		return err
+	}
+	config := g.Config()
+	var failures, gains []reply
+	for _, e := range events {
+		v := volumeByID(config, e.Volume)
+		if v == nil || volumeState(state, v.Id) == nil {
+			continue
+		}
+		switch k := e.Kind.(type) {
+		case *iodpb.Event_PlexFailed:
+			failures = append(failures,
+				g.plexFailed(k.PlexFailed, mirrorState(volumeState(state, v.Id), k.PlexFailed.Mirror)))
+		case *iodpb.Event_MapFailed:
+			failures = append(failures, g.mapFailed(k.MapFailed))
+		case *iodpb.Event_PlexReady:
+			gains = append(gains, plexReady(k.PlexReady, config.Name+"/"+v.Name))
+		}
+	}
+	spoilers := len(g.spoilers)
+	for _, k := range g.spoilers {
+		failures = append(failures, g.plexFailed(k, nil))
+	}
+	err = g.reply(ctx, state, failures)
+	if len(g.spoilers) == spoilers { // else the next try needs the old ones and the new one
+		g.spoilers = nil
+	}
+	if len(gains) > 0 {
+		defer func() { g.stirred++ }() // a move may be complete
+	}
+	return errors.Join(err, g.reply(ctx, state, slices.Concat(gains, incomplete(g.Config(), state))))
+}
+
+// reply to all in one change: when a disk goes or comes, hundreds of plexes do. If iod refuses that, each mirror gets
+// a change of its own.
+func (g *group) reply(ctx context.Context, state *iodpb.StateResponse, all []reply) error {
+	if len(all) == 0 {
+		return nil
+	}
+	action := all[0].action
+	if len(all) > 1 {
+		action += fmt.Sprintf(", and %d others", len(all)-1)
+	}
+	err := g.amend(ctx, cause{"iod", action}, state, func(next *recordpb.Group) {
+		for _, r := range all {
+			r.apply(next)
+		}
+	})
+	byMirror := map[string][]reply{}
+	for _, r := range all {
+		byMirror[string(r.mirror)] = append(byMirror[string(r.mirror)], r)
+	}
+	if KindOf(err) != Refused || len(byMirror) == 1 {
+		return err
+	}
+	var faults []error
+	for _, mirror := range slices.Sorted(maps.Keys(byMirror)) {
+		faults = append(faults, g.reply(ctx, state, byMirror[mirror]))
+	}
+	return errors.Join(faults...)
+}
+
+// plexFailed takes a plex out of service. Whose fault that is comes later: V11. live is its mirror as iod serves it.
+func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
+	if _, p := findPlex(g.Config(), k.Mirror, k.Plex); inUse(p.GetState()) {
+		for _, d := range g.Config().Disks {
+			if bytes.Equal(d.Id, k.Disk) || len(k.Disk) == 0 && layout.PlexUses(p, d.Id) {
+				g.suspect(d.Id, k.Error).perhaps = len(k.Disk) == 0 && len(diskNames(g.Config(), p)) > 1
+			}
+		}
+	}
+	return reply{k.Mirror, "a plex has failed: " + k.Error, func(next *recordpb.Group) {
+		part, p := findPlex(next, k.Mirror, k.Plex)
+		if p == nil {
+			return
+		}
+		if !otherActive(part, p) {
+			// iod never gives up its last whole plex. So it has not got a table that took another one out, and
+			// has acknowledged nothing without that one.
+			for _, x := range live.GetPlexes() {
+				if _, q := findPlex(next, k.Mirror, x.Number); q != nil && q != p && whole(x) {
+					q.State, q.Reason = plexActive, ""
+				}
+			}
+		}
+		reason := k.Error
+		if name := g.gone(next, p); name != "" {
+			reason = missingDisk(name)
+		}
+		if otherActive(part, p) {
+			fail(p, plexStale, reason)
+		}
+	}}
+}
+
+// mapFailed: the map of the only complete copy can't be written, and writes wait for it. If a scan finds its disks the
+// copy goes on without. Else writes wait until they are back, and iod tries again by itself.
+func (g *group) mapFailed(k *iodpb.MapFailed) reply {
+	_, p := findPlex(g.Config(), k.Mirror, k.Plex)
+	here := p.GetState() == plexActive && !wayError(k.Error)
+	for _, d := range g.Config().Disks {
+		if p != nil && layout.PlexUses(p, d.Id) {
+			here = g.suspect(d.Id, k.Error).confirmed && here
+		}
+	}
+	return reply{k.Mirror, "a map can't be written: " + k.Error, func(next *recordpb.Group) {
+		if _, p := findPlex(next, k.Mirror, k.Plex); here {
+			p.MapFailed, g.retryMaps = true, g.m.Now()+retryMapsEvery
+		}
+	}}
+}
+
+// plexReady puts a copy into service that has everything now.
+func plexReady(k *iodpb.PlexReady, volume string) reply {
+	return reply{k.Mirror, fmt.Sprintf("plex %d of %s is complete", k.Plex, volume), func(next *recordpb.Group) {
+		if _, p := findPlex(next, k.Mirror, k.Plex); filling(p.GetState()) {
+			p.State, p.Reason = plexActive, ""
+		}
+	}}
+}
+
+// incomplete finds ACTIVE plexes that lack what another one has, as those of a disk that was put back from an old
+// copy. Recorded as RETURNING, they are not served alone: V10.
+func incomplete(config *recordpb.Group, state *iodpb.StateResponse) (list []reply) {
+	for v, part := range partsOf(config) {
+		plexes := mirrorState(volumeState(state, v.Id), part.Id).GetPlexes()
+		for _, x := range plexes {
+			if x.State != tablepb.PlexState_PLEX_STATE_ACTIVE || whole(x) || !slices.ContainsFunc(plexes, whole) {
+				continue
+			}
+			action := fmt.Sprintf("plex %d of %s/%s lacks data", x.Number, config.Name, v.Name)
+			list = append(list, reply{part.Id, action, func(next *recordpb.Group) {
+				if part, p := findPlex(next, part.Id, x.Number); p.GetState() == plexActive && otherActive(part, p) {
+					p.State, p.Reason = plexReturning, "it lacks what another copy has"
+				}
+			}})
+		}
+	}
+	return list
+}
+
+func whole(p *iodpb.PlexProgress) bool {
+	return p.State == tablepb.PlexState_PLEX_STATE_ACTIVE && p.Missing == 0
+}
+
+// giveUp plexes whose disks can't be used, where another complete copy can. For a volume that is not served this is
+// decided before it is served without them. In one that is, a write would find out; so only disks count that are
+// known to be lost.
+func (g *group) giveUp(ctx context.Context, state *iodpb.StateResponse) error {
+	if !slices.ContainsFunc(g.Config().Disks, func(d *recordpb.Disk) bool { return !g.sound(d) }) {
+		return nil
+	}
+	out := func(served bool, bad func(*recordpb.Disk) bool) error {
+		return g.amend(ctx, cause{"vold", "disks are missing"}, state, func(next *recordpb.Group) {
+			for v, part := range partsOf(next) {
+				if (volumeState(state, v.Id) != nil) == served {
+					g.lose(next, part, bad)
+				}
+			}
+		})
+	}
+	return errors.Join(out(false, func(d *recordpb.Disk) bool {
+		return !g.sound(d) && !g.pending(d)
+	}), out(true, g.lost))
+}
+
+// lose the plexes of a part that lie on bad disks, if a complete one is here and does not.
+func (g *group) lose(c *recordpb.Group, part *recordpb.Volume, bad func(*recordpb.Disk) bool) {
+	stays := func(p *recordpb.Plex) bool {
+		return p.State == plexActive && diskOf(c, p, bad) == nil && g.away(c, p) == "" && g.gone(c, p) == ""
+	}
+	if !slices.ContainsFunc(part.Plexes, stays) {
+		return
+	}
+	for _, p := range part.Plexes {
+		if d := diskOf(c, p, bad); d != nil {
+			fail(p, plexStale, g.trouble(d))
+		}
+	}
+}
+
+// comeBack lets STALE plexes on proven disks return: V10. What they miss is copied.
+func (g *group) comeBack(ctx context.Context, proven map[string]bool) (more bool, err error) {
+	defer g.m.Lock(&g.change)()
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return false, err
+	}
+	unproven := func(d *recordpb.Disk) bool { return !proven[string(d.Id)] || !g.sound(d) }
+	back := 0
+	err = g.amend(ctx, cause{"vold", "disks are back"}, state, func(next *recordpb.Group) {
+		for v, part := range partsOf(next) {
+			for _, x := range mirrorState(volumeState(state, v.Id), part.Id).GetPlexes() {
+				if x.State != tablepb.PlexState_PLEX_STATE_DETACHED || back == atOnce {
+					continue
+				}
+				if _, p := findPlex(next, part.Id, x.Number); p.GetState() == plexStale &&
+					diskOf(next, p, unproven) == nil {
+					comesBack(p)
+					back++
+				}
+			}
+		}
+	})
+	if len(g.spoilers) > 0 {
+		g.misaligned++
+	}
+	return back == atOnce && err == nil, err
+}
+
+// filling are the states of plexes that are being copied to.
+func filling(s recordpb.PlexState) bool { return s == plexReturning || s == plexTemp }
+
+// inUse are the states of plexes that take writes.
+func inUse(s recordpb.PlexState) bool { return s == plexActive || filling(s) }
+
+func otherActive(part *recordpb.Volume, p *recordpb.Plex) bool {
+	return slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool { return q != p && q.State == plexActive })
+}
+
+// fail a plex that was in service, or was coming back.
+func fail(p *recordpb.Plex, state recordpb.PlexState, reason string) {
+	if inUse(p.State) {
+		p.State, p.Reason = state, reason
+	}
+}
+
+// comesBack lets a plex return: what it misses is copied, or all of it where that is not known.
+func comesBack(p *recordpb.Plex) {
+	p.State, p.Reason, p.MapFailed = plexReturning, "", false
+	if p.BeginAgain {
+		p.State, p.BeginAgain = plexTemp, false
+	}
+}

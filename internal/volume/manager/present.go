@@ -1,0 +1,115 @@
+package manager
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// lent is the address of what iod serves to nodes of the cluster.
+const lent = "cluster"
+
+// presentAtOnce volumes get their sockets and block devices: a device is made by a process of its own, which mostly
+// waits.
+const presentAtOnce = 8
+
+// present what iod serves: each volume on an NBD socket for root, those that are attached as block devices, and those
+// that other machines reach on their listeners. The caller has g.change.
+func (g *group) present(ctx context.Context) error {
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	var faults []error
+	fiber.Each(g.m.Scheduler, g.Config().Volumes, presentAtOnce, func(v *recordpb.Volume) {
+		if volumeState(state, v.Id) == nil || g.life.Err() != nil {
+			return
+		}
+		if err := g.presentOne(ctx, v, state); err != nil {
+			faults = append(faults, fmt.Errorf("volume %s can't be presented: %v", v.Name, err))
+		}
+	})
+	return errors.Join(faults...)
+}
+
+func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb.StateResponse) error {
+	m := g.m
+	has := func(address string) bool { return presented(state, v.Id, address) != nil }
+	var faults []error
+	if len(v.Users) > 0 || has(lent) { // first, as they may be waiting
+		faults = append(faults, g.lend(ctx, v))
+	}
+	socket := m.socketOf("nbd", g.Config(), v)
+	if !has(socket) {
+		faults = append(faults, m.iod.exportSocket(ctx, v.Id, socket, false))
+	}
+	if link := m.linkOf(g.Config(), v); v.Attached && !has(link) {
+		if g.aligned != m.iod.life && (g.aligned != 0 || g.inherited) {
+			g.noteOutage("the block device of volume %s/%s has ended with the data path", g.Config().Name, v.Name)
+		}
+		_, err := m.iod.exportDevice(ctx, v.Id, link, v.ReadOnly || v.AttachedReadOnly)
+		faults = append(faults, err)
+	}
+	for _, l := range v.Listeners {
+		if !has(l.Address) {
+			_, err := g.listen(ctx, v, l)
+			faults = append(faults, err)
+		}
+	}
+	for _, e := range volumeState(state, v.Id).Exports {
+		if strings.HasPrefix(e.Address, m.RunDir) && e.Address != socket {
+			_ = m.iod.unexport(ctx, v.Id, e, false) // a socket by a former name stays while it has clients
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// socketOf a volume: by its names, or where these are too long for a socket's path by its identity.
+func (m *Manager) socketOf(kind string, g *recordpb.Group, x *recordpb.Volume) string {
+	const longest = 107 // sun_path
+	path := filepath.Join(m.RunDir, kind, g.Name, x.Name)
+	if len(path) > longest {
+		path = filepath.Join(m.RunDir, kind, hex.EncodeToString(x.Id))
+	}
+	return path
+}
+
+func (m *Manager) linkOf(g *recordpb.Group, x *recordpb.Volume) string {
+	return filepath.Join(m.DeviceDir, g.Name, x.Name)
+}
+
+// lend the volume to its users.
+func (g *group) lend(ctx context.Context, v *recordpb.Volume) error {
+	l := &iodpb.Lending{Epoch: g.Config().Epoch}
+	for _, u := range v.Users {
+		if u.ReadOnly {
+			l.Readers = append(l.Readers, u.Node)
+		} else {
+			l.Writers = append(l.Writers, u.Node)
+		}
+	}
+	return tell(ctx, g.m.iod, &iodpb.ExportRequest{Volume: v.Id, How: &iodpb.ExportRequest_Lending{Lending: l}})
+}
+
+func (g *group) listen(ctx context.Context, v *recordpb.Volume, l *recordpb.Listener) (*iodpb.ExportState, error) {
+	how := &iodpb.ExportRequest_NbdListener{NbdListener: &iodpb.NBDListener{
+		Address: l.Address, Certificate: l.Certificate, Key: l.Key, ClientCa: l.ClientCa,
+	}}
+	return g.m.iod.export(ctx, &iodpb.ExportRequest{Volume: v.Id, ReadOnly: v.ReadOnly || l.ReadOnly, How: how})
+}
+
+// withdraw a way to a volume, if there is one at the address.
+func (g *group) withdraw(ctx context.Context, v *recordpb.Volume, address string, force bool) error {
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	return g.m.iod.unexport(ctx, v.Id, presented(state, v.Id, address), force)
+}

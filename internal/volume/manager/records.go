@@ -1,0 +1,167 @@
+package manager
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// partsOf yields the parts that have plexes, each with its volume.
+func partsOf(g *recordpb.Group) iter.Seq2[*recordpb.Volume, *recordpb.Volume] {
+	return func(yield func(v, part *recordpb.Volume) bool) {
+		for _, v := range g.Volumes {
+			for _, part := range layout.Parts(v) {
+				if !yield(v, part) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// findPlex by the identity of its part; nil: there is none.
+func findPlex(g *recordpb.Group, mirror []byte, number uint32) (*recordpb.Volume, *recordpb.Plex) {
+	for _, part := range partsOf(g) {
+		for _, p := range part.Plexes {
+			if p.Number == number && bytes.Equal(part.Id, mirror) {
+				return part, p
+			}
+		}
+	}
+	return nil, nil
+}
+
+func volumeByID(g *recordpb.Group, id []byte) *recordpb.Volume {
+	for _, v := range g.Volumes {
+		if bytes.Equal(v.Id, id) {
+			return v
+		}
+	}
+	return nil
+}
+
+func disksOf(g *recordpb.Group) (ids [][]byte) {
+	for _, d := range g.Disks {
+		ids = append(ids, d.Id)
+	}
+	return ids
+}
+
+func diskByID(g *recordpb.Group, id []byte) *recordpb.Disk {
+	for _, d := range g.Disks {
+		if bytes.Equal(d.Id, id) {
+			return d
+		}
+	}
+	return nil
+}
+
+// diskNamed so in a group.
+func diskNamed(g *recordpb.Group, name string) (*recordpb.Disk, error) {
+	for _, d := range g.Disks {
+		if d.Name == name {
+			return d, nil
+		}
+	}
+	return nil, notFound("group %s has no disk %s; holdfast dg show %s lists them", g.Name, name, g.Name)
+}
+
+func userOf(v *recordpb.Volume, node string) *recordpb.User {
+	for _, u := range v.Users {
+		if u.Node == node {
+			return u
+		}
+	}
+	return nil
+}
+
+// departed: users of a group are out of the view.
+func departed(g *recordpb.Group, view *v1.ClusterView) bool {
+	return view != nil && slices.ContainsFunc(g.Volumes, func(v *recordpb.Volume) bool {
+		return slices.ContainsFunc(v.Users, func(u *recordpb.User) bool { return memberOf(view, u.Node) == nil })
+	})
+}
+
+// left are the disks that a change has taken out of the group.
+func left(old, next *recordpb.Group) (ids [][]byte) {
+	for _, d := range old.Disks {
+		if now := diskByID(next, d.Id); !d.Removed && (now == nil || now.Removed) {
+			ids = append(ids, d.Id)
+		}
+	}
+	return ids
+}
+
+// difference between two configurations as iod sees it: tables that are new or others, and volumes that are no longer
+// served.
+func difference(old, next *recordpb.Group) (tables []*tablepb.Table, gone [][]byte, err error) {
+	before, err := served(old)
+	if err != nil {
+		return nil, nil, err
+	}
+	after, err := served(next)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, t := range after {
+		i := slices.IndexFunc(before, func(b *tablepb.Table) bool { return bytes.Equal(b.Volume, t.Volume) })
+		if i < 0 || !same(before[i], t) {
+			tables = append(tables, t)
+		}
+	}
+	for _, b := range before {
+		if !slices.ContainsFunc(after, func(t *tablepb.Table) bool { return bytes.Equal(b.Volume, t.Volume) }) {
+			gone = append(gone, b.Volume)
+		}
+	}
+	return tables, gone, nil
+}
+
+// served are the tables of all volumes that are not stopped and have a copy that can be read.
+func served(g *recordpb.Group) ([]*tablepb.Table, error) {
+	var tables []*tablepb.Table
+	for _, v := range g.Volumes {
+		if v.Stopped || !startable(v) {
+			continue
+		}
+		t, err := layout.Table(g, v)
+		if err != nil {
+			return nil, fmt.Errorf("group %s: %w", g.Name, err)
+		}
+		tables = append(tables, t)
+	}
+	return tables, nil
+}
+
+// startable: each part of the volume has a complete copy.
+func startable(v *recordpb.Volume) bool {
+	return !slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool {
+		return !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.State == plexActive })
+	})
+}
+
+// same tables, whatever generation they were compiled from.
+func same(a, b *tablepb.Table) bool {
+	b = proto.CloneOf(b)
+	b.Generation = a.GetGeneration()
+	return proto.Equal(a, b)
+}
+
+func volumesOf(tables []*tablepb.Table) (ids [][]byte) {
+	for _, t := range tables {
+		ids = append(ids, t.Volume)
+	}
+	return ids
+}
+
+func holds(ids [][]byte, id []byte) bool {
+	return slices.ContainsFunc(ids, func(x []byte) bool { return bytes.Equal(x, id) })
+}

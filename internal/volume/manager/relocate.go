@@ -1,0 +1,89 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// spareAfter is how long a copy whose disk is missing is waited for before a spare takes its place: a cable that was
+// touched, or a node that starts anew, costs less than a whole copy. A disk that has answered with errors is not waited
+// for.
+const spareAfter = 30 * time.Second
+
+// absences are since when plexes are out of service, by part and number.
+type absences map[string]time.Duration
+
+// look at a group's plexes at some time, and say which of them have been out of service for long enough.
+func (a absences) look(now time.Duration, g *recordpb.Group) (due func(part *recordpb.Volume, p *recordpb.Plex) bool) {
+	key := func(part *recordpb.Volume, p *recordpb.Plex) string { return fmt.Sprintf("%x/%d", part.Id, p.Number) }
+	out := map[string]bool{}
+	for _, v := range g.Volumes {
+		for _, part := range layout.Parts(v) {
+			for _, p := range part.Plexes {
+				if inUse(p.State) {
+					continue
+				}
+				k := key(part, p)
+				if out[k] = true; a[k] == 0 {
+					a[k] = now
+				}
+			}
+		}
+	}
+	for k := range a {
+		if !out[k] {
+			delete(a, k)
+		}
+	}
+	return func(part *recordpb.Volume, p *recordpb.Plex) bool {
+		since := a[key(part, p)]
+		return since != 0 && (p.State == plexIOFail || now-since >= spareAfter)
+	}
+}
+
+// settle moves whose copies are complete.
+func (g *group) settle(ctx context.Context) error {
+	if !layout.Moving(g.Config()) {
+		return nil
+	}
+	return g.edit(ctx, cause{"vold", "data has moved"}, false, func(next *recordpb.Group) error {
+		layout.Settle(next)
+		return nil
+	})
+}
+
+// relieve copies that are due by spare disks.
+func (g *group) relieve(ctx context.Context) error {
+	due := g.absences.look(g.m.Now(), g.Config())
+	if len(g.absences) == 0 {
+		return nil
+	}
+	_, moved := layout.Relieve(g.Config(), func(disk []byte) bool { return !g.missing(disk) }, due)
+	if len(moved) == 0 {
+		return nil
+	}
+	action := "spares take over " + strings.Join(moved, ", ")
+	err := g.edit(ctx, cause{"vold", action}, false, func(next *recordpb.Group) error {
+		changed, _ := layout.Relieve(next, g.has, due)
+		return replaced(next)(changed, nil)
+	})
+	if err == nil {
+		g.m.announce("volume.spare", "spare disks of group %s take over %s", g.Config().Name, strings.Join(moved, ", "))
+	}
+	return err
+}
+
+// replaced takes the disks and volumes of changed records.
+func replaced(next *recordpb.Group) func(changed *recordpb.Group, err error) error {
+	return func(changed *recordpb.Group, err error) error {
+		if err == nil {
+			next.Disks, next.Volumes = changed.Disks, changed.Volumes
+		}
+		return err
+	}
+}

@@ -1,0 +1,172 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// checkpointEvery is how much work a restart may repeat.
+const checkpointEvery = time.Minute
+
+func scrubOf(g *recordpb.Group, volume string) *recordpb.Task {
+	for _, t := range g.Tasks {
+		if t.Kind == "scrub" && t.Volume == volume {
+			return t
+		}
+	}
+	return nil
+}
+
+func endScrub(g *recordpb.Group, volume string) {
+	g.Tasks = slices.DeleteFunc(g.Tasks, func(t *recordpb.Task) bool { return t.Kind == "scrub" && t.Volume == volume })
+}
+
+// scrubbing is what iod says of the scrub of a volume.
+type scrubbing struct {
+	running, ended bool
+	done, rate     int64
+	// behind is how far the slowest part is.
+	behind     int64
+	mismatches int64
+}
+
+func scrubState(v *recordpb.Volume, live *iodpb.VolumeState) (s scrubbing) {
+	s.ended = true
+	for i, part := range layout.Parts(v) {
+		m := mirrorState(live, part.Id).GetScrub()
+		s.running = s.running || m.GetRunning()
+		s.ended = s.ended && m.GetTotal() > 0 && m.GetDone() == m.GetTotal() && !m.GetRunning()
+		s.done += m.GetDone()
+		s.rate += m.GetRate()
+		s.mismatches += m.GetMismatches()
+		if i == 0 || m.GetDone() < s.behind {
+			s.behind = m.GetDone()
+		}
+	}
+	return s
+}
+
+// Scrub starts one, or lets one go on. It may take days: that it is wanted, and how far it is, stands in the records.
+func (s volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1.ScrubVolumeResponse, error) {
+	g, v, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	// One that has just ended is recorded first: its end is no answer to this request.
+	if err := g.tendScrubs(ctx); err != nil {
+		return nil, err
+	}
+	unlock := s.Lock(&g.scrubbing)
+	err = g.edit(ctx, byCaller(ctx, "volume scrub "+v.Name), false, func(next *recordpb.Group) error {
+		switch t := scrubOf(next, v.Name); {
+		case t == nil:
+			t = &recordpb.Task{Kind: "scrub", Volume: v.Name, Started: timestamppb.New(s.Date())}
+			next.Tasks = append(next.Tasks, t)
+			slices.SortFunc(next.Tasks, func(a, b *recordpb.Task) int { return strings.Compare(a.Volume, b.Volume) })
+		case t.Paused:
+			t.Paused = false
+			return nil
+		}
+		return tell(ctx, s.iod, &iodpb.ScrubRequest{Volume: v.Id}) // iod says whether there is anything to compare
+	})
+	if unlock(); err == nil {
+		err = g.tendScrubs(ctx)
+	}
+	return &v1.ScrubVolumeResponse{}, err
+}
+
+// tendScrubs has iod do those that are wanted, and notes how far they are.
+func (g *group) tendScrubs(ctx context.Context) error {
+	defer g.m.Lock(&g.scrubbing)()
+	config := g.Config()
+	if len(config.Tasks) == 0 {
+		return nil
+	}
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	far := map[string]int64{}
+	for _, t := range config.Tasks {
+		v := layout.Find(config, t.Volume)
+		live := volumeState(state, v.GetId())
+		if live == nil {
+			continue // it waits for its volume
+		}
+		switch s := scrubState(v, live); {
+		case s.ended && !t.Paused:
+			g.m.Log.Info("a scrub has ended", "volume", config.Name+"/"+v.Name, "mismatches", s.mismatches)
+			err = g.edit(ctx, cause{
+				"vold", fmt.Sprintf("scrub of %s has ended: %d blocks were wrong", v.Name, s.mismatches),
+			}, false, func(next *recordpb.Group) error {
+				endScrub(next, v.Name)
+				return nil
+			})
+		case s.running && t.Paused:
+			err = tell(ctx, g.m.iod, &iodpb.ScrubRequest{Volume: v.Id, Stop: true})
+		case s.running:
+			far[v.Name] = s.behind
+		case !t.Paused:
+			err = tell(ctx, g.m.iod, &iodpb.ScrubRequest{Volume: v.Id, From: t.Checkpoint})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(far) == 0 || g.m.Now() < g.noteScrubs {
+		return nil
+	}
+	g.noteScrubs = g.m.Now() + checkpointEvery
+	return g.edit(ctx, cause{"vold", progress}, false, func(next *recordpb.Group) error {
+		for name, at := range far {
+			if t := scrubOf(next, name); t != nil {
+				t.Checkpoint = max(t.Checkpoint, at)
+			}
+		}
+		return nil
+	})
+}
+
+// setScrub pauses a scrub, lets it go on, or gives it up.
+func (m *Manager) setScrub(ctx context.Context, volume string, q *v1.SetTaskRequest) error {
+	g, x, err := m.find(volume)
+	if err != nil {
+		return err
+	}
+	state, err := m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	at := scrubState(x, volumeState(state, x.Id))
+	err = g.edit(ctx, byCaller(ctx, "task scrub "+x.Name), false, func(next *recordpb.Group) error {
+		t := scrubOf(next, x.Name)
+		switch {
+		case t == nil:
+		case q.Abort:
+			endScrub(next, x.Name)
+		case q.Paused != nil:
+			if t.Paused = *q.Paused; at.running {
+				t.Checkpoint = max(t.Checkpoint, at.behind)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if q.Abort {
+		err = tell(ctx, m.iod, &iodpb.ScrubRequest{Volume: x.Id, Stop: true})
+		return err
+	}
+	return g.tendScrubs(ctx)
+}

@@ -1,0 +1,168 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// shareEvery is how often iod is asked to share this node's disks again. It then opens those anew that have failed.
+const shareEvery = 2 * time.Second
+
+// sharing is how far iod serves this node's disks to the others.
+type sharing struct {
+	turn fiber.Lock
+	// offered are the shared disks as they were last read.
+	offered []*iodpb.Disk
+	// introduced is the life of iod that knows this node's name and certificate.
+	introduced uint64
+}
+
+// keepSharing carries out each view, and tells clusterd: who is out of it uses neither disks nor volumes of this node.
+func (c *cluster) keepSharing() {
+	m := c.m
+	var carried [2]uint64
+	news := func() [2]uint64 { return [2]uint64{c.memberships, m.iod.life} }
+	keep(m.life, m, shareEvery, news, func() error {
+		now, view := news(), c.view
+		if view == nil || now == carried && len(m.Shared) == 0 {
+			return nil
+		}
+		late := m.report(c.serve(m.life), "this node's disks are not served to the others yet")
+		if now == carried {
+			return late
+		}
+		// A disk that can't be shared is no reason to leave the cluster; a data path that says nothing is.
+		if late != nil && (len(m.Shared) > 0 || slices.ContainsFunc(m.groups, (*group).Shared)) {
+			if _, err := m.iod.state(m.life); err != nil {
+				return late
+			}
+		}
+		ctx, cancel := m.WithTimeout(m.life, holdLimit)
+		defer cancel()
+		err := errors.Join(late, tell(ctx, m.Monitor, &v1.AnswerViewRequest{Epoch: view.Epoch}))
+		if err == nil {
+			carried = now
+		}
+		return err
+	})
+}
+
+// serve this node's shared disks to the members of the view.
+func (c *cluster) serve(ctx context.Context) error {
+	m := c.m
+	defer m.Lock(&c.turn)()
+	admitted := m.Peers.Admit(c.view)
+	if !slices.EqualFunc(c.offered, m.Shared, func(d *iodpb.Disk, path string) bool { return d.Path == path }) {
+		c.offered = nil
+		for _, d := range m.set.LookAt(ctx, m.Shared) {
+			if d.Err == nil {
+				c.offered = append(c.offered, &iodpb.Disk{Id: d.Disk[:], Path: d.Path})
+			}
+		}
+	}
+	self := memberOf(c.view, c.Node())
+	if self == nil {
+		return nil // whoever is in the view fences this node
+	}
+	q := &iodpb.ShareRequest{StateDir: m.StateDir, Node: self.Node, Disks: c.offered}
+	for _, x := range c.view.Members {
+		q.Nodes = append(q.Nodes, x.Node)
+	}
+	if len(q.Nodes) > 1 {
+		q.Addresses = m.Peers.DiskAddresses(self)
+	}
+	life := m.iod.life
+	err := tell(ctx, m.iod, q)
+	if c.introduced = life; err != nil {
+		c.offered = nil // a path may lead to another disk now
+	}
+	return errors.Join(err, admitted)
+}
+
+// awaitIntroduction of a new iod to the cluster: before that no other node lets it in.
+func (c *cluster) awaitIntroduction(ctx context.Context) {
+	c.m.Within(ctx, peerPatience, func() bool { return c.introduced == c.m.iod.life })
+}
+
+// share disks of this machine with the cluster, or no longer. The caller has m.admin.
+func (c *cluster) share(ctx context.Context, paths []string, shared bool) error {
+	next := slices.DeleteFunc(slices.Clone(c.m.Shared), func(p string) bool { return slices.Contains(paths, p) })
+	if shared {
+		next = append(next, paths...)
+	}
+	next = slices.Compact(slices.Sorted(slices.Values(next)))
+	if err := c.m.Machine.KeepShared(next); err != nil {
+		return err
+	}
+	c.m.Shared, c.offered = next, nil
+	return c.serve(ctx)
+}
+
+// shares says whether other nodes can use a disk of this machine.
+func (c *cluster) shares(path string) bool {
+	return session.Remote(path) || slices.Contains(c.m.Shared, path)
+}
+
+// record of a disk for a group. In a cluster it is known which node the disk fails with.
+func (c *cluster) record(d *session.Device, name string) *recordpb.Disk {
+	h, node := c.m.Host, cmp.Or(nodeOf(d.Path), c.Node())
+	h.Name = cmp.Or(node, h.Name)
+	r := d.Record(name, h)
+	if node != "" {
+		r.Domains = []string{"host=" + node}
+	}
+	return r
+}
+
+// uses a disk of this machine: some node of the cluster has its group. It can't be taken away from that.
+func (c *cluster) uses(ctx context.Context, path string) error {
+	for _, d := range c.m.set.LookAt(ctx, []string{path}) {
+		if d.Err != nil {
+			continue
+		}
+		if l := d.GetLock(); l.GetState() == recordpb.LockState_LOCK_STATE_HELD && len(l.GetCluster()) > 0 &&
+			ondisk.IDOf(l.GetCluster()) == c.ID() {
+			return refused("%s is disk %s of group %s, which node %s serves: take it out first with holdfast dg "+
+				"remove-disk %[3]s %[2]s", path, d.GetDiskName(), d.GetGroupName(), l.GetHostName())
+		}
+	}
+	return nil
+}
+
+// contribute the machine's own disks of a shared group.
+func (c *cluster) contribute(ctx context.Context, members []*recordpb.Disk) error {
+	if c.ID().IsZero() {
+		return errNoCluster
+	}
+	if err := c.m.set.MayShare(c.m.set.Scan(ctx), members); err != nil {
+		return refused("%v", err)
+	}
+	var own []string
+	for _, d := range members {
+		if !session.Remote(d.LastPath) {
+			own = append(own, d.LastPath)
+		}
+	}
+	return c.share(ctx, own, true)
+}
+
+// notShared says why a disk of another node, NODE:PATH, can't be used, and what to do there.
+func (c *cluster) notShared(disk string) error {
+	node, path, _ := strings.Cut(disk, ":")
+	if memberOf(c.view, node) == nil {
+		return refused("node %q is no member of the cluster: holdfast volume cluster show", node)
+	}
+	return refused("node %s does not share %s: on %[1]s say holdfast disk init %[2]s, unless it is prepared, and "+
+		"holdfast disk share %[2]s", node, path)
+}

@@ -1,0 +1,144 @@
+package manager
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+)
+
+// shipPatience is how long another node may take for a command.
+const shipPatience = 2 * time.Minute
+
+// route a command about a shared group to the node that has it.
+func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.Message, error) {
+	from, name := requestOf(ctx), aim(q)
+	if from.Peer {
+		if err := m.admit(ctx, q); err != nil {
+			return nil, err
+		}
+		return c.run(ctx, q)
+	}
+	switch q.(type) {
+	case *v1.ImportDiskGroupRequest, *v1.CreateDiskGroupRequest:
+		return c.run(ctx, q)
+	}
+	if name == "" || from.Local || isHere(q) || m.lookup(name) != nil {
+		return c.run(ctx, q)
+	}
+	g, _ := m.cluster.sharedGroup(ctx, name) // without clusterd the command says what is not here
+	to := m.cluster.otherMaster(g)
+	if to == nil {
+		return c.run(ctx, q)
+	}
+	q, err := m.cluster.bring(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return m.cluster.ship(ctx, to, q, shipPatience)
+}
+
+// admit a command of another node: only one about a shared group that is here, or is to be.
+func (m *Manager) admit(ctx context.Context, q proto.Message) error {
+	if q, ok := q.(*v1.ImportDiskGroupRequest); ok && q.Shared && !q.Force && !q.ClearLock {
+		return nil
+	}
+	if q, ok := q.(interface{ GetInit() bool }); ok && q.GetInit() {
+		return refused("disks are prepared on their own node: holdfast disk init there")
+	}
+	name := aim(q)
+	if g := m.lookup(name); g != nil && g.Shared() {
+		return nil
+	}
+	// The asker takes the group on this answer, so it is given only when nothing here is about to serve it.
+	if m.survey(ctx); m.surveyed && m.awaits(name) == nil && m.lookup(name) == nil && !m.admin.Held() {
+		return notFound("node %s does not have shared disk group %q: holdfast dg import %[2]s", m.cluster.Node(), name)
+	}
+	return stale("this node does not have shared disk group %q now: try again", name)
+}
+
+// ship a request to the manager of another node.
+func (c *cluster) ship(
+	ctx context.Context, to *v1.ClusterMember, q proto.Message, limit time.Duration,
+) (proto.Message, error) {
+	ctx, cancel := c.whileMember(ctx, to.Node, limit)
+	defer cancel()
+	return c.m.Peers.Manager(to, byCaller(ctx, "").actor+"@"+c.Node()).Call(ctx, q)
+}
+
+// volumesElsewhere are those of shared groups that other nodes have, as far as these answer.
+func (c *cluster) volumesElsewhere(ctx context.Context) (list []*v1.VolumeInfo) {
+	groups, _ := c.sharedGroups(ctx)
+	for _, g := range groups {
+		if to := c.otherMaster(g); to != nil {
+			if r, err := c.ship(ctx, to, &v1.ListVolumesRequest{Group: g.Config.Name}, peerPatience); err == nil {
+				list = append(list, r.(*v1.ListVolumesResponse).Volumes...)
+			}
+		}
+	}
+	return list
+}
+
+// aim is the name or identity of the disk group that a request is about; "": it names none.
+func aim(m proto.Message) string {
+	r := m.ProtoReflect()
+	for _, field := range []protoreflect.Name{"group", "volume", "set", "name", "id"} {
+		f := r.Descriptor().Fields().ByName(field)
+		if f == nil || f.Kind() != protoreflect.StringKind || f.IsList() || r.Get(f).String() == "" {
+			continue
+		}
+		name := r.Get(f).String()
+		if field == "id" { // of a task: KIND:GROUP/VOLUME:PLEX
+			_, name, _ = strings.Cut(name, ":")
+		}
+		group, _, _ := strings.Cut(name, "/")
+		return group
+	}
+	return ""
+}
+
+// bring the disks of this node that a command names: the master knows them as NODE:PATH.
+func (c *cluster) bring(ctx context.Context, m proto.Message) (proto.Message, error) {
+	m = proto.Clone(m)
+	rename := func(arg string, init bool) (string, error) {
+		name, path, named := strings.Cut(arg, "=")
+		if !named || strings.Contains(name, "/") {
+			name, path = "", arg
+		}
+		if session.Remote(path) {
+			return arg, nil
+		}
+		defer c.m.Lock(&c.m.admin)()
+		members, err := c.m.members(ctx, "disk", nil, []string{path}, init)
+		if err == nil {
+			err = c.contribute(ctx, members)
+		}
+		if err != nil {
+			return "", err
+		}
+		path = c.view.Node + ":" + members[0].LastPath
+		if name != "" {
+			path = name + "=" + path
+		}
+		return path, nil
+	}
+	var err error
+	switch m := m.(type) {
+	case *v1.AddDiskRequest:
+		for i := range m.Disks {
+			if m.Disks[i], err = rename(m.Disks[i], m.Init); err != nil {
+				return nil, err
+			}
+		}
+		m.Init = false
+	case *v1.ReplaceDiskRequest:
+		m.Path, err = rename(m.Path, m.Init)
+		m.Init = false
+	}
+	return m, err
+}

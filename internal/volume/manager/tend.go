@@ -1,0 +1,118 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+const (
+	// tendFirst is the pause after news about disks. It doubles up to lookEvery, and up to tendUrgent while a volume
+	// has no copy to serve.
+	tendFirst  = 250 * time.Millisecond
+	tendUrgent = 2 * time.Second
+	// retryMapsEvery is how often a copy that serves without its map tries to write it again.
+	retryMapsEvery = 10 * time.Second
+)
+
+// keepTending does the work of a group that may wait for disks, and that no I/O waits for.
+func (g *group) keepTending() {
+	for pause := tendFirst; g.life.Err() == nil; {
+		seen := g.stirred
+		if err := g.tend(g.life); g.life.Err() == nil {
+			_ = g.m.report(err, "work on a disk group waits", "group", g.Config().Name)
+		}
+		c, most := g.Config(), lookEvery
+		if slices.ContainsFunc(c.Volumes, func(v *recordpb.Volume) bool { return g.onlyOn(c, v) != "" }) {
+			most = tendUrgent
+		}
+		g.m.Sleep(g.life, retryFirst) // a round may stir itself
+		if g.m.Within(g.life, pause, func() bool { return g.stirred != seen }) {
+			pause = tendFirst
+		} else {
+			pause = min(2*pause, most)
+		}
+	}
+}
+
+func (g *group) tend(ctx context.Context) error {
+	return errors.Join(g.recoverDisks(ctx), g.restoreMaps(ctx), g.settle(ctx), g.relieve(ctx), g.tendScrubs(ctx))
+}
+
+// troubled: a disk is missing or has failed, or a copy waits for one.
+func (g *group) troubled() bool {
+	return len(g.idle) > 0 || len(g.Failed()) > 0 || slices.ContainsFunc(g.Config().Disks, func(d *recordpb.Disk) bool {
+		return !d.Removed && (!g.sound(d) || g.disk(d.Id).failed || g.wanted(d))
+	})
+}
+
+// recoverDisks finds out what has become of the group's disks, and uses those again that work.
+func (g *group) recoverDisks(ctx context.Context) error {
+	if !g.troubled() {
+		return nil
+	}
+	began := g.m.Now()
+	for _, r := range g.Config().Disks {
+		if g.disk(r.Id).hurtUsers {
+			g.Probe(ondisk.IDOf(r.Id))
+		}
+	}
+	scan := g.m.set.Scan(ctx)
+	g.Quiet(ctx)
+	for _, r := range g.Config().Disks {
+		if g.Standing(ondisk.IDOf(r.Id)).Err != nil {
+			g.disk(r.Id).hurtUsers = false // the whole device has failed, and may only have been away
+		}
+	}
+	g.checkOutage()
+	config := g.Config()
+	g.refused = g.Rescan(ctx, scan)
+	g.see(scan, config)
+	for _, d := range g.disks {
+		d.confirmed = d.path != "" && d.at <= began
+	}
+	unlock := g.m.Lock(&g.change)
+	if g.align(ctx) != nil {
+		g.misaligned++
+	}
+	unlock()
+	if err := g.blame(ctx); err != nil {
+		return err
+	}
+	proven := g.try(ctx)
+	g.awaitOpen(ctx, g.Config(), iodPatience)
+	var err error
+	for more := len(proven) > 0; more; {
+		more, err = g.comeBack(ctx, proven)
+	}
+	return err
+}
+
+// restoreMaps of copies that serve without. iod refuses that as long as it can't write them.
+func (g *group) restoreMaps(ctx context.Context) error {
+	c := g.Config()
+	due := func(p *recordpb.Plex) bool {
+		return p.MapFailed && diskOf(c, p, func(d *recordpb.Disk) bool { return !g.sound(d) }) == nil
+	}
+	if g.m.Now() < g.retryMaps {
+		return nil
+	}
+	var faults []error
+	for _, part := range partsOf(c) {
+		if i := slices.IndexFunc(part.Plexes, due); i >= 0 {
+			g.retryMaps = g.m.Now() + retryMapsEvery
+			why := cause{"vold", "the map of " + part.Name + " can be written again"}
+			faults = append(faults, g.edit(ctx, why, false, func(next *recordpb.Group) error {
+				if _, p := findPlex(next, part.Id, part.Plexes[i].Number); p != nil {
+					p.MapFailed = false
+				}
+				return nil
+			}))
+		}
+	}
+	return errors.Join(faults...)
+}
