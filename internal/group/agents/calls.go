@@ -60,7 +60,7 @@ func (h *Host) serve(ctx context.Context, t *ticket) {
 			h.running.Done()
 		}
 	})
-	r := h.carryOut(timed, t.call)
+	r := h.excuse(ctx, t.call, h.carryOut(timed, t.call))
 	giveUp.Stop()
 	if h.ended(t, func() {}) {
 		t.done(r)

@@ -23,6 +23,7 @@ var cvmClusterKind = kind{
 		Limits: &v1.Limits{
 			MonitorInterval: seconds(10), OfflineMonitorInterval: seconds(60), OnlineTimeout: seconds(60), OfflineTimeout: seconds(30),
 			MonitorTimeout: seconds(30), CleanTimeout: seconds(30), OnlineWaitLimit: proto.Uint32(0),
+			RestartLimit: proto.Uint32(5),
 		},
 	},
 	notes: "It requires the VolumeDaemon resource. Both belong into a parallel group on all nodes, named cvm by custom, on which the groups that use volumes depend (online, local, firm).",
@@ -79,12 +80,12 @@ func runCVMCluster(ctx context.Context, h *Host, c agent.Call) agent.Result {
 			}
 		}
 	case agent.Monitor:
-		m, err := patiently(ctx, h.volumeManager().cluster)
+		m, err := h.volumeManager().cluster(ctx)
 		if err != nil {
 			return failed(err)
 		}
 		if !slices.Contains(m.Nodes, m.Node) {
-			return found(false, false, errNotInView.Error())
+			return passing(found(false, false, errNotInView.Error()))
 		}
 		return found(true, false, "")
 	}

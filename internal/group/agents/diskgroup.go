@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/audit"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -55,82 +51,6 @@ var volumeKind = kind{
 	run:   runVolume,
 }
 
-// volumes are the services of this node's vold.
-type volumes struct {
-	groups  v1.DiskGroupServiceClient
-	volumes v1.VolumeServiceClient
-}
-
-func (h *Host) volumeManager() volumes {
-	path := filepath.Join(h.runDir, "vold.sock")
-	c := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", path)
-	}}}
-	return volumes{v1.NewDiskGroupServiceClient(c, "http://vold", audit.AsAgent),
-		v1.NewVolumeServiceClient(c, "http://vold", audit.AsAgent)}
-}
-
-// withVold runs f when the node's vold answers. It is started if need be.
-func (h *Host) withVold(ctx context.Context) error {
-	if h.vold.Process == nil {
-		return errors.New("this node has no volumes")
-	}
-	if h.vold.Process() != 0 {
-		return nil
-	}
-	if err := h.vold.Start(); err != nil {
-		return err
-	}
-	if h.awaitVold(ctx) == 0 {
-		return fmt.Errorf("vold has not started: %w", context.Cause(ctx))
-	}
-	return nil
-}
-
-// reachVold for a call that needs it, unless that is over without it and has this result.
-func (h *Host) reachVold(ctx context.Context, entry agent.EntryPoint) (r agent.Result, over bool) {
-	switch {
-	case !slices.Contains([]agent.EntryPoint{agent.Monitor, agent.Online, agent.Offline, agent.Clean}, entry):
-		return agent.Result{}, true // Open comes before the node has its lease: a vold that it had started would be taken for one that runs without
-	case entry == agent.Monitor && h.vold.Process == nil:
-		return found(false, false, ""), true
-	case entry == agent.Monitor:
-		if h.keptVold(ctx) == 0 {
-			return found(false, false, "vold does not run"), true
-		}
-	case entry != agent.Online && h.vold.Process == nil:
-		return agent.Result{}, true
-	default:
-		if err := h.withVold(ctx); err != nil {
-			return failed(err), true
-		}
-	}
-	return agent.Result{}, false
-}
-
-// patiently has ask repeated for a moment while it fails: a vold that was just started does not listen at once, nor know its cluster.
-func patiently[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
-	for begin := time.Now(); ; {
-		answer, err := ask(ctx)
-		if err == nil || time.Since(begin) > voldPatience {
-			return answer, err
-		}
-		select {
-		case <-ctx.Done():
-			return answer, err
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
-}
-
-// plain words of an answer of vold.
-func plain(err error) error {
-	if e := new(connect.Error); errors.As(err, &e) {
-		return errors.New(e.Message())
-	}
-	return err
-}
-
 // imported group; nil: it is not here.
 func (v volumes) imported(ctx context.Context, name string) (*v1.DiskGroupInfo, error) {
 	r, err := v.groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{Imported: true}))
@@ -158,6 +78,70 @@ func (h *Host) redundant(c agent.Call, problems []string) agent.Result {
 	return r
 }
 
+// online imports a group, and waits until it serves something: the only complete copies may be on a node that is off.
+func (v volumes) online(ctx context.Context, name string) agent.Result {
+	for pause := voldAgain; ; pause = min(2*pause, 10*voldAgain) {
+		var refusal error
+		g, err := v.imported(ctx, name)
+		if g == nil {
+			_, refusal = v.groups.Import(ctx, connect.NewRequest(&v1.ImportDiskGroupRequest{Group: name, Shared: true}))
+			g, err = v.imported(ctx, name) // a vold that was killed meanwhile may have done it
+		}
+		switch {
+		case g != nil && g.Outage == "":
+			return agent.Result{}
+		case g != nil:
+			if err = v.unserved(ctx, name); err == nil {
+				return agent.Result{}
+			}
+		case connect.IsWireError(refusal) && timeLeft(ctx) > 3*time.Second:
+			return failed(plain(refusal)) // vold has not waited, so this does not pass
+		case err != nil && !connect.IsWireError(refusal):
+			return passing(failed(err)) // nobody restarts vold; the next online does
+		}
+		if rest(ctx, pause) {
+			continue
+		}
+		if g != nil { // a monitor would call it online
+			_ = v.deport(ctx, name, true)
+		}
+		return passing(failed(cmp.Or(err, plain(refusal), errors.New("this node has lost it again"))))
+	}
+}
+
+// unserved says why a group serves none of the volumes that it should; nil: it serves one, or has none.
+func (v volumes) unserved(ctx context.Context, name string) (why error) {
+	all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name}))
+	if err != nil {
+		return plain(err)
+	}
+	for _, x := range all.Msg.Volumes {
+		switch x.State {
+		case v1.VolumeState_VOLUME_STATE_STOPPED:
+		case v1.VolumeState_VOLUME_STATE_FAILED:
+			why = fmt.Errorf("volume %s: %s", x.Name, strings.Join(x.Conditions, "; "))
+		default:
+			return nil
+		}
+	}
+	return why
+}
+
+// deport a group if it is here. That its lock could not be written does not matter: the next node takes it anyway.
+func (v volumes) deport(ctx context.Context, name string, force bool) error {
+	if g, err := v.imported(ctx, name); g == nil {
+		return err
+	}
+	_, refusal := v.groups.Deport(ctx, connect.NewRequest(&v1.DeportDiskGroupRequest{Name: name, Force: force}))
+	if refusal == nil {
+		return nil
+	}
+	if g, err := v.imported(ctx, name); g == nil {
+		return err
+	}
+	return plain(refusal)
+}
+
 func runDiskGroup(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	name, v := c.Attributes["DiskGroup"], h.volumeManager()
 	if r, over := h.reachVold(ctx, c.Entry); over {
@@ -165,32 +149,21 @@ func runDiskGroup(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	}
 	switch c.Entry {
 	case agent.Online:
-		g, err := v.imported(ctx, name)
-		if err != nil {
+		return v.online(ctx, name)
+	case agent.Offline, agent.Clean:
+		h.diskGroups.set(c, false)
+		if err := v.deport(ctx, name, c.Entry == agent.Clean); err != nil {
 			return failed(err)
 		}
-		if g == nil {
-			_, err = v.groups.Import(ctx, connect.NewRequest(&v1.ImportDiskGroupRequest{Group: name, Shared: true}))
-		}
-		if err != nil {
-			return failed(plain(err))
-		}
-	case agent.Offline, agent.Clean:
-		g, err := v.imported(ctx, name)
-		if err == nil && g != nil {
-			_, err = v.groups.Deport(ctx, connect.NewRequest(&v1.DeportDiskGroupRequest{Name: name, Force: c.Entry == agent.Clean}))
-		}
-		if err != nil {
-			return failed(plain(err))
-		}
 	case agent.Monitor:
-		g, err := patiently(ctx, func(ctx context.Context) (*v1.DiskGroupInfo, error) { return v.imported(ctx, name) })
+		g, err := v.imported(ctx, name)
 		if err != nil {
 			return failed(err)
 		}
 		if g == nil {
 			return found(false, false, "")
 		}
+		h.diskGroups.set(c, true)
 		problems := g.Conditions
 		if all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name})); err == nil {
 			for _, x := range all.Msg.Volumes {

@@ -190,10 +190,11 @@ func deviceFile(s string) string {
 
 // found of a mount table for one resource.
 type mountFinding struct {
-	stack []mounted // at the mount point
-	own   int       // index of the newest of stack that is this file system; -1: none
-	other []mounted // this file system at other points
-	block bool      // it is on a block device
+	stack  []mounted // at the mount point
+	own    int       // index of the newest of stack that is this file system; -1: none
+	other  []mounted // this file system at other points
+	block  bool      // it is on a block device
+	former bool      // own was mounted from a device that the name no longer leads to
 }
 
 func (f mountFinding) top() bool { return f.own >= 0 && f.own == len(f.stack)-1 }
@@ -211,8 +212,8 @@ func (m fileSystem) look() (mountFinding, error) {
 	}
 	f.block = block
 	for i, x := range f.stack {
-		if is(x) {
-			f.own = i
+		if is(x) || block && x.source == m.device {
+			f.own, f.former = i, !is(x)
 		}
 	}
 	if block {
@@ -307,6 +308,9 @@ func (m fileSystem) monitor(watch, deep bool) agent.Result {
 		return found(false, watched, fmt.Sprintf("nothing is mounted at %s", m.point))
 	case !f.top():
 		return agent.Result{Err: m.hidden(f).Error()}
+	case f.former:
+		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Watched: watched,
+			Message: fmt.Sprintf("%s is another device than when it was mounted at %s", m.device, m.point)}
 	}
 	own := f.stack[f.own]
 	if how := spoiled(own); how != "" && m.options.flags&unix.MS_RDONLY == 0 {

@@ -38,8 +38,12 @@ var volumeDaemonKind = kind{
 	run:   runVolumeDaemon,
 }
 
-// voldPatience is how long a monitor waits for a vold that was started a moment ago.
-const voldPatience = time.Second
+const (
+	// voldPatience is how long a monitor waits for a keeper that was started a moment ago.
+	voldPatience = time.Second
+	// restartPatience is how long it waits for vold. The keeper pauses for up to 5 s if vold ends again and again.
+	restartPatience = 8 * time.Second
+)
 
 func runVolumeDaemon(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	if h.vold.Process == nil {
@@ -59,7 +63,7 @@ func runVolumeDaemon(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		st, err := readStat(pid)
 		if pid == 0 || err != nil {
 			h.watcher.set(k, nil)
-			return found(false, false, "vold does not run")
+			return passing(found(false, false, "vold does not run"))
 		}
 		var procs []process
 		if c.Watch {
@@ -76,12 +80,14 @@ func runVolumeDaemon(ctx context.Context, h *Host, c agent.Call) agent.Result {
 // keptVold is for monitors: after its end vold is started again at once, and I/O has gone on without it, so that this is no fault. 0: it does not run,
 // and is not about to.
 func (h *Host) keptVold(ctx context.Context) int {
-	if h.vold.Keeper() == 0 && !h.adopt(ctx) {
-		return h.vold.Process()
-	}
-	ctx, cancel := context.WithTimeout(ctx, voldPatience)
+	ctx, cancel := context.WithTimeout(ctx, restartPatience)
 	defer cancel()
-	return h.awaitVold(ctx)
+	for {
+		kept := h.vold.Keeper() != 0 || h.adopt(ctx)
+		if pid := h.vold.Process(); pid != 0 || !kept || !rest(ctx, 2*time.Millisecond) {
+			return pid
+		}
+	}
 }
 
 // adopt what a keeper has left that has ended by itself: another one is started, unless somebody else does it, as when the program is replaced.

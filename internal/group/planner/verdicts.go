@@ -106,6 +106,8 @@ func (w *work) clearFaults() {
 			sp.faulted, w.faulted = nil, slices.DeleteFunc(w.faulted, func(n string) bool { return n == sp.node })
 			w.again(sp)
 			w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil, w.downSentence(sp, sp.down[0])+", and what has faulted there requires it: that ends with it")
+		case w.passes(sp):
+			w.clearPassing(sp)
 		case w.retriesItself():
 			retried = w.retryLater(sp) || retried
 		case w.book.GetClears() >= w.attr.autoClearLimit:
