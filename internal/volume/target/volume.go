@@ -33,8 +33,8 @@ type Config struct {
 	// Event is told what only somebody outside can end, or wants to know. It is called within the loop and must not
 	// call the volume. Events() repeats those that still wait.
 	Event func(Event)
-	// Patience with a plex that does not answer although another one has. 0: 28 s, so that the pause ends
-	// within 30 s, detach included.
+	// Patience with a plex that does not answer although another one has. 0: 23 s, so that the pause ends
+	// within 30 s even if recording the detach waits 5 s for the same disk.
 	Patience time.Duration
 	// Sums is shared by the volumes of a loop; nil: this one has 24 MiB of its own.
 	Sums *SumCache
@@ -152,7 +152,7 @@ func New(config Config) *Volume {
 		config.Sums = NewSumCache(24 << 20)
 	}
 	if config.Patience == 0 {
-		config.Patience = 28 * time.Second
+		config.Patience = 23 * time.Second
 	}
 	v := &Volume{core: core{Config: config, sweep: usualSweep}, told: map[ID]bool{}}
 	v.hold()
