@@ -1,6 +1,8 @@
 package target
 
 import (
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -87,9 +89,9 @@ func (t *thought) Completed(*block.Request) {
 	w.v.Submit(&w.Request)
 }
 
-// timedMirror of so many regions of 64 KiB, all of them written before.
-func timedMirror(tb testing.TB, regions int64, bare bool) (*Volume, *volsim.Loop) {
-	size := regions * region
+// timedMirror of so many regions, all of them written before.
+func timedMirror(tb testing.TB, regions int64, region uint32, bare bool) (*Volume, *volsim.Loop) {
+	size := regions * int64(region)
 	loop := volsim.NewLoop(0)
 	disks := map[ID]block.Device{}
 	v := New(Config{Loop: loop, Event: func(Event) {}, Disk: func(id ID) block.Device {
@@ -126,9 +128,8 @@ func timedMirror(tb testing.TB, regions int64, bare bool) (*Volume, *volsim.Loop
 	return v, loop
 }
 
-// throughput of random writes over 16 times the usual budget, per second of virtual time, after so many writes.
-func throughput(tb testing.TB, bare bool, depth, after int) float64 {
-	v, loop := timedMirror(tb, 65536, bare)
+// throughput of random writes per second of virtual time, after so many writes.
+func throughput(v *Volume, loop *volsim.Loop, depth, after int) float64 {
 	done, r := 0, rand.New(rand.NewPCG(1, 1))
 	cpu := &timed{loop: loop, channels: make([]time.Duration, 1), latency: 5 * time.Microsecond}
 	for range depth {
@@ -142,13 +143,43 @@ func throughput(tb testing.TB, bare bool, depth, after int) float64 {
 	return float64(done)
 }
 
-// TestCostOfTheMap: random writes that wait for the disks keep 85 % of their throughput with maps and checksums.
+// kept is the share of its throughput that a mirror keeps with maps and checksums.
+func kept(tb testing.TB, regions int64, region uint32, depth, after int) float64 {
+	full, fullLoop := timedMirror(tb, regions, region, false)
+	bare, bareLoop := timedMirror(tb, regions, region, true)
+	return throughput(full, fullLoop, depth, after) / throughput(bare, bareLoop, depth, depth)
+}
+
+// TestCostOfTheMap: random writes over 16 times the usual budget of dirty regions keep 85 % of their throughput.
 func TestCostOfTheMap(t *testing.T) {
 	for _, depth := range []int{1, 32} {
-		without, with := throughput(t, true, depth, 6000), throughput(t, false, depth, 6000)
-		if with < 0.85*without {
-			t.Errorf("depth %d: %.0f writes a second with map and checksums, %.0f without", depth, with, without)
+		if share := kept(t, 65536, region, depth, 6000); share < 0.85 {
+			t.Errorf("depth %d: the mirror keeps %.2f", depth, share)
 		}
+	}
+}
+
+func BenchmarkCostOfTheMap(b *testing.B) {
+	for _, gib := range []int64{16, 60, 256} {
+		for _, depth := range []int{1, 32} {
+			b.Run(fmt.Sprintf("%dGiB/depth=%d", gib, depth), func(b *testing.B) {
+				for b.Loop() {
+					b.ReportMetric(kept(b, gib<<10, 1<<20, depth, 40000), "kept")
+				}
+			})
+		}
+	}
+}
+
+// TestStopWithAWideBudget leaves nothing to recover, and waits for no sweep.
+func TestStopWithAWideBudget(t *testing.T) {
+	v, loop := timedMirror(t, 16384, region, false)
+	throughput(v, loop, 2, 6000)
+	d, ended := &v.mirrors[0].dirty, errors.New("it does not end")
+	wide := d.wide
+	v.Stop(func(err error) { ended = err })
+	if loop.RunFor(time.Second); !wide || ended != nil || d.used != 0 {
+		t.Errorf("wide %t: %v, with %d dirty regions", wide, ended, d.used)
 	}
 }
 
@@ -169,7 +200,7 @@ func TestBudget(t *testing.T) {
 		"outgrown":      {func(i int64) int64 { return r.Int64N(min(20480+i/6000*regions, regions)) }, 0, most, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v, loop := timedMirror(t, regions, false)
+			v, loop := timedMirror(t, regions, region, false)
 			b, d, data := &bench{t: t, loop: loop, volume: v}, &v.mirrors[0].dirty, make([]byte, page)
 			for i := range int64(16000) {
 				b.must(block.Write, c.region(i)*region, data)

@@ -360,7 +360,8 @@ func (l *copyLeg) Completed(*block.Request) {
 func (j *copyJob) copied() {
 	if m := j.c.m; m.sums != nil && m.recovery.has(j.region) {
 		for at := j.from; at < j.to; at += page {
-			if to := min(at+page, j.to); !m.damage.has(at) || m.sums.wrong(at, at, j.source.Data[at-j.from:to-j.from]) < 0 {
+			to := min(at+page, j.to)
+			if !m.damage.has(at) || m.sums.wrong(at, at, j.source.Data[at-j.from:to-j.from]) < 0 {
 				m.sums.write(at, to, j.source.Data[at-j.from:])
 			}
 		}

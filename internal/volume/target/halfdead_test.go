@@ -95,7 +95,7 @@ func TestStartWithADiskThatRefusesWrites(t *testing.T) {
 	b.alone(t, table, 1, want)
 }
 
-// TestForgottenAfterARestart: the disk forgets what the last process had acknowledged, and the user's next flush says so.
+// TestForgottenAfterARestart: the disk forgets what the last process had acknowledged, and the next flush says so.
 func TestForgottenAfterARestart(t *testing.T) {
 	b, table := mirrorBench(t)
 	table = next(table, active, detached)

@@ -56,7 +56,8 @@ func (h *mend) next() {
 	h.plex = m.choose(h.from, int64(len(h.data)), h.tried)
 	if h.plex == nil && !h.tolerant && !m.sums.unsure {
 		// A plex that returns lacks whole regions, but most blocks in them have not changed: the checksum proves which.
-		if i := slices.IndexFunc(m.plexes, func(p *plex) bool { return p.inService() && h.tried&(1<<p.number) == 0 }); i >= 0 {
+		untried := func(p *plex) bool { return p.inService() && h.tried&(1<<p.number) == 0 }
+		if i := slices.IndexFunc(m.plexes, untried); i >= 0 {
 			h.plex, h.salvage = m.plexes[i], true
 		}
 	}

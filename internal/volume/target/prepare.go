@@ -390,7 +390,7 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 	m.maps.seq, m.maps.had = truth.seq, truth.had
 	m.recovery, m.unwritten = truth.planes[planeRecovery], truth.planes[planeUnwritten]
 	if m.recovery.count() > m.unwritten.count() {
-		m.core.changes++ // the last process may have acknowledged writes that are in a cache, and its users are still there
+		m.core.changes++ // the last process may have acknowledged writes that are still in a cache
 	}
 	m.summed, m.damage = truth.summed, truth.damage
 	m.sound(m.size, math.MaxInt64)

@@ -55,7 +55,7 @@ func TestScrubKeepsWhatItCouldNotRead(t *testing.T) {
 	b.alone(t, table, 1, want)
 }
 
-// TestReturningPlexHasTheGoodBlock: it lacks a region, but one block there has not changed, and has rotted on the other.
+// TestReturningPlexHasTheGoodBlock: it lacks a region, but one block there is unchanged and has rotted on the other.
 func TestReturningPlexHasTheGoodBlock(t *testing.T) {
 	b, table, want := summedBench(t)
 	table = next(table, active, detached)

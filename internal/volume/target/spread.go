@@ -3,8 +3,8 @@ package target
 import "time"
 
 // A write to a clean region makes two trips to the disks, one after the other. Fast random writes over more regions
-// than may be dirty would nearly all do that. If they stay within [Config.SpreadRegions], the budget widens to hold them
-// all. A crash costs more while that lasts, so the budget narrows as soon as the load is over or outgrows it.
+// than may be dirty would nearly all do that. If they stay within [Config.SpreadRegions], the budget widens to hold
+// them. A crash costs more while that lasts, so the budget narrows as soon as the load is over or outgrows it.
 type spread struct {
 	wide bool
 	// Before: writes since some time that made a region dirty and did not continue the one before it.

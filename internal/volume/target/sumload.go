@@ -89,7 +89,8 @@ func (l *sumLoad) Completed(*block.Request) {
 		m.gone(l.plex, l.Err)
 	case !into.decode(l.Data, m.id):
 		l.damaged = true
-		if !l.s.unsure || !slices.ContainsFunc(l.s.overlay[l.p.number], func(e sumEntry) bool { return e.from&bit != 0 }) {
+		own := func(e sumEntry) bool { return e.from&bit != 0 }
+		if !l.s.unsure || !slices.ContainsFunc(l.s.overlay[l.p.number], own) {
 			break
 		}
 		clear(into.sums[:]) // so far its sums stand in the journal only

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// leftStale is a mirror as an older program could leave it: one plex has old checksums, and the maps say that it has all.
+// leftStale is a mirror as an older program could leave it: one plex has old checksums, and counts as having all.
 func leftStale(t *testing.T, plex int) (b *bench, table *tablepb.Table, want []byte) {
 	t.Helper()
 	b, table, _ = summedBench(t)
