@@ -32,19 +32,6 @@ const (
 	CodeInternal      = errcode.Internal
 )
 
-// Exit statuses of the commands.
-const (
-	ExitOK          = errcode.ExitOK
-	ExitError       = errcode.ExitError
-	ExitUsage       = errcode.ExitUsage
-	ExitNoQuorum    = errcode.ExitNoQuorum
-	ExitRefused     = errcode.ExitRefused
-	ExitTimedOut    = errcode.ExitTimedOut
-	ExitNotFound    = errcode.ExitNotFound
-	ExitUnreachable = errcode.ExitUnreachable
-	ExitGivenUp     = errcode.ExitGivenUp
-)
-
 // connectCodes translates for gRPC clients. Every other code is a failed precondition.
 var connectCodes = map[string]connect.Code{
 	errcode.Usage:         connect.CodeInvalidArgument,

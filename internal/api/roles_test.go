@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // shop is a cluster with a guest, and with webadmin, who administers group web.
@@ -258,7 +259,7 @@ func TestStreamEndsWithItsUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer(t, v1.NewUserServiceClient(s.as("root")).Delete, &v1.DeleteUserRequest{Name: "guest"})
-	if stream.Receive() || codeOf(t, stream.Err()) != api.CodeNotAllowed {
+	if stream.Receive() || codeOf(t, stream.Err()) != errcode.NotAllowed {
 		t.Errorf("the stream goes on: %v, %v", stream.Msg(), stream.Err())
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/setup"
 )
 
@@ -118,7 +118,7 @@ func (a *app) readSetup(name string) (*setup.File, error) {
 		dir, err = filepath.Abs(dir)
 	}
 	if err != nil {
-		return nil, &failure{code: api.CodeUsage, message: err.Error()}
+		return nil, &failure{code: errcode.Usage, message: err.Error()}
 	}
 	host, err := os.Hostname()
 	if err != nil {

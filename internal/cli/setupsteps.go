@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
@@ -45,7 +44,7 @@ func (s *setupRun) makeState(ctx context.Context) error {
 		}
 		s.done("joined: this machine is %s of cluster %s; its state is in %s", node, cluster, dir)
 		if want := s.GetCluster(); want != "" && want != cluster {
-			return &failure{code: api.CodeConflict, message: fmt.Sprintf("the token was for cluster %s, not %s", cluster, want),
+			return &failure{code: errcode.Conflict, message: fmt.Sprintf("the token was for cluster %s, not %s", cluster, want),
 				next: "correct the response file, or remove the node there (holdfast node remove " + node + ") and move " + dir + " away"}
 		}
 		return nil
@@ -60,7 +59,7 @@ func (s *setupRun) makeCluster(dir string) error {
 	}
 	plan, err := identity.Init(identity.Spec{Configuration: config.Complete(cfg, agents.Types())})
 	if err != nil {
-		return &failure{code: api.CodeBadConfig, message: err.Error()}
+		return &failure{code: errcode.BadConfig, message: err.Error()}
 	}
 	var made []string
 	write := func(node, dir string) error {
@@ -100,7 +99,7 @@ func (s *setupRun) status(ctx context.Context) (*v1.StatusResponse, error) {
 		return nil, err
 	}
 	if node := m.GetSource().GetNode(); node != s.GetNode() {
-		return nil, &failure{code: api.CodeUsage, message: fmt.Sprintf("the daemon at %s is that of node %s", s.c.address, node), next: "name another run-dir"}
+		return nil, &failure{code: errcode.Usage, message: fmt.Sprintf("the daemon at %s is that of node %s", s.c.address, node), next: "name another run-dir"}
 	}
 	return m, nil
 }
@@ -113,15 +112,15 @@ func codeOf(err error) string {
 }
 
 // notReady are what a node answers that is on its way: one that joins has no state yet.
-var notReady = []string{api.CodeUnreachable, api.CodeConflict, api.CodeNoQuorum, api.CodeUnknown}
+var notReady = []string{errcode.Unreachable, errcode.Conflict, errcode.NoQuorum, errcode.Unknown}
 
 func (s *setupRun) startDaemon(ctx context.Context) error {
 	_, err := s.status(ctx)
 	switch {
-	case err == nil, codeOf(err) == api.CodeConflict: // it joins
+	case err == nil, codeOf(err) == errcode.Conflict: // it joins
 		s.say("it runs")
 		return nil
-	case codeOf(err) != api.CodeUnreachable:
+	case codeOf(err) != errcode.Unreachable:
 		return err
 	}
 	command := fmt.Sprintf("holdfast guard --state-dir %s --run-dir %s", s.GetStateDir(), s.GetRunDir())
@@ -158,7 +157,7 @@ func (s *setupRun) await(ctx context.Context, missing func(*v1.StatusResponse) s
 		switch {
 		case err == nil:
 			why = missing(m)
-		case ctx.Err() != nil, codeOf(err) == api.CodeUnreachable:
+		case ctx.Err() != nil, codeOf(err) == errcode.Unreachable:
 		case slices.Contains(notReady, codeOf(err)):
 			why = err.Error()
 		default:
@@ -177,7 +176,7 @@ func (s *setupRun) await(ctx context.Context, missing func(*v1.StatusResponse) s
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return ctx.Err()
 		}
-		return &failure{code: api.CodeWaitedTooLong, message: fmt.Sprintf("waited %s in vain: %s", protoyaml.Duration(limit), why)}
+		return &failure{code: errcode.WaitedTooLong, message: fmt.Sprintf("waited %s in vain: %s", protoyaml.Duration(limit), why)}
 	}
 }
 
