@@ -76,5 +76,6 @@ sim: ## SEEDS=N fresh seeds, or SEED=S for one again with its whole trace
 sim-volumes: ## the same with a disk group that the nodes share
 	$(GO) run ./internal/sim/simrun -volumes $(if $(SEED),-seed $(SEED) -v,-seeds $(SEEDS))
 
-generate: ## Go code and docs/reference/attributes.md from .proto files
+generate: ## Go code from .proto files, and the generated pages of docs/reference
 	$(GO) run ./internal/protogen
+	$(GO) generate ./...

@@ -22,6 +22,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
+//go:generate go test -run ^TestMetricsAndTheirPage$ -rewrite
+
 var rewrite = flag.Bool("rewrite", false, "write docs/reference/metrics.md")
 
 const packaged = "../../packaging/monitoring/"

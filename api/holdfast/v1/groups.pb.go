@@ -385,7 +385,7 @@ func (AutoStartPolicy) EnumDescriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{5}
 }
 
-// Failback says whether a group goes home by itself.
+// Failback says whether a group returns to its first node automatically.
 type Failback int32
 
 const (
@@ -772,7 +772,7 @@ func (GroupDependency_Rigidity) EnumDescriptor() ([]byte, []int) {
 // Attribute declares one attribute of a type.
 type Attribute struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By which resources set it and the agent gets it.
+	// The name that resources and the agent use.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Unset: text.
 	Kind AttributeKind `protobuf:"varint,2,opt,name=kind,proto3,enum=holdfast.v1.AttributeKind" json:"kind,omitempty"`
@@ -786,7 +786,7 @@ type Attribute struct {
 	Unique bool `protobuf:"varint,6,opt,name=unique,proto3" json:"unique,omitempty"`
 	// The only values that are allowed; empty: all of its kind.
 	Words []string `protobuf:"bytes,7,rep,name=words,proto3" json:"words,omitempty"`
-	// A change while the resource is online is told to it by attr_changed (the field's RegList).
+	// A change while the resource is online calls attr_changed (RegList in Veritas).
 	Registered bool `protobuf:"varint,8,opt,name=registered,proto3" json:"registered,omitempty"`
 	// It only says how the resource is looked at, as a monitor program does. Where nothing else changes, it counts at once.
 	Looks         bool `protobuf:"varint,9,opt,name=looks,proto3" json:"looks,omitempty"`
@@ -893,15 +893,15 @@ type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How often an online resource is monitored.
 	MonitorInterval *durationpb.Duration `protobuf:"bytes,1,opt,name=monitor_interval,json=monitorInterval,proto3" json:"monitor_interval,omitempty"`
-	// How often an offline one is; 0: never, so that what is started by hand goes unnoticed.
+	// How often an offline resource is monitored; 0: never, so that what is started by hand goes unnoticed.
 	OfflineMonitorInterval *durationpb.Duration `protobuf:"bytes,2,opt,name=offline_monitor_interval,json=offlineMonitorInterval,proto3" json:"offline_monitor_interval,omitempty"`
-	// Time limit of online (of the next ones: of their entry points): what takes longer is killed with all that it started.
+	// Time limit of online. An entry point that exceeds its limit is killed with all its processes.
 	OnlineTimeout *durationpb.Duration `protobuf:"bytes,3,opt,name=online_timeout,json=onlineTimeout,proto3" json:"online_timeout,omitempty"`
-	// Of offline.
+	// Time limit of offline.
 	OfflineTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=offline_timeout,json=offlineTimeout,proto3" json:"offline_timeout,omitempty"`
-	// Of monitor.
+	// Time limit of monitor.
 	MonitorTimeout *durationpb.Duration `protobuf:"bytes,5,opt,name=monitor_timeout,json=monitorTimeout,proto3" json:"monitor_timeout,omitempty"`
-	// Of clean.
+	// Time limit of clean.
 	CleanTimeout *durationpb.Duration `protobuf:"bytes,6,opt,name=clean_timeout,json=cleanTimeout,proto3" json:"clean_timeout,omitempty"`
 	// Monitors after online that may still say offline before online counts as ineffective.
 	OnlineWaitLimit *uint32 `protobuf:"varint,7,opt,name=online_wait_limit,json=onlineWaitLimit,proto3,oneof" json:"online_wait_limit,omitempty"`
@@ -913,25 +913,25 @@ type Limits struct {
 	RestartLimit *uint32 `protobuf:"varint,10,opt,name=restart_limit,json=restartLimit,proto3,oneof" json:"restart_limit,omitempty"`
 	// Unexpected offline monitors in a row that are forgiven.
 	ToleranceLimit *uint32 `protobuf:"varint,11,opt,name=tolerance_limit,json=toleranceLimit,proto3,oneof" json:"tolerance_limit,omitempty"`
-	// Online for so long without trouble: counts start again.
+	// Counts are reset after the resource has been online for this long.
 	ConfInterval *durationpb.Duration `protobuf:"bytes,12,opt,name=conf_interval,json=confInterval,proto3" json:"conf_interval,omitempty"`
 	// Monitor time-outs in a row that count as a fault; 0: never.
 	FaultOnMonitorTimeouts *uint32 `protobuf:"varint,13,opt,name=fault_on_monitor_timeouts,json=faultOnMonitorTimeouts,proto3,oneof" json:"fault_on_monitor_timeouts,omitempty"`
 	// Failing cleans before the resource is given up as unable to offline.
 	CleanRetryLimit *uint32 `protobuf:"varint,14,opt,name=clean_retry_limit,json=cleanRetryLimit,proto3,oneof" json:"clean_retry_limit,omitempty"`
-	// Of open.
+	// Time limit of open.
 	OpenTimeout *durationpb.Duration `protobuf:"bytes,15,opt,name=open_timeout,json=openTimeout,proto3" json:"open_timeout,omitempty"`
-	// Of close.
+	// Time limit of close.
 	CloseTimeout *durationpb.Duration `protobuf:"bytes,16,opt,name=close_timeout,json=closeTimeout,proto3" json:"close_timeout,omitempty"`
-	// Of action.
+	// Time limit of an action.
 	ActionTimeout *durationpb.Duration `protobuf:"bytes,17,opt,name=action_timeout,json=actionTimeout,proto3" json:"action_timeout,omitempty"`
-	// Of info.
+	// Time limit of info.
 	InfoTimeout *durationpb.Duration `protobuf:"bytes,18,opt,name=info_timeout,json=infoTimeout,proto3" json:"info_timeout,omitempty"`
 	// How often info is called on an online resource; 0: never.
 	InfoInterval *durationpb.Duration `protobuf:"bytes,19,opt,name=info_interval,json=infoInterval,proto3" json:"info_interval,omitempty"`
-	// Of attr_changed.
+	// Time limit of attr_changed.
 	AttrChangedTimeout *durationpb.Duration `protobuf:"bytes,20,opt,name=attr_changed_timeout,json=attrChangedTimeout,proto3" json:"attr_changed_timeout,omitempty"`
-	// Of migrate.
+	// Time limit of migrate.
 	MigrateTimeout *durationpb.Duration `protobuf:"bytes,21,opt,name=migrate_timeout,json=migrateTimeout,proto3" json:"migrate_timeout,omitempty"`
 	// Monitors after a migration that may still see it where it was.
 	MigrateWaitLimit *uint32 `protobuf:"varint,22,opt,name=migrate_wait_limit,json=migrateWaitLimit,proto3,oneof" json:"migrate_wait_limit,omitempty"`
@@ -1171,10 +1171,10 @@ func (x *Limits) GetAlertOnMonitorTimeouts() uint32 {
 // ResourceType is a kind of resource: the agent behind it, its attributes and limits.
 type ResourceType struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By which resources name it.
+	// The name that resources use.
 	Name       string     `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Operations Operations `protobuf:"varint,2,opt,name=operations,proto3,enum=holdfast.v1.Operations" json:"operations,omitempty"`
-	// What resources of the type can say of themselves.
+	// The attributes that its resources can set.
 	Attributes []*Attribute `protobuf:"bytes,3,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	// Defaults for its resources.
 	Limits *Limits `protobuf:"bytes,4,opt,name=limits,proto3" json:"limits,omitempty"`
@@ -1205,7 +1205,7 @@ type ResourceType struct {
 	// Its resources write data that other nodes can reach, such as a file system on a shared disk: a group with one that loses
 	// its node does not start elsewhere on the word of the clock alone (takeover).
 	SharedData bool `protobuf:"varint,16,opt,name=shared_data,json=sharedData,proto3" json:"shared_data,omitempty"`
-	// Resources of which that is not so, by an attribute: "FSType=tmpfs", or "MountOpt=ro" if ro is one of several words separated by commas.
+	// Exceptions to shared_data, by attribute: "FSType=tmpfs", or "MountOpt=ro" if ro is one of several words separated by commas.
 	PrivateIf []string `protobuf:"bytes,17,rep,name=private_if,json=privateIf,proto3" json:"private_if,omitempty"`
 	// Its resources can be moved to another node while they run, by migrate of a script agent, or migrate_to and migrate_from of an OCF agent.
 	Migrate       bool `protobuf:"varint,18,opt,name=migrate,proto3" json:"migrate,omitempty"`
@@ -1465,7 +1465,7 @@ type OcfAgent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Directory below /usr/lib/ocf/resource.d.
 	Provider string `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
-	// Program in it.
+	// The agent's file name in that directory.
 	Agent         string `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1813,7 +1813,7 @@ type GroupDependency struct {
 	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	// Whether the child must be online or offline.
 	Category GroupDependency_Category `protobuf:"varint,2,opt,name=category,proto3,enum=holdfast.v1.GroupDependency_Category" json:"category,omitempty"`
-	// Where.
+	// Where the child must be, relative to the parent.
 	Location GroupDependency_Location `protobuf:"varint,3,opt,name=location,proto3,enum=holdfast.v1.GroupDependency_Location" json:"location,omitempty"`
 	// What a fault of the child does to the parent. Only of online dependencies; unset: firm.
 	Rigidity      GroupDependency_Rigidity `protobuf:"varint,4,opt,name=rigidity,proto3,enum=holdfast.v1.GroupDependency_Rigidity" json:"rigidity,omitempty"`
@@ -1905,7 +1905,7 @@ type Group struct {
 	Hybrid bool `protobuf:"varint,12,opt,name=hybrid,proto3" json:"hybrid,omitempty"`
 	// Groups that it depends on.
 	DependsOn []*GroupDependency `protobuf:"bytes,13,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
-	// Started by itself at all.
+	// Whether it starts automatically.
 	AutoStart *bool `protobuf:"varint,14,opt,name=auto_start,json=autoStart,proto3,oneof" json:"auto_start,omitempty"`
 	// The rest is brought up when it is found partly online.
 	AutoStartIfPartial *bool           `protobuf:"varint,15,opt,name=auto_start_if_partial,json=autoStartIfPartial,proto3,oneof" json:"auto_start_if_partial,omitempty"`
@@ -1936,7 +1936,7 @@ type Group struct {
 	ExternalStateChange ExternalStateChange `protobuf:"varint,30,opt,name=external_state_change,json=externalStateChange,proto3,enum=holdfast.v1.ExternalStateChange" json:"external_state_change,omitempty"`
 	// Faults are cleared by themselves, so many times; 0: never.
 	AutoClearLimit *uint32 `protobuf:"varint,31,opt,name=auto_clear_limit,json=autoClearLimit,proto3,oneof" json:"auto_clear_limit,omitempty"`
-	// So long after a fault. 0s: at once.
+	// Delay between a fault and its automatic clearing. 0s: at once.
 	AutoClearInterval *durationpb.Duration `protobuf:"bytes,32,opt,name=auto_clear_interval,json=autoClearInterval,proto3" json:"auto_clear_interval,omitempty"`
 	Failback          Failback             `protobuf:"varint,33,opt,name=failback,proto3,enum=holdfast.v1.Failback" json:"failback,omitempty"`
 	// Higher numbers may displace lower ones: drag groups that they depend on along and take the capacity of others. 0: none, displaces nobody.
@@ -2594,7 +2594,7 @@ func (x *Package) GetWeightsThousandths() map[string]uint32 {
 	return nil
 }
 
-// PackageDependency on another package (SG-91, SG-111).
+// PackageDependency on another package.
 type PackageDependency struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For people.
@@ -2667,7 +2667,7 @@ func (x *PackageDependency) GetLocation() string {
 	return ""
 }
 
-// PackageSubnet must be up where the package runs (SG-94).
+// PackageSubnet must be up where the package runs.
 type PackageSubnet struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 10.1.2.0/24.
@@ -2722,7 +2722,7 @@ func (x *PackageSubnet) GetPartial() bool {
 	return false
 }
 
-// PackageService is a command that must stay in the foreground (SG-96, A10).
+// PackageService is a command that must stay in the foreground.
 type PackageService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique in the package.
@@ -2804,7 +2804,7 @@ func (x *PackageService) GetHaltTimeout() *durationpb.Duration {
 	return nil
 }
 
-// PackageGenericResource is a signal from outside that the package needs (SG-98, A11).
+// PackageGenericResource is a signal from outside that the package needs.
 type PackageGenericResource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the signal.
@@ -2868,7 +2868,7 @@ func (x *PackageGenericResource) GetUpCriteria() string {
 	return ""
 }
 
-// PackageMount is a file system (SG-100).
+// PackageMount is a file system.
 type PackageMount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Block device.

@@ -949,11 +949,11 @@ type Cluster struct {
 	PreferredFencing PreferredFencing `protobuf:"varint,6,opt,name=preferred_fencing,json=preferredFencing,proto3,enum=holdfast.v1.PreferredFencing" json:"preferred_fencing,omitempty"`
 	// With PREFERRED_FENCING_SITE: the site that should win.
 	PreferredSite string `protobuf:"bytes,7,opt,name=preferred_site,json=preferredSite,proto3" json:"preferred_site,omitempty"`
-	// How long the side that should lose withholds its word from the coordination points. Unset: peerinact/2.
+	// How long the other side waits before it asks the coordination points. Unset: peerinact/2.
 	PreferredFencingDelay *durationpb.Duration `protobuf:"bytes,8,opt,name=preferred_fencing_delay,json=preferredFencingDelay,proto3" json:"preferred_fencing_delay,omitempty"`
 	// Power-fence devices by which nodes can be switched off.
 	FenceDevices []*FenceDevice `protobuf:"bytes,9,rep,name=fence_devices,json=fenceDevices,proto3" json:"fence_devices,omitempty"`
-	// Who is told of events.
+	// Where to send events.
 	Notifiers []*Notifier `protobuf:"bytes,10,rep,name=notifiers,proto3" json:"notifiers,omitempty"`
 	// Directory of the trigger programs on every node, one per trigger and named like it. Unset: /etc/holdfast/triggers.
 	TriggerPath string `protobuf:"bytes,11,opt,name=trigger_path,json=triggerPath,proto3" json:"trigger_path,omitempty"`
@@ -1229,7 +1229,7 @@ type Notifier struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For people and events.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Least severity that is told.
+	// Lowest severity to send.
 	Severity Severity `protobuf:"varint,2,opt,name=severity,proto3,enum=holdfast.v1.Severity" json:"severity,omitempty"`
 	// Only events whose code begins with one of these. Empty: all.
 	Codes []string `protobuf:"bytes,3,rep,name=codes,proto3" json:"codes,omitempty"`
@@ -1705,7 +1705,7 @@ func (x *WebhookNotifier) GetUrlFile() string {
 // FenceDevice is a way to switch nodes off, driven by a program of the fence-agents standard.
 type FenceDevice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By which fence levels name it.
+	// The name that fence levels use.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Program: a name that is looked for in /usr/sbin and in Holdfast's own directory, or an absolute path.
 	Agent string `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
@@ -2154,7 +2154,7 @@ type Node struct {
 	ReservedCapacity map[string]int64 `protobuf:"bytes,9,rep,name=reserved_capacity,json=reservedCapacity,proto3" json:"reserved_capacity,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Percent of any capacity in use above which the node is warned of after load_time_threshold.
 	LoadWarningLevel *uint32 `protobuf:"varint,10,opt,name=load_warning_level,json=loadWarningLevel,proto3,oneof" json:"load_warning_level,omitempty"`
-	// How long it must be so.
+	// How long the load must exceed the warning level.
 	LoadTimeThreshold *durationpb.Duration `protobuf:"bytes,11,opt,name=load_time_threshold,json=loadTimeThreshold,proto3" json:"load_time_threshold,omitempty"`
 	// Its groups move away when the operating system shuts the node down or reboots it.
 	EvacuateOnShutdown *bool `protobuf:"varint,12,opt,name=evacuate_on_shutdown,json=evacuateOnShutdown,proto3,oneof" json:"evacuate_on_shutdown,omitempty"`

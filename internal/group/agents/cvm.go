@@ -26,8 +26,9 @@ var cvmClusterKind = kind{
 			RestartLimit: proto.Uint32(5),
 		},
 	},
-	notes: "It requires the VolumeDaemon resource. Both belong into a parallel group on all nodes, named cvm by custom, on which the groups that use volumes depend (online, local, firm).",
-	run:   runCVMCluster,
+	notes: "Make it require the VolumeDaemon resource. Put both in a parallel group on all nodes, usually named " +
+		"cvm, and make the groups that use volumes depend on that group locally.",
+	run: runCVMCluster,
 }
 
 var cvmVolDgKind = kind{

@@ -29,8 +29,9 @@ var diskGroupKind = kind{
 			MonitorTimeout: seconds(30), CleanTimeout: seconds(60), OnlineWaitLimit: proto.Uint32(0),
 		},
 	},
-	notes: "The group was made with holdfast dg create --shared, over disks of several nodes. It is taken over without a power switch or reservations: the servers of its disks refuse the node that had it. " +
-		"While a disk is missing or a copy lacks writes it is online with a confidence of 50 %, and `holdfast status` says why.",
+	notes: "Create the disk group with `holdfast dg create --shared`. A takeover needs no power fencing, because" +
+		" the disks refuse the previous node. While a disk is missing or a copy is stale, the resource has a " +
+		"confidence of 50 %, and `holdfast status` says why.",
 	run: runDiskGroup,
 }
 

@@ -32,8 +32,9 @@ var ipKind = kind{
 			MonitorTimeout: seconds(30), CleanTimeout: seconds(30), OnlineWaitLimit: proto.Uint32(0), RestartLimit: proto.Uint32(3),
 		},
 	},
-	notes: "If another program removes it, it is put back in place, up to restartLimit times. That a cable is pulled is noticed by a resource of type NIC, MultiNIC or Subnet, which it should require. " +
-		"On a card that is switched off it is removed, so that it does not come back there with the card.",
+	notes: "If another program removes the address, the agent restores it, up to restartLimit times. To detect a" +
+		" pulled cable, make it require a NIC, MultiNIC or Subnet resource. The agent removes the address " +
+		"from a card that is switched off, so that it does not return with the card.",
 	check: func(a map[string]string) []error {
 		errs := checkDevice(a["Device"])
 		p, err := netip.ParsePrefix(a["Address"])

@@ -30,7 +30,8 @@ var ipMultiNICKind = kind{
 			MonitorTimeout: seconds(30), CleanTimeout: seconds(30), OnlineWaitLimit: proto.Uint32(0), RestartLimit: proto.Uint32(1000),
 		},
 	},
-	notes: "Let it require the MultiNIC, or a Proxy of it if that is in another group: if no card works, those are what fails. Before it is added somebody else who answers for it is looked for, as by the type IP.",
+	notes: "Make it require the MultiNIC, or a Proxy of it in another group; those fault when no card works. " +
+		"Like IP, the agent first checks that no other host has the address.",
 	check: func(a map[string]string) []error {
 		return ipKind.check(map[string]string{"Address": a["Address"], "Device": "eth0"})
 	},

@@ -34,8 +34,10 @@ var multiNICKind = kind{
 		},
 		Limits: &v1.Limits{MonitorInterval: seconds(2), OfflineMonitorInterval: seconds(2), MonitorTimeout: seconds(30)},
 	},
-	notes: "Two cards that do not hear each other say only that one of them has failed. Then the one that has received something meanwhile is the one that works; if that does not tell them apart either, nothing changes. " +
-		"A card stays good while it hears or is heard; only when both fail it has failed. Hosts that answer through no card at all make it offline, as does the loss of all links. With a card lost its confidence is 50.",
+	notes: "If two cards do not hear each other, the one that has received other traffic counts as working. If " +
+		"that does not decide, nothing changes. A card fails only when it neither hears nor is heard. The " +
+		"resource goes offline when all links are down, or no host answers through any card. With a failed " +
+		"card its confidence is 50 %.",
 	check: checkMultiNIC,
 	run: func(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		if c.Entry != agent.Monitor {

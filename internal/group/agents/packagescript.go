@@ -27,9 +27,10 @@ var packageScriptKind = kind{
 			MonitorTimeout: seconds(300), CleanTimeout: seconds(300), OnlineWaitLimit: proto.Uint32(0),
 		},
 	},
-	notes: "Status 0 of start is success; 2, a signal, and a script that can't be started mean that this node can't run the package but others may; " +
-		"any other status, and no end within OnlineTimeout, that none can. After a start that failed what it left running is killed, and stop is not called. A start that " +
-		"was cut off because the cluster's daemon died is undone by stop. run_script_timeout is OnlineTimeout, halt_script_timeout OfflineTimeout.",
+	notes: "Status 0 of start is success. Status 2, a signal or a script that cannot run rules out this node. " +
+		"Any other status, or a timeout, rules out all nodes. After a failed start, the agent kills leftover " +
+		"processes and does not call stop. If clusterd dies during a start, it calls stop afterwards. " +
+		"run_script_timeout is OnlineTimeout, and halt_script_timeout is OfflineTimeout.",
 	run: runPackageScript,
 }
 

@@ -21,8 +21,9 @@ var proxyKind = kind{
 		},
 		Limits: &v1.Limits{MonitorInterval: seconds(60), OfflineMonitorInterval: seconds(60), MonitorTimeout: seconds(30)},
 	},
-	notes: "The state is that which the cluster has recorded. Faulted is offline; as long as the state is unknown that of the proxy is, too. A target in the group of the proxy itself is refused on the same node.",
-	run:   runProxy,
+	notes: "The proxy follows the target's recorded state: faulted counts as offline, and unknown as unknown. " +
+		"The target cannot be in the proxy's own group on the same node.",
+	run: runProxy,
 }
 
 // Target is a resource on a node that a proxy looks at.

@@ -15,6 +15,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
+//go:generate go test -run ^TestTypesPage$ -rewrite
+
 var rewrite = stdflag.Bool("rewrite", false, "write docs/reference/types.md instead of comparing with it")
 
 const typesPage = "../../../docs/reference/types.md"
@@ -29,7 +31,7 @@ func TestTypesPage(t *testing.T) {
 		return
 	}
 	if got, err := os.ReadFile(typesPage); err != nil || string(got) != want {
-		t.Errorf("docs/reference/types.md is not what the types say (%v): go test ./internal/group/agents -run TestTypesPage -rewrite", err)
+		t.Errorf("docs/reference/types.md is not what the types say (%v): run make generate", err)
 	}
 }
 
@@ -48,12 +50,11 @@ func renderTypes() string {
 	var b strings.Builder
 	b.WriteString(`# Bundled resource types
 
-What a group can be made of without writing an agent of one's own ([agents.md](agents.md) is about those). This page is written from
-the types (` + "`go test ./internal/group/agents -run TestTypesPage -rewrite`" + `).
+These types need no [agent](agents.md) of your own. This page is generated from their definitions.
 
-Attributes are given under ` + "`attributes`" + ` of a resource, those that differ between nodes under ` + "`nodeAttributes`" + ` ([configuration.md](configuration.md)). A *command* is an absolute path
-with arguments in the quotes of a shell; no shell is run. A *list* is separated by blanks, with the same quotes. Limits that a type does not name have the values of
-[attributes.md](attributes.md#limits); a resource may set its own.
+Set their attributes in the [resource](configuration.md#resource). A *command* is an absolute path with arguments in
+shell quoting; no shell runs it. A *list* is separated by spaces, with the same quoting. Limits that a type does not
+name have [the general defaults](attributes.md#limits), and a resource can override them.
 
 `)
 	types := Types()
@@ -68,7 +69,7 @@ with arguments in the quotes of a shell; no shell is run. A *list* is separated 
 		}
 		b.WriteString("\n")
 		if len(typ.GetAttributes()) > 0 {
-			b.WriteString("\n| attribute | holds | unset | what it is |\n|---|---|---|---|\n")
+			b.WriteString("\n| attribute | type | default | meaning |\n|---|---|---|---|\n")
 		}
 		for _, a := range typ.GetAttributes() {
 			holds := kindWords[a.GetKind()]

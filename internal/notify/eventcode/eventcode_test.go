@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
+//go:generate go test -run ^TestDocument$ -rewrite
+
 var rewrite = flag.Bool("rewrite", false, "write docs/reference/events.md")
 
 // emitters are the trees whose packages make events.
@@ -197,7 +199,7 @@ func TestTableIsWellFormed(t *testing.T) {
 }
 
 const (
-	begin = "<!-- from internal/notify/eventcode/table.go: go test ./internal/notify/eventcode -rewrite -->\n"
+	begin = "<!-- from internal/notify/eventcode/table.go: run make generate -->\n"
 	end   = "<!-- end -->\n"
 )
 
@@ -229,7 +231,7 @@ func TestDocument(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if !bytes.Equal(have, want) {
-		t.Errorf("the table in %s is not current: go test ./internal/notify/eventcode -rewrite", name)
+		t.Errorf("the table in %s is not current: run make generate", name)
 	}
 }
 

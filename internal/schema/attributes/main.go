@@ -51,12 +51,9 @@ func run(ctx context.Context, check bool) error {
 
 const head = `# Attributes
 
-Every key of every object of the configuration, with its name in Veritas Cluster Server or Serviceguard where it has one.
-This page is written from the schema (` + "`make generate`" + `), and so are defaults, checks and completion.
-[configuration.md](configuration.md) is the introduction, [packages.md](packages.md) is for those who come from Serviceguard.
-
-*unset* is what holds where a key is not written; without an entry it is nothing, or what the description says. *rule* names the
-numbered requirement behind it: plain numbers are those of the cluster, SG those of packages. Durations are written with a unit: 300ms, 5s, 1m30s, 2h.
+This page lists every key of the [configuration](configuration.md). It is generated from the schema that also
+provides defaults, checks and completion. *Also known as* is the name in Veritas Cluster Server or
+[Serviceguard](packages.md). Durations need a unit: 300ms, 5s, 1m30s, 2h.
 
 `
 
@@ -189,7 +186,7 @@ func (g *generator) object(m protoreflect.MessageDescriptor) {
 	if m.Fields().Len() == 0 {
 		return
 	}
-	g.b.WriteString("\n| key | field's name | holds | unset | range | what it is | rule |\n|---|---|---|---|---|---|---|\n")
+	g.b.WriteString("\n| key | also known as | type | default | range | meaning |\n|---|---|---|---|---|---|\n")
 	var enums []protoreflect.FieldDescriptor
 	var blocks []protoreflect.MessageDescriptor
 	for i := range m.Fields().Len() {
@@ -260,7 +257,8 @@ func (g *generator) row(f protoreflect.FieldDescriptor) {
 		}
 	}
 	text := strings.TrimSpace(g.words(about) + words)
-	fmt.Fprintf(&g.b, "| `%s` | %s | %s | %s | %s | %s | %s |\n", f.JSONName(), cell(r.GetField()), cell(holds(f)), unset, limits, cell(text), r.GetSection())
+	fmt.Fprintf(&g.b, "| `%s` | %s | %s | %s | %s | %s |\n",
+		f.JSONName(), cell(r.GetField()), cell(holds(f)), unset, limits, cell(text))
 }
 
 func alternatives(one protoreflect.OneofDescriptor) string {
