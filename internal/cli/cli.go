@@ -87,7 +87,6 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
   holdfast explain group web`,
 		SilenceUsage: true, SilenceErrors: true, Version: longVersion(),
 	}
-	root.SetVersionTemplate("holdfast {{.Version}}\n")
 	grouped(root)
 	f := root.PersistentFlags()
 	f.StringVar(&a.api, "api", "", "API of a node: the path of its unix socket, or https://HOST:PORT (default $HOLDFAST_API, else "+defaultAPI+")")

@@ -112,3 +112,11 @@ func TestMakeInstallHasTheFilesOfThePackages(t *testing.T) {
 		bash -n bash-completion/completions/holdfast
 		ls snmp/mibs/HOLDFAST-MIB.txt holdfast/monitoring/*.json holdfast/monitoring/*.y*ml`, dist, t.TempDir())
 }
+
+// Templates call methods by name, which keeps the linker from dropping megabytes of unused ones.
+func TestProgramExecutesNoTemplates(t *testing.T) {
+	dist, err := packages()
+	check(t, err)
+	onHost(t, `tar -C "$2" -xf "$1"/*.tar.gz usr/bin; ! grep -F 'text/template.(*state).evalField' "$2/usr/bin/holdfast"`,
+		dist, t.TempDir())
+}

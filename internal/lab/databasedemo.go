@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/template"
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -120,10 +119,6 @@ func (d *databaseLab) mirror(ctx context.Context, size int) error {
 
 // groupFile is the database's group as people would write it.
 func (d *databaseLab) groupFile() (string, error) {
-	t, err := template.ParseFS(samples, "samples/database.yaml")
-	if err != nil {
-		return "", err
-	}
 	attributes, err := json.Marshal(d.db.attributes) // which is YAML, too
 	if err != nil {
 		return "", err
@@ -136,13 +131,14 @@ func (d *databaseLab) groupFile() (string, error) {
 		}
 		b.WriteString(types + "---\n")
 	}
-	err = t.Option("missingkey=error").Execute(&b, map[string]string{
+	group, err := fillSample("database.yaml", map[string]string{
 		"Nodes": "[" + strings.Join(d.lab.Nodes(), ", ") + "]", "Mount": databaseMount, "Device": databaseDevice,
 		"Address": d.address(), "Type": d.db.kind, "Attributes": string(attributes),
 	})
 	if err != nil {
 		return "", err
 	}
+	b.WriteString(group)
 	path := filepath.Join(d.lab.Dir(), "database.yaml")
 	return path, os.WriteFile(path, b.Bytes(), 0o644)
 }

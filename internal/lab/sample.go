@@ -1,12 +1,11 @@
 package lab
 
 import (
-	"bytes"
 	"embed"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
-	"text/template"
 )
 
 // Samples are groups for the default cluster that show more than one web server.
@@ -58,20 +57,27 @@ func sampleGroups(name, binary string, mode Mode, p *plan) (yaml string, files m
 		return "", nil, err
 	}
 	files = map[string]string{}
-	fill := func(file string) (string, error) {
-		t, err := template.ParseFS(samples, "samples/"+file)
-		if err != nil {
-			return "", err
-		}
-		var b bytes.Buffer
-		err = t.Option("missingkey=error").Execute(&b, facts)
-		return b.String(), err
-	}
-	if files["tiers-nginx.conf"], err = fill("tiers-nginx.conf"); err != nil {
+	if files["tiers-nginx.conf"], err = fillSample("tiers-nginx.conf", facts); err != nil {
 		return "", nil, err
 	}
-	groups, err := fill(s.file)
+	groups, err := fillSample(s.file, facts)
 	return types + "---\n" + groups, files, err
+}
+
+var placeholder = regexp.MustCompile(`{{\.\w+}}`)
+
+// fillSample replaces each {{.Name}} in a sample. text/template calls methods by name, so with it the linker would
+// keep every exported method of the whole program.
+func fillSample(file string, facts map[string]string) (string, error) {
+	raw, err := samples.ReadFile("samples/" + file)
+	text := placeholder.ReplaceAllStringFunc(string(raw), func(name string) string {
+		fact, ok := facts[strings.Trim(name, "{.}")]
+		if !ok {
+			err = fmt.Errorf("sample %s: nothing is known for %s", file, name)
+		}
+		return fact
+	})
+	return text, err
 }
 
 // ocfTypes are the documents of types of resource agents of the Open Cluster Framework.
