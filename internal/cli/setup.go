@@ -243,7 +243,7 @@ func (s *setupRun) run(ctx context.Context) error {
 // afterwards says that the rest is not lost.
 func afterwards(err error) error {
 	f := *explain(err)
-	const again = "mend that and repeat the command: it goes on from here"
+	const again = "repeat the command when you are ready: it goes on from here"
 	if f.next == "" {
 		f.next = again
 	} else {

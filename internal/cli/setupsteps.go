@@ -186,9 +186,9 @@ func (s *setupRun) awaitMember(ctx context.Context) error {
 		switch {
 		case s.preflight == "stop" && linksDown(m) != "":
 			return linksDown(m)
-		case !m.GetSource().GetQuorum():
+		case !m.GetSource().GetQuorum() && s.GetDirectoriesInto() != "":
 			return "the node is not part of a quorum yet: start the other nodes"
-		case i < 0 || m.GetNodes()[i].GetPhase() != v1.NodePhase_NODE_PHASE_RUNNING:
+		case !m.GetSource().GetQuorum() || i < 0 || m.GetNodes()[i].GetPhase() != v1.NodePhase_NODE_PHASE_RUNNING:
 			return "the node is not a member yet"
 		}
 		return ""
@@ -266,7 +266,9 @@ func (s *setupRun) configure(ctx context.Context) error {
 	if err != nil {
 		return s.c.located(err, docs)
 	}
-	s.notes(docs, d.Msg.GetNotes())
+	if s.Documents != nil || len(s.GetPoints()) == 0 { // else they would ask for the points that a later step adds
+		s.notes(docs, d.Msg.GetNotes())
+	}
 	if len(d.Msg.GetChanges()) == 0 {
 		s.say("there is nothing to change")
 		return nil

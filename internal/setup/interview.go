@@ -178,11 +178,16 @@ func (v *Interview) NewCluster(ctx context.Context) (*Draft, error) {
 	proposal := "none"
 	if len(r.Nodes)%2 == 0 {
 		proposal = ""
-		fmt.Fprintln(v.out, "When half of the nodes fail, a tie-breaker lets the others go on. It is an arbiter on another\n"+
-			"machine (holdfast arbiter --help), or a disk that all nodes reach (holdfast lockdisk --help).")
+		fmt.Fprintln(v.out, aboutTieBreakers)
 	}
 	return d, v.Ask(ctx, "Tie-breaker: an arbiter's token, a lock disk's path, or none?", proposal, d.breakTies)
 }
+
+const aboutTieBreakers = `When half of the nodes fail, a tie-breaker lets the others go on. It is a disk that
+all nodes reach (holdfast lockdisk format), or an arbiter. For that, run on another machine:
+  holdfast arbiter init --address ITS-ADDRESS:7947
+  systemctl enable --now holdfast-arbiter
+  holdfast arbiter token`
 
 func words(answer string) []string {
 	return strings.FieldsFunc(answer, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
