@@ -29,8 +29,9 @@ func (a *app) guideSetup(ctx context.Context, o setupOptions) error {
 		return a.resumeSetup(ctx, o)
 	}
 	if identity.Occupied(defaultStateDir) {
-		return &failure{code: errcode.Conflict, message: defaultStateDir + " has files of an earlier use; nothing was changed",
-			next: "deport this machine's disk groups, run systemctl stop holdfast-volumes, and move the directory away"}
+		return &failure{code: errcode.Conflict,
+			message: defaultStateDir + " has files of an earlier use; nothing was changed",
+			next:    "deport this machine's disk groups, run systemctl stop holdfast-volumes, and move the directory away"}
 	}
 	if os.Geteuid() != 0 && !o.check {
 		fmt.Fprintln(a.Err, "warning: you are not root, so the checks will fail")
@@ -93,7 +94,7 @@ func unanswered(err error) error {
 func (a *app) draft(ctx context.Context, talk *setup.Interview, join string) (d *setup.Draft, err error) {
 	switch {
 	case join == "":
-		fmt.Fprintln(a.Out, "This makes a new cluster. To join one instead, press Ctrl-C and run: holdfast setup --join -")
+		fmt.Fprintln(a.Out, "This makes a new cluster. To join one, press Ctrl-C and run: holdfast setup --join -")
 		return talk.NewCluster(ctx)
 	case join == "-":
 		err = talk.Ask(ctx, "Token?", "", func(token string) (err error) {

@@ -83,7 +83,8 @@ func (u *upgradeRun) begin(ctx context.Context) (err error) {
 	case u.timeout <= 0:
 		return usage("--timeout %v: give a time above 0", u.timeout)
 	case os.Geteuid() != 0:
-		return &failure{code: errcode.NotAllowed, message: "only root can restart the daemons", next: "run this as root"}
+		return &failure{code: errcode.NotAllowed, message: "only root can restart the daemons",
+			next: "run this as root"}
 	}
 	if u.v, err = u.dialVolumes(); err != nil {
 		return err
@@ -97,7 +98,8 @@ func (u *upgradeRun) begin(ctx context.Context) (err error) {
 		}
 		lock, err := supervise.Lock(filepath.Join(upgradeDir, "lock"))
 		if errors.Is(err, supervise.ErrRunning) {
-			return &failure{code: errcode.Conflict, message: "another upgrade runs on this machine", next: "wait for it"}
+			return &failure{code: errcode.Conflict, message: "another upgrade runs on this machine",
+				next: "wait for it"}
 		} else if err != nil {
 			return err
 		}
@@ -211,7 +213,8 @@ func (u *upgradeRun) outdated(daemons ...string) (old []string) {
 
 // checkUnits makes sure that systemd will start this very program for each daemon that is to stop.
 func (u *upgradeRun) checkUnits(ctx context.Context) error {
-	for _, pair := range [][2]string{{"guard", systemctl.Node}, {"volumed", systemctl.Volumes}, {"arbiter", systemctl.Arbiter}} {
+	units := [][2]string{{"guard", systemctl.Node}, {"volumed", systemctl.Volumes}, {"arbiter", systemctl.Arbiter}}
+	for _, pair := range units {
 		daemon, unit := pair[0], pair[1]
 		if daemonProcess(daemon) == 0 {
 			continue
@@ -228,7 +231,7 @@ func (u *upgradeRun) checkUnits(ctx context.Context) error {
 		}
 		if problem != "" {
 			return &failure{code: errcode.Conflict, message: unit + " " + problem + "; nothing was changed",
-				next: "use the program and the units of the package; systemctl cat " + unit + " shows the unit in force"}
+				next: "use the program and the units of the package; systemctl cat " + unit + " shows yours"}
 		}
 	}
 	return nil
@@ -248,7 +251,8 @@ func (u *upgradeRun) protocols(ctx context.Context) (cluster uint32, own *v1.Nod
 func (u *upgradeRun) checkWayBack(ctx context.Context) error {
 	protocol, _, err := u.protocols(ctx)
 	if err != nil && isNode() && !u.force {
-		return &failure{code: errcode.Conflict, message: "this node can't tell which protocol the cluster uses: " + err.Error(),
+		return &failure{code: errcode.Conflict,
+			message: "this node can't tell which protocol the cluster uses: " + err.Error(),
 			next: fmt.Sprintf("run holdfast cluster security on another node; if it shows protocol %d, add --force",
 				u.record.Protocol)}
 	}
@@ -313,8 +317,9 @@ func (u *upgradeRun) checkCluster(ctx context.Context) error {
 		return why
 	})
 	if len(why) > 0 && !u.force {
-		return &failure{code: errcode.Conflict, faults: why, message: "this node can't leave safely; nothing was changed",
-			next: "repair that first; holdfast upgrade --help explains --in-place and --force"}
+		return &failure{code: errcode.Conflict, faults: why,
+			message: "this node can't leave safely; nothing was changed",
+			next:    "repair that first; holdfast upgrade --help explains --in-place and --force"}
 	}
 	if u.record.Unfinished == nil {
 		u.record.Unfinished = c.Note()
@@ -326,7 +331,8 @@ func (u *upgradeRun) checkCluster(ctx context.Context) error {
 // so at least one node sees the other's.
 func (u *upgradeRun) takeTurn(ctx context.Context) error {
 	if !u.check {
-		set := &v1.SetSignalRequest{Name: upgradeSignal, State: v1.SignalState_SIGNAL_STATE_UP, TimeToLive: durationpb.New(time.Hour)}
+		set := &v1.SetSignalRequest{Name: upgradeSignal, State: v1.SignalState_SIGNAL_STATE_UP,
+			TimeToLive: durationpb.New(time.Hour)}
 		if _, err := call(ctx, u.c, u.c.signals.Set, set); err != nil {
 			return err
 		}
@@ -337,8 +343,9 @@ func (u *upgradeRun) takeTurn(ctx context.Context) error {
 		for _, n := range s.GetNodes() {
 			other := n.GetNode() != u.node
 			if s.GetName() == upgradeSignal && other && n.GetState() == v1.SignalState_SIGNAL_STATE_UP {
-				return &failure{code: errcode.Conflict, message: n.GetNode() + " is being upgraded; nothing was changed",
-					next: "wait for it; if that upgrade was given up, run: holdfast signal clear " + upgradeSignal}
+				return &failure{code: errcode.Conflict,
+					message: n.GetNode() + " is being upgraded; nothing was changed",
+					next:    "wait for it; if that upgrade was given up, run: holdfast signal clear " + upgradeSignal}
 			}
 		}
 	}
@@ -349,8 +356,10 @@ func (u *upgradeRun) takeTurn(ctx context.Context) error {
 func (u *upgradeRun) endTurn(ctx context.Context) {
 	ctx = context.WithoutCancel(ctx)
 	m, _ := call(ctx, u.c, u.c.signals.List, &v1.ListSignalsRequest{})
-	if !u.check && slices.ContainsFunc(m.GetSignals(), func(s *v1.SignalInfo) bool { return s.GetName() == upgradeSignal }) {
-		_, _ = call(ctx, u.c, u.c.signals.Clear, &v1.ClearSignalRequest{Name: upgradeSignal, Node: m.GetSource().GetNode()})
+	set := slices.ContainsFunc(m.GetSignals(), func(s *v1.SignalInfo) bool { return s.GetName() == upgradeSignal })
+	if set && !u.check {
+		_, _ = call(ctx, u.c, u.c.signals.Clear,
+			&v1.ClearSignalRequest{Name: upgradeSignal, Node: m.GetSource().GetNode()})
 	}
 }
 
@@ -391,7 +400,7 @@ func (u *upgradeRun) replace(ctx context.Context, leaves, stranded bool) error {
 	if err := u.restartVolumes(ctx); err != nil {
 		return err
 	}
-	if len(u.outdated("arbiter")) > 0 || u.back && systemctl.Show(ctx, systemctl.Arbiter, "ActiveState") == "activating" {
+	if len(u.outdated("arbiter")) > 0 {
 		u.say("restarting the arbiter")
 		if err := systemctl.Run(ctx, "restart", systemctl.Arbiter); err != nil {
 			return err
@@ -495,7 +504,8 @@ func (u *upgradeRun) rejoin(ctx context.Context) error {
 				asked[group] = time.Now()
 			} else if time.Since(last) > 3*time.Second {
 				asked[group] = time.Now()
-				_, _ = call(ctx, u.c, u.c.groups.Online, &v1.OnlineGroupRequest{Group: group, Node: c.Status.GetSource().GetNode()})
+				_, _ = call(ctx, u.c, u.c.groups.Online,
+					&v1.OnlineGroupRequest{Group: group, Node: c.Status.GetSource().GetNode()})
 			}
 		}
 		if err != nil && u.record.Unfinished.Well {
@@ -515,7 +525,8 @@ func (u *upgradeRun) until(ctx context.Context, limit time.Duration, missing fun
 			return nil
 		}
 		if time.Now().After(end) {
-			return &failure{code: errcode.WaitedTooLong, message: fmt.Sprintf("after %v: %s", limit, strings.Join(why, "; "))}
+			return &failure{code: errcode.WaitedTooLong,
+				message: fmt.Sprintf("after %v: %s", limit, strings.Join(why, "; "))}
 		}
 		p.show("    waiting: " + why[0])
 		select {

@@ -117,6 +117,7 @@ func TestMakeInstallHasTheFilesOfThePackages(t *testing.T) {
 func TestProgramExecutesNoTemplates(t *testing.T) {
 	dist, err := packages()
 	check(t, err)
-	onHost(t, `tar -C "$2" -xf "$1"/*.tar.gz usr/bin; ! grep -F 'text/template.(*state).evalField' "$2/usr/bin/holdfast"`,
+	onHost(t,
+		`tar -C "$2" -xf "$1"/*.tar.gz usr/bin; ! grep -F 'text/template.(*state).evalField' "$2/usr/bin/holdfast"`,
 		dist, t.TempDir())
 }

@@ -39,6 +39,9 @@ type machine struct {
 	*site
 	name, dir, disk, cgroup string
 	init                    *exec.Cmd
+	// mounts keeps the mount namespace until all processes have ended. If iod were the last one in it, the kernel would
+	// unmount iod's own volumes in its exit, and wait for iod for ever.
+	mounts *os.File
 	// busy is a command of a page that was left running.
 	busy *terminal
 }
@@ -117,6 +120,8 @@ func (m *machine) powerOn() {
 	check(t, err)
 	check(t, boot.Start())
 	m.init = boot
+	m.mounts, err = os.Open(filepath.Join("/proc", m.pid(), "ns/mnt"))
+	check(t, err)
 	onHost(t, `for i in 0 1; do
 		nsenter -t "$1" -n ip link add "$2-$i" up master switch$i type veth \
 			peer name eth$i address "02:00:00:00:0$i:0${2#n}" netns "$3"
@@ -133,6 +138,7 @@ func (m *machine) powerOn() {
 func (m *machine) awaitOff() {
 	hung := time.AfterFunc(patience, func() { panic(m.name + " does not power off") })
 	_ = m.init.Wait()
+	m.mounts.Close()
 	hung.Stop()
 	m.init = nil
 	// The kernel may have removed the cables already.

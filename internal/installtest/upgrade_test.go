@@ -14,7 +14,8 @@ import (
 // released is the oldest commit from which clusters upgrade.
 const released = "d5e8bfb"
 
-var from = flag.String("from", released, `commits to upgrade from; "all": the release and each later change of a format`)
+var from = flag.String("from", released,
+	`commits to upgrade from; "all": the release and each later change of a format`)
 
 func TestUpgrade(t *testing.T) {
 	if _, err := host(`git cat-file -e "$1"`, released); err != nil && *from == released &&
@@ -33,7 +34,8 @@ func TestUpgrade(t *testing.T) {
 
 func upgradeFrom(t *testing.T, commit string) {
 	dir := t.TempDir()
-	onHost(t, `git archive "$1" | tar -C "$2" -x; go -C "$2" build -trimpath -ldflags '-s -w' -o old ./cmd/holdfast`, commit, dir)
+	onHost(t, `git archive "$1" | tar -C "$2" -x; go -C "$2" build -trimpath -ldflags '-s -w' -o old ./cmd/holdfast`,
+		commit, dir)
 	s := newSite(t)
 	s.setUpByHand(dir + "/old")
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")

@@ -50,8 +50,8 @@ func TestInterviewAsksAgainAfterABadAnswer(t *testing.T) {
 		t.Fatalf("%d objections to %d bad answers: %v", n, bad, err)
 	}
 	p := planOf(t, d)
-	if p.GetCluster() != "shop" || p.Self().Links[0].Address != "10.0.1.1" || p.Others()[0].Links[0].Address != "10.0.1.2" ||
-		p.NewPoints[0].GetArbiterToken() != arbiterToken() {
+	if p.GetCluster() != "shop" || p.Self().Links[0].Address != "10.0.1.1" ||
+		p.Others()[0].Links[0].Address != "10.0.1.2" || p.NewPoints[0].GetArbiterToken() != arbiterToken() {
 		t.Errorf("plan: %v", p)
 	}
 	if strings.Contains(string(d.Text()), arbiterToken()) {
@@ -71,7 +71,8 @@ func TestInterruptEndsAQuestion(t *testing.T) {
 
 // Whatever answers are accepted make a response file without faults.
 func FuzzInterview(f *testing.F) {
-	for _, input := range []string{"", "shop\n\n\n", "true\nnull no\n\n10.0.1.2\nNone\n", "a\nb c d\n\nn2\n10.0.1.3:80\n\n"} {
+	for _, input := range []string{"", "shop\n\n\n", "true\nnull no\n\n10.0.1.2\nNone\n",
+		"a\nb c d\n\nn2\n10.0.1.3:80\n\n"} {
 		f.Add(input)
 	}
 	f.Fuzz(func(t *testing.T, input string) {

@@ -117,7 +117,8 @@ func (c *preflight) leftovers() {
 			continue
 		}
 		if unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil {
-			c.found(Failed, "%s of an earlier installation still runs: systemctl stop holdfast.service holdfast-volumes",
+			c.found(Failed,
+				"%s of an earlier installation still runs: systemctl stop holdfast.service holdfast-volumes",
 				strings.TrimSuffix(filepath.Base(path), ".lock"))
 		}
 		f.Close()
@@ -126,7 +127,8 @@ func (c *preflight) leftovers() {
 
 func (c *preflight) clock() {
 	if state, err := unix.Adjtimex(&unix.Timex{}); err == nil && state == unix.TIME_ERROR {
-		c.found(Warning, "the clock is not synchronized; run chrony or systemd-timesyncd, so that the nodes' logs agree")
+		c.found(Warning,
+			"the clock is not synchronized; run chrony or systemd-timesyncd, so that the nodes' logs agree")
 	}
 }
 
@@ -140,12 +142,14 @@ func (c *preflight) firstNode() {
 			if socket, err := net.Dial("udp", link.Endpoint(l.GetAddress())); err == nil {
 				socket.Close()
 			} else {
-				c.found(Failed, "there is no route to %s at %s; correct the address or the network", n.GetName(), l.GetAddress())
+				c.found(Failed, "there is no route to %s at %s; correct the address or the network",
+					n.GetName(), l.GetAddress())
 			}
 		}
 	}
 	if len(c.Others()) > 0 && len(c.Self().GetLinks()) == 1 {
-		c.found(Warning, "with one link, one cable or switch can split the cluster; add a second network if you have one")
+		c.found(Warning,
+			"with one link, one cable or switch can split the cluster; add a second network if you have one")
 	}
 	if len(c.Others()) == 1 && len(c.GetPoints()) == 0 {
 		c.found(Warning, "two nodes without a tie-breaker both stop when one fails; add one with holdfast quorum add")

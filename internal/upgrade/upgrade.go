@@ -96,7 +96,8 @@ func (c Cluster) MayDetach(protocol uint32) []string {
 		why = append(why, "the running release may stop services when it detaches")
 	}
 	for _, g := range c.Shared {
-		why = append(why, fmt.Sprintf("shared disk group %s is not served outside of the cluster", g.GetGroup().GetName()))
+		why = append(why, fmt.Sprintf("shared disk group %s is not served outside of the cluster",
+			g.GetGroup().GetName()))
 	}
 	return why
 }

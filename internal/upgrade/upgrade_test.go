@@ -17,14 +17,16 @@ func well() Cluster {
 			Source: &v1.Source{Node: "n1", Quorum: true}, Health: v1.Health_HEALTH_HEALTHY,
 			Nodes: []*v1.NodeInfo{{Name: "n1", Self: true, Phase: v1.NodePhase_NODE_PHASE_RUNNING}},
 			Groups: []*v1.GroupInfo{{Name: "db", Nodes: []*v1.GroupOnNodeInfo{
-				{Node: "n1", State: v1.GroupState_GROUP_STATE_ONLINE}, {Node: "n2", State: v1.GroupState_GROUP_STATE_OFFLINE},
+				{Node: "n1", State: v1.GroupState_GROUP_STATE_ONLINE},
+				{Node: "n2", State: v1.GroupState_GROUP_STATE_OFFLINE},
 			}}},
 		},
 		Shared: []*v1.ShowDiskGroupResponse{{
 			Group: &v1.DiskGroupInfo{Name: "data", Imported: true},
 			Disks: []*v1.DiskInfo{{Name: "a", Path: "/dev/sdb", Shared: true}, {Name: "b", Path: "n2:/dev/sdb"}},
 			Volumes: []*v1.VolumeInfo{{Group: "data", Name: "db", State: v1.VolumeState_VOLUME_STATE_HEALTHY,
-				Plexes: []*v1.PlexInfo{{State: "active", Disks: []string{"a"}}, {State: "active", Disks: []string{"b"}}}}},
+				Plexes: []*v1.PlexInfo{{State: "active", Disks: []string{"a"}},
+					{State: "active", Disks: []string{"b"}}}}},
 		}},
 	}
 }
