@@ -165,7 +165,7 @@ func (r *reader) follow(step manualStep) {
 		}
 		said := r.shell(node, command)
 		for _, want := range step.output {
-			if !strings.Contains(said, want) {
+			if !strings.Contains(said, r.rename(want)) {
 				r.t.Errorf("the output lacks %q:\n%s", want, said)
 			}
 		}
@@ -199,7 +199,7 @@ func (r *reader) breakNode(step string) {
 
 // localize puts the lab's names and small files in the place of an example's names and disks.
 func (r *reader) localize(node, command string) string {
-	command = examplePath.ReplaceAllStringFunc(command, func(word string) string {
+	return examplePath.ReplaceAllStringFunc(r.rename(command), func(word string) string {
 		m := examplePath.FindStringSubmatch(word)
 		owner, path := cmp.Or(m[1], node), m[2]
 		switch {
@@ -215,8 +215,12 @@ func (r *reader) localize(node, command string) string {
 		r.must(errors.Join(disk.Truncate(512<<20), disk.Close()))
 		return strings.TrimSuffix(word, path) + disk.Name()
 	})
+}
+
+// rename gives an example the lab's links, small sizes, and names that no disk group of this machine has.
+func (r *reader) rename(text string) string {
 	return strings.NewReplacer("0G", "0M", "net1=", "link0=", "net2=", "link1=",
-		"--name shop", "--name "+r.Name(), "arbiter show shop", "arbiter show "+r.Name()).Replace(command)
+		"shop", r.Name(), "data", r.Name()+"data").Replace(text)
 }
 
 func (r *reader) shell(node, command string) string {
