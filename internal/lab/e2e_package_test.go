@@ -12,7 +12,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
-// A package of Serviceguard, walked through what can happen to it (SG-123, SG-125, SG-132, SG-173).
+// A package of Serviceguard, walked through what can happen to it.
 func TestPackage(t *testing.T) {
 	s := newSite(t, Options{})
 	addr := s.rec.Plan.service().Addr().Next().String()
@@ -205,7 +205,7 @@ func flowPreTriggers(t *testing.T, f *flows) {
 	x.said("preoffline", "n1")
 }
 
-// SG-172: faults are ignored in maintenance, and it ends only when the group is well.
+// Faults are ignored in maintenance, and it ends only when the group is well.
 func flowMaintenance(t *testing.T, f *flows) {
 	x := f.group(t, "maint", auto, "")
 	x.online("n1")
@@ -231,7 +231,7 @@ func flowEvacuate(t *testing.T, f *flows) {
 	x.online("n1")
 }
 
-// SG-169: what runs on a node that is detached goes on, is started nowhere else, and is adopted when the node is back.
+// What runs on a node that is detached goes on, is started nowhere else, and is adopted when the node is back.
 func flowDetach(t *testing.T, f *flows) {
 	x := f.group(t, "apart", auto, "")
 	x.online("n1")

@@ -149,7 +149,7 @@ func TestPackageScript(t *testing.T) {
 	})
 }
 
-// The table of SG-122 and SG-123 as far as it is the agent's.
+// The table of failures in docs/reference/packages.md, as far as it is the agent's.
 func TestPackageScriptVerdicts(t *testing.T) {
 	const (
 		start = agent.Online

@@ -9,7 +9,7 @@ import (
 )
 
 // Check returns the faults that packages have between each other: priorities,
-// dependencies (SG-111, SG-112), signals. Cycles are found with those of all
+// dependencies, signals. Cycles are found with those of all
 // groups, and so are packages that don't exist.
 func Check(all []*v1.Package) []protoyaml.Fault {
 	b := &between{byName: map[string]*v1.Package{}}
@@ -39,7 +39,7 @@ func (b *between) fault(at protoyaml.Path, problem, fix string) {
 	b.faults = append(b.faults, protoyaml.Fault{Path: at.String(), Problem: problem, Fix: fix})
 }
 
-// priorities are unique (SG-90).
+// priorities are unique.
 func (b *between) priorities(all []*v1.Package) {
 	taken := map[uint32]string{}
 	for _, p := range all {
@@ -52,7 +52,7 @@ func (b *between) priorities(all []*v1.Package) {
 	}
 }
 
-// signals are simple everywhere or extended everywhere (SG-136).
+// signals are simple everywhere or extended everywhere.
 func (b *between) signals(all []*v1.Package) {
 	first := map[string]string{}
 	extended := map[string]bool{}

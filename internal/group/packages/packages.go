@@ -8,7 +8,7 @@
 //
 //	K1  equal packages and nodes give equal groups
 //	K2  a group made of a package carries the package, so that nothing of what was written is lost
-//	K3  resources go online in the order of SG-120, and offline in the reverse
+//	K3  resources go online in the order of Serviceguard's control script, and offline in the reverse
 //	K4  a package without faults makes a group without faults: what the agents find wrong with an attribute is said of the
 //	    line of the package that it came from (Places)
 //

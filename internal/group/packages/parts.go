@@ -108,7 +108,7 @@ func (t *translation) signals(first bool) {
 	}
 }
 
-// criteria that always or never hold are refused (SG-135).
+// criteria that always or never hold are refused.
 func (t *translation) criteria(at protoyaml.Path, text string) {
 	if text == "" {
 		return

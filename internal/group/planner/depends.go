@@ -92,7 +92,7 @@ func (p *pass) link() {
 	}
 }
 
-// mutual: the groups exclude each other (Serviceguard's exclusion, SG-111).
+// mutual: the groups exclude each other (Serviceguard's exclusion).
 func mutual(a, b *group) bool {
 	excludes := func(one, other *group) bool {
 		return slices.ContainsFunc(one.g.GetDependsOn(), func(d *v1.GroupDependency) bool {

@@ -8,7 +8,7 @@ import (
 )
 
 // Groups that are moved together: a parent may drag a child to where both can
-// run, and who goes home by itself takes along, or leaves alone, those that it is tied to (SG-113).
+// run, and who goes home by itself takes along, or leaves alone, those that it is tied to.
 
 // drags: the child is moved for the parent's sake (spec: hard dependencies of
 // Cluster Server, dragging by priority of Serviceguard).
@@ -46,7 +46,7 @@ func (w *work) awaitsPlace() bool {
 
 // dragged says why the instance leaves h for a parent that may drag it and cannot
 // run there, but could elsewhere together with it, or that goes home; empty: it stays. What an
-// administrator does by hand drags nobody (SG-114).
+// administrator does by hand drags nobody.
 func (w *work) dragged(h *spot) string {
 	if !w.failsOver() || w.book.GetOperation() != 0 {
 		return ""

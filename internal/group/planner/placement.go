@@ -141,7 +141,7 @@ func (w *work) atOdds(sp *spot, manual bool) *rejection {
 	if why == "" && !w.bringsChildren {
 		why = w.childless(sp)
 	}
-	if why == "" && manual && w.g.GetPackage() != nil && sp != w.home() && w.evicting(sp) != "" { // SG-114
+	if why == "" && manual && w.g.GetPackage() != nil && sp != w.home() && w.evicting(sp) != "" {
 		why = fmt.Sprintf("%s would have to make room there (%s), and a package that is run by hand displaces nobody: halt the other one first", w.g.GetName(), w.evicting(sp))
 	}
 	if why == "" && !manual {
