@@ -12,11 +12,18 @@ import (
 // causes of a node's absence or of a lost quorum, each with its next step.
 func (l *look) causes() (out []*v1.Condition) {
 	add := func(code, node, message string) {
-		out = append(out, &v1.Condition{Code: code, Severity: v1.Severity_SEVERITY_WARNING, Node: node, Message: message})
+		out = append(out,
+			&v1.Condition{Code: code, Severity: v1.Severity_SEVERITY_WARNING, Node: node, Message: message})
 	}
 	for _, c := range l.local.Conditions {
 		if c.Node != "" {
 			add(c.Code, c.Node, c.Message)
+		}
+	}
+	for _, m := range l.GetView().GetMembers() {
+		if p := state.PaceOf(l.State, m.GetNode()); state.Auto(l.State) && p.GetBeyond() {
+			add("irregular", m.GetNode(), fmt.Sprintf("%s needs a longer peerinact than auto chooses: %s; "+
+				"remove the cause, or use holdfast cluster set --peerinact", m.GetNode(), p.GetWhy()))
 		}
 	}
 	silent := l.silentMembers()
@@ -27,7 +34,8 @@ func (l *look) causes() (out []*v1.Condition) {
 			"must not go on alone: start or reconnect %s. If that is lost for good, see holdfast cluster reseed --help",
 			l.local.Node, list(silent)))
 	default:
-		add("no-quorum", l.local.Node, fmt.Sprintf("%s has no quorum: start or reconnect %s", l.local.Node, list(silent)))
+		add("no-quorum", l.local.Node,
+			fmt.Sprintf("%s has no quorum: start or reconnect %s", l.local.Node, list(silent)))
 	}
 	return out
 }
@@ -39,7 +47,8 @@ func (l *look) outvoted() bool {
 
 func (l *look) silentMembers() (names []string) {
 	for _, p := range l.local.Peers.GetPeers() {
-		silent := p.GetState() == guardpb.LinkState_LINK_STATE_DOWN || p.GetState() == guardpb.LinkState_LINK_STATE_CONNECTING
+		silent := p.GetState() == guardpb.LinkState_LINK_STATE_DOWN ||
+			p.GetState() == guardpb.LinkState_LINK_STATE_CONNECTING
 		if silent && p.GetNode() != l.local.Node && state.MemberOf(l.State, p.GetNode()) != nil {
 			names = append(names, p.GetNode())
 		}

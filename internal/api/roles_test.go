@@ -169,7 +169,8 @@ func TestLimitsComeFirst(t *testing.T) {
 	}
 	long := &v1.Configuration{Groups: []*v1.Group{{SystemList: make([]string, 5000)}}}
 	heavy := &v1.Configuration{Groups: []*v1.Group{{Owner: strings.Repeat("x", 5<<20)}}}
-	for want, docs := range map[string]*v1.Configuration{"100000 groups": many, "5000 entries": long, "larger than": heavy} {
+	for want, docs := range map[string]*v1.Configuration{"100000 groups": many, "5000 entries": long,
+		"larger than": heavy} {
 		if got := withFaults(refusal(t, diff, &v1.DiffRequest{Documents: docs})); !strings.Contains(got, want) {
 			t.Errorf("%.200s, want %s", got, want)
 		}
@@ -193,7 +194,8 @@ func BenchmarkDiff(b *testing.B) {
 		q.Documents.Groups = append(q.Documents.Groups, g)
 	}
 	for b.Loop() {
-		if _, err := v1.NewConfigServiceClient(srv.Client(), srv.URL).Diff(b.Context(), connect.NewRequest(q)); err != nil {
+		if _, err := v1.NewConfigServiceClient(srv.Client(), srv.URL).Diff(b.Context(),
+			connect.NewRequest(q)); err != nil {
 			b.Fatal(withFaults(err))
 		}
 	}
@@ -254,7 +256,8 @@ func TestBackupWithoutQuorumIsRecordedLater(t *testing.T) {
 
 func TestStreamEndsWithItsUser(t *testing.T) {
 	s := newShop(t)
-	stream, err := v1.NewEventServiceClient(s.as("guest")).Follow(t.Context(), connect.NewRequest(&v1.FollowEventsRequest{}))
+	stream, err := v1.NewEventServiceClient(s.as("guest")).Follow(t.Context(),
+		connect.NewRequest(&v1.FollowEventsRequest{}))
 	if err != nil || !stream.Receive() {
 		t.Fatal(err)
 	}
@@ -306,7 +309,8 @@ notifiers: [{name: chat, webhook: {url: "https://chat.example/tiger"}}]
 	}
 	whole := answer(t, v1.NewConfigServiceClient(s.as("root")).Export, &v1.ExportRequest{})
 	events := s.audits()
-	if last := events[len(events)-1]; strings.Count(whole.String(), "tiger") != 3 || !strings.Contains(last, "pdu/apikey") {
+	last := events[len(events)-1]
+	if strings.Count(whole.String(), "tiger") != 3 || !strings.Contains(last, "pdu/apikey") {
 		t.Errorf("an administrator's export lacks secrets, or its event: %s", last)
 	}
 }
@@ -323,5 +327,18 @@ func TestOperationsAlikeKeepTheirNumbers(t *testing.T) {
 	op := answer(t, v1.NewGroupServiceClient(s.as("root")).Online, &v1.OnlineGroupRequest{Group: "web"}).GetOperation()
 	if op.GetId() != 1 {
 		t.Errorf("operation %d", op.GetId())
+	}
+}
+
+func TestAutoStaysAndWarnsWhenItIsTooShort(t *testing.T) {
+	s := newShop(t)
+	s.configure("{kind: Cluster, timers: {peerinact: auto}}")
+	if changes := s.configure("kind: Cluster").GetChanges(); len(changes) > 0 {
+		t.Errorf("a document without timers changes them: %v", changes)
+	}
+	s.Change(func(st *statepb.State, _ *api.Local) { st.NodeStatus["n2"].Pace = &statepb.Pace{Beyond: true} })
+	status := answer(t, v1.NewClusterServiceClient(s.as("root")).Status, &v1.StatusRequest{})
+	if !strings.Contains(status.String(), "n2 needs a longer peerinact") {
+		t.Error(status.GetConditions())
 	}
 }

@@ -65,9 +65,9 @@ type loop struct {
 	exit      bool
 	fatal     error
 	saveError string
-	dogSays   *guardpb.Condition // of the watchdog
-	recording atomic.Bool        // a record is being written
-	detached  bool               // the state directory has, or may have, a file of what was left running
+	dogSays   *guardpb.Condition           // of the watchdog
+	recording atomic.Pointer[guard.Record] // the newest that is not saved yet
+	detached  bool                         // the state directory has, or may have, a file of what was left running
 }
 
 // destination of heartbeats to a peer, by link.
@@ -367,13 +367,15 @@ func (l *loop) save(s *guard.Saved) {
 
 // record what was measured, beside the loop: the state directory's disk may hang.
 func (l *loop) record(r *guard.Record) {
-	if l.recording.Swap(true) {
-		return // the next one has it, too
+	if l.recording.Swap(r) != nil {
+		return // the writer that is at work takes it next
 	}
 	go func() {
-		defer l.recording.Store(false)
-		if err := saveRecord(l.o.StateDir, r); err != nil {
-			l.log.Warn("what guard measures can't be kept; after its next start an automatic peerinact stays long for a day", "error", err)
+		for done := false; !done; done = l.recording.CompareAndSwap(r, nil) {
+			r = l.recording.Load()
+			if err := saveRecord(l.o.StateDir, r); err != nil {
+				l.log.Warn("guard can't save what it measures; after a restart peerinact stays long for a day", "error", err)
+			}
 		}
 	}()
 }
