@@ -278,7 +278,8 @@ func allowed(st *statepb.State, caller Caller, need permission, request any) err
 	role := state.RoleName(need.role)
 	where := map[scope]string{cluster: " in the cluster", group: " of the group or in the cluster"}[need.scope]
 	return fail(CodeRole, "an administrator can give it with: holdfast user add "+u.GetName()+" --role "+role,
-		"user %s may not do this: that needs the role %s, and %[1]s is %[3]s", u.GetName(), role+where, state.RolesOf(u))
+		"user %s may not do this: that needs the role %s, and %[1]s is %[3]s", u.GetName(), role+where,
+		state.RolesOf(u))
 }
 
 // may says whether a user has a role for what a request is about.

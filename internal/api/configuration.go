@@ -61,7 +61,8 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 				return nil, forbidden(faults)
 			}
 		}
-		notes := append(config.LintQuorum(cfg, len(l.GetWitness().GetPoints())), config.Lint(cfg, types, agents.Together)...)
+		notes := append(config.LintQuorum(cfg, len(l.GetWitness().GetPoints())),
+			config.Lint(cfg, types, agents.Together)...)
 		resp := &v1.ApplyResponse{
 			Changes: config.DiffHidden(old, cfg), Notes: wireFaults(notes), ConfigRevision: l.GetConfigRevision(),
 		}
@@ -111,7 +112,9 @@ func (l *look) tooNew(cl *v1.Cluster) (faults []config.Fault) {
 	check("cluster, timers.peerinact", "be auto", func(c *v1.Cluster) bool { return c.GetTimers().GetPeerinactAuto() })
 	check("cluster, restrictGroupAdministrators", "be true", (*v1.Cluster).GetRestrictGroupAdministrators)
 	check("cluster, notifiers", "have a urlFile", func(c *v1.Cluster) bool {
-		return slices.ContainsFunc(c.GetNotifiers(), func(n *v1.Notifier) bool { return n.GetWebhook().GetUrlFile() != "" })
+		return slices.ContainsFunc(c.GetNotifiers(), func(n *v1.Notifier) bool {
+			return n.GetWebhook().GetUrlFile() != ""
+		})
 	})
 	return faults
 }
@@ -208,7 +211,9 @@ func (s *configServer) Diff(ctx context.Context, req *connect.Request[v1.DiffReq
 	return connect.NewResponse(&v1.DiffResponse{Source: l.source(), Changes: resp.GetChanges(), Notes: resp.GetNotes(), ConfigRevision: resp.GetConfigRevision()}), nil
 }
 
-func (s *configServer) Export(ctx context.Context, req *connect.Request[v1.ExportRequest]) (*connect.Response[v1.ExportResponse], error) {
+func (s *configServer) Export(ctx context.Context, req *connect.Request[v1.ExportRequest]) (
+	*connect.Response[v1.ExportResponse], error,
+) {
 	l, err := s.look(ctx)
 	if err != nil {
 		return nil, err

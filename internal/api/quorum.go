@@ -290,7 +290,8 @@ func (c *pointChange) checkResult() error {
 		return fail(CodeNotFound, protoyaml.DidYouMean(missing[0], have, "coordination points"), "there is no coordination point %s", list(missing))
 	}
 	if n := len(names); n != 0 && n != 1 && n != 3 {
-		next := "to go from one to three, add two at once: holdfast quorum add --point NAME=arbiter:@FILE --point NAME=disk:PATH"
+		next := "to go from one to three, add two at once: " +
+			"holdfast quorum add --point NAME=arbiter:@FILE --point NAME=disk:PATH"
 		switch {
 		case len(c.req.GetAdd()) == 0:
 			next = "remove two at once to keep one, or put another in place: holdfast quorum replace OLD NEW"

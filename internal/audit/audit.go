@@ -41,7 +41,8 @@ func Fields(request proto.Message, except ...protoreflect.Name) (parts []string)
 		f := fields.Get(i)
 		// Of a switch, false says as much as true.
 		set := m.Has(f) || f.Kind() == protoreflect.BoolKind && (f.Name() == "on" || f.Name() == "online")
-		if !set || f.Kind() == protoreflect.BytesKind || secret.Name(f.JSONName()) || slices.Contains(except, f.Name()) {
+		if !set || f.Kind() == protoreflect.BytesKind || secret.Name(f.JSONName()) ||
+			slices.Contains(except, f.Name()) {
 			continue
 		}
 		var words []string

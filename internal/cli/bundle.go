@@ -58,7 +58,8 @@ const bundleLimit = 20 * time.Second
 func (a *app) supportBundleCommand() *cobra.Command {
 	var stateDir string
 	c := &cobra.Command{
-		Use: "support-bundle [FILE]", Short: "Collect status, configuration and logs, without secrets", Args: args(0, 1),
+		Use: "support-bundle [FILE]", Short: "Collect status, configuration and logs, without secrets",
+		Args: args(0, 1),
 		Long: `Collect this machine's status, configuration, events and logs into a .tar.gz file.
 It works while the daemons are down, and sends nothing anywhere.
 
@@ -88,7 +89,8 @@ func (a *app) writeBundle(ctx context.Context, w io.Writer, dir, stateDir string
 	archive := tar.NewWriter(zipped)
 	add := func(name, text string) error {
 		text = secret.InText(text)
-		err := archive.WriteHeader(&tar.Header{Name: dir + "/" + name, Mode: 0o600, Size: int64(len(text)), ModTime: time.Now()})
+		err := archive.WriteHeader(&tar.Header{Name: dir + "/" + name, Mode: 0o600, Size: int64(len(text)),
+			ModTime: time.Now()})
 		if err == nil {
 			_, err = io.WriteString(archive, text)
 		}

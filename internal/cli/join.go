@@ -83,7 +83,8 @@ A new token for the same node cancels the previous one.`,
 			}
 			return a.show("token/1", m, func(w io.Writer) {
 				fmt.Fprintln(w, m.GetToken())
-				fmt.Fprintf(a.Err, "good once until %s; on the new machine: holdfast node join --token-file FILE\n", moment(m.GetExpiresMs()))
+				fmt.Fprintf(a.Err, "good once until %s; on the new machine: holdfast node join --token-file FILE\n",
+					moment(m.GetExpiresMs()))
 			})
 		}),
 	})

@@ -257,7 +257,8 @@ func (a *app) quorumAddCommand() *cobra.Command {
 	p, w, q := &newPoint{}, &waiting{}, &v1.ChangeQuorumRequest{}
 	var points []string
 	c := a.withOutput(&cobra.Command{
-		Use: "add NAME --arbiter-token @FILE | --lock-disk PATH", Short: "Add a coordination point, or several at once with --point", Args: args(0, 1),
+		Use:   "add NAME --arbiter-token @FILE | --lock-disk PATH",
+		Short: "Add a coordination point, or several at once with --point", Args: args(0, 1),
 		Long: `Add a coordination point. A cluster has one or three; use --point to add several at
 once.
 
@@ -289,7 +290,8 @@ It is safe to repeat the command.`,
 		}),
 	})
 	p.flags(c)
-	c.Flags().StringArrayVar(&points, "point", nil, "NAME=arbiter:@FILE or NAME=disk:PATH; may be given more than once (then --path is POINT:NODE=PATH)")
+	c.Flags().StringArrayVar(&points, "point", nil,
+		"NAME=arbiter:@FILE or NAME=disk:PATH; may be given more than once (then --path is POINT:NODE=PATH)")
 	a.changeFlags(c, q, w)
 	return c
 }

@@ -359,7 +359,7 @@ func mergeList[T named](base, docs []T, prune bool, keep func(old, new T)) []T {
 // the same name that it may have from before, and with packages as the groups
 // that they are on these nodes.
 func Complete(cfg *v1.Configuration, types []*v1.ResourceType) *v1.Configuration {
-	out := expand(cfg)
+	out := proto.CloneOf(expand(cfg))
 	out.Types = slices.DeleteFunc(out.Types, func(t *v1.ResourceType) bool { return t.GetBundled() })
 	for _, t := range types {
 		out.Types = append(out.Types, proto.CloneOf(t))

@@ -25,7 +25,7 @@ var (
 		"Application":    {"StartProgram", "StopProgram", "MonitorProgram", "CleanProgram"},
 		"PackageService": {"Command"},
 	}
-	// ofTheUser are their attributes that act with the rights of User. Pid files are missing: root kills what they name.
+	// ofTheUser are attributes that act with the rights of User. Pid files are missing: root kills what they name.
 	ofTheUser = []string{"User", "Arguments", "WorkDir", "Environment", "StopSignal", "StopWait", "HaltTimeout"}
 )
 
@@ -114,7 +114,8 @@ func ungranted(grants []*v1.GroupGrant, was, r *v1.Resource, node string) string
 		if words, _ := splitCommand(program); name != "PathName" && len(words) > 0 {
 			program = words[0]
 		}
-		if program != "" && !slices.ContainsFunc(grants, func(g *v1.GroupGrant) bool { return runs(g, program, user) }) {
+		if program != "" &&
+			!slices.ContainsFunc(grants, func(g *v1.GroupGrant) bool { return runs(g, program, user) }) {
 			return fmt.Sprintf("no grant lets %s run as user %s", program, user)
 		}
 	}

@@ -34,7 +34,8 @@ func TooLarge(cfg *v1.Configuration) []Fault {
 	if n <= most {
 		return nil
 	}
-	return []Fault{{Problem: fmt.Sprintf("the configuration has %d %s", n, what), Fix: fmt.Sprint("write at most ", most)}}
+	return []Fault{{Problem: fmt.Sprintf("the configuration has %d %s", n, what),
+		Fix: fmt.Sprint("write at most ", most)}}
 }
 
 // longestList in m and below it, groups and resources aside.

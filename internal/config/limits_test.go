@@ -9,7 +9,8 @@ import (
 )
 
 func TestCheckEndsWithItsCaller(t *testing.T) {
-	cfg := &v1.Configuration{Groups: []*v1.Group{{Resources: []*v1.Resource{{Name: "a", Type: "T"}, {Name: "b", Type: "T"}}}}}
+	cfg := &v1.Configuration{Groups: []*v1.Group{{Resources: []*v1.Resource{{Name: "a", Type: "T"},
+		{Name: "b", Type: "T"}}}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	judged := 0

@@ -165,6 +165,9 @@ func lintCluster(cfg *v1.Configuration, note func(p protoyaml.Path, problem, fix
 }
 
 func lintResource(p protoyaml.Path, g *v1.Group, r *v1.Resource, t *v1.ResourceType, note func(p protoyaml.Path, problem, fix string)) {
+	if r.GetLimits() == nil {
+		return
+	}
 	l := EffectiveLimits(t, r)
 	at := p.Field("limits")
 	if d := r.GetLimits().GetOfflineMonitorInterval(); d != nil && d.AsDuration() == 0 {

@@ -21,10 +21,10 @@ func clusterNodes(cfg *v1.Configuration) (names []string) {
 	return slices.Compact(names)
 }
 
-// expand returns a copy of cfg in which packages are the groups that they
-// become on its nodes.
+// expand returns cfg with packages as the groups that they become on its nodes. All other objects are shared with cfg.
 func expand(cfg *v1.Configuration) *v1.Configuration {
-	out := proto.CloneOf(cfg)
+	out := &v1.Configuration{Revision: cfg.GetRevision(), Cluster: cfg.GetCluster(), Nodes: cfg.GetNodes(),
+		Types: cfg.GetTypes(), Groups: slices.Clone(cfg.GetGroups())}
 	nodes := clusterNodes(cfg)
 	for i, g := range out.GetGroups() {
 		if p := packages.Of(g); p != nil {

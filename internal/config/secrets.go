@@ -29,14 +29,16 @@ func clearSecrets(base, cl *v1.Cluster) (faults []Fault) {
 
 func secretInClear(path, instead string) Fault {
 	return Fault{Path: path, OnKey: true, Problem: "would be readable in exports, backups and the log",
-		Fix: "put it into a file that only root can read, the same on all nodes, and write " + instead + ": with its path"}
+		Fix: "put it into a file that only root can read, the same on all nodes, and write " + instead +
+			": with its path"}
 }
 
 // mergeSecrets puts the secrets of base where cfg, an edited export, has them hidden, and refuses new ones in clear.
 func mergeSecrets(base, cfg *v1.Configuration) (faults []Fault) {
 	for _, path := range secret.Restore(cfg, base) {
-		faults = append(faults, Fault{Path: path, Problem: "has " + secret.Hidden + " in a value that is new or changed",
-			Fix: "write the whole value, or leave it as it was exported"})
+		faults = append(faults,
+			Fault{Path: path, Problem: "has " + secret.Hidden + " in a value that is new or changed",
+				Fix: "write the whole value, or leave it as it was exported"})
 	}
 	return append(faults, clearSecrets(base.GetCluster(), cfg.GetCluster())...)
 }

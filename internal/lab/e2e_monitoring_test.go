@@ -21,7 +21,8 @@ func TestMonitoring(t *testing.T) {
 			}
 		}
 	}
-	disk, document, stateDir := filepath.Join(s.Dir(), "disk"), filepath.Join(s.Dir(), "db.yaml"), s.rec.Plan.Nodes[0].StateDir()
+	disk, document, stateDir := filepath.Join(s.Dir(), "disk"), filepath.Join(s.Dir(), "db.yaml"),
+		s.rec.Plan.Nodes[0].StateDir()
 	s.cli("n1", "disk", "init", "--create", "128M", disk)
 	s.cli("n1", "dg", "create", "data", disk)
 	s.cli("n1", "volume", "create", "data/db", "--size", "1M")
@@ -37,7 +38,8 @@ func TestMonitoring(t *testing.T) {
 
 	spare := filepath.Join(stateDir, "spare.key")
 	s.must(errors.Join(os.WriteFile(spare, []byte("tiger"), 0o644), os.Chmod(spare, 0o644)))
-	has(s.cli("n1", "doctor", "--state-dir", stateDir), "clusterd, iod, vold", "no disk or copy is missing", "chmod 600 "+spare)
+	has(s.cli("n1", "doctor", "--state-dir", stateDir), "clusterd, iod, vold", "no disk or copy is missing",
+		"chmod 600 "+spare)
 
 	s.must(os.WriteFile(document, []byte(`{kind: Group, name: db, systemList: [n1], resources: [
   {name: server, type: Process, attributes: {PathName: /opt/db, Environment: PGPASSWORD=tiger}}]}`), 0o600))

@@ -130,7 +130,8 @@ func (s *survey) checkLinks(e *examination) {
 		case l.GetState() != v1.LinkState_LINK_STATE_UP:
 			e.found(Warning, next, "%s to %s: %s", l.GetLink(), l.GetNode(), protoyaml.EnumName(l.GetState()))
 		case l.GetLossPercent() >= 1 && l.GetReceived() >= 1000:
-			e.found(Warning, next, "%s to %s has lost %.0f %% of its heartbeats", l.GetLink(), l.GetNode(), l.GetLossPercent())
+			e.found(Warning, next, "%s to %s has lost %.0f %% of its heartbeats", l.GetLink(), l.GetNode(),
+				l.GetLossPercent())
 		}
 	}
 }
@@ -178,7 +179,8 @@ func (m Machine) checkConfiguration(ctx context.Context, e *examination, s *surv
 		}
 	}
 	users := v1.NewUserServiceClient(h, url)
-	if me := ask(c, users.Whoami, &v1.WhoamiRequest{}).GetUser(); me == nil || me.GetRole() == v1.Role_ROLE_ADMINISTRATOR {
+	me := ask(c, users.Whoami, &v1.WhoamiRequest{}).GetUser()
+	if me == nil || me.GetRole() == v1.Role_ROLE_ADMINISTRATOR {
 		for _, u := range ask(c, users.List, &v1.ListUsersRequest{}).GetUsers() {
 			if warning := api.RoleWarning(s.cluster.GetCluster(), u); warning != "" {
 				e.found(Warning, "", "%s", warning)
@@ -208,6 +210,7 @@ func checkFiles(e *examination, stateDir string, keys []string) {
 	if err := unix.Statfs(stateDir, &disk); err != nil || disk.Flags&unix.ST_RDONLY != 0 {
 		e.found(Failed, "look for errors of its disk in dmesg", "%s can't be written", stateDir)
 	} else if free := disk.Bfree * uint64(disk.Bsize) / mib; free < enough {
-		e.found(Warning, "free some space: a node with a full disk stops its groups", "%s has %d MiB free", stateDir, free)
+		e.found(Warning, "free some space: a node with a full disk stops its groups", "%s has %d MiB free", stateDir,
+			free)
 	}
 }

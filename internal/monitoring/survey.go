@@ -108,7 +108,8 @@ func (s *survey) askClusterd(c *session, h *http.Client, url string) {
 }
 
 func (s *survey) askVold(c *session, h *http.Client, url string) {
-	s.diskGroups = ask(c, v1.NewDiskGroupServiceClient(h, url).List, &v1.ListDiskGroupsRequest{Imported: true}).GetGroups()
+	s.diskGroups = ask(c, v1.NewDiskGroupServiceClient(h, url).List,
+		&v1.ListDiskGroupsRequest{Imported: true}).GetGroups()
 	for _, g := range s.diskGroups { // by name: a list of all would ask the other nodes
 		list := ask(c, v1.NewVolumeServiceClient(h, url).List, &v1.ListVolumesRequest{Group: g.GetName()})
 		s.volumes = append(s.volumes, list.GetVolumes()...)

@@ -45,7 +45,8 @@ var table = []section{
 		{"node_frozen", "1 if the node takes no groups."},
 	}},
 	{"Groups", "Only nodes with a quorum report these.", "group", []metric{
-		{"group_state state", "1 for the group's state: unknown, offline, online, partial, starting, stopping or faulted."},
+		{"group_state state",
+			"1 for the group's state: unknown, offline, online, partial, starting, stopping or faulted."},
 		{"group_frozen", "1 if the group does not fail over because it is frozen."},
 		{"group_held_offline", "1 if an administrator took the group offline."},
 		{"group_online_here", "1 if the group is online on this node."},

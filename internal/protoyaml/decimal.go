@@ -77,6 +77,9 @@ func Auto(f protoreflect.FieldDescriptor) protoreflect.FieldDescriptor {
 const autoWord = "auto"
 
 func isAuto(m protoreflect.Message, f protoreflect.FieldDescriptor) bool {
+	if !isDuration(f) { // only these are chosen, and looking a field up by name is slow
+		return false
+	}
 	a := Auto(f)
 	return a != nil && m.Get(a).Bool()
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/proto"
@@ -82,7 +83,7 @@ func (o Options) message(m protoreflect.Message) *yaml.Node {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if !IsKey(f) || !Has(m, f) && (!o.Full || f.HasPresence()) {
+		if !Has(m, f) && (!o.Full || f.HasPresence()) || !IsKey(f) {
 			continue
 		}
 		if isAuto(m, f) {
@@ -171,7 +172,8 @@ func text(s string) *yaml.Node {
 	if odd && !plainLines.MatchString(s) {
 		n.Style = yaml.DoubleQuotedStyle
 	}
-	if typographic.MatchString(s) && n.Style == 0 {
+	ascii := utf8.RuneCountInString(s) == len(s) // nearly all text is, and the pattern is slow
+	if !ascii && n.Style == 0 && typographic.MatchString(s) {
 		n.Style = yaml.SingleQuotedStyle // else the decoder asks whether they are meant
 	}
 	return n

@@ -52,10 +52,10 @@ func walk(m protoreflect.Message, path []string, visit func(place)) {
 	case *v1.WebhookNotifier:
 		field("url", &x.Url, inAddress)
 	case *v1.Attribute:
-		if x.GetKind() <= v1.AttributeKind_ATTRIBUTE_KIND_STRING {
+		if x.GetKind() <= v1.AttributeKind_ATTRIBUTE_KIND_STRING && len(x.GetWords()) == 0 {
 			field("default", &x.Default, func(v string) string { return inValue(x.GetName(), v) })
 		}
-	case *v1.GroupInfo, *v1.NodeInfo, *v1.Event:
+	case *v1.GroupInfo, *v1.NodeInfo, *v1.Event, *v1.Change:
 		return // most of a large answer, and no part of the configuration
 	}
 	for key, value := range values {

@@ -21,9 +21,10 @@ import (
 // its end, agents succeed at everything, and lost nodes are proven to have
 // stopped. Source is left to the caller.
 func Simulate(s *statepb.State, env Env, req *v1.SimulateRequest) *v1.SimulateResponse {
-	return SimulateWith(context.Background(), s, env, req, func(_, _ *v1.Configuration, _ bool) (*v1.Configuration, error) {
+	refuse := func(_, _ *v1.Configuration, _ bool) (*v1.Configuration, error) {
 		return nil, errors.New("this simulation does not know how documents are checked")
-	})
+	}
+	return SimulateWith(context.Background(), s, env, req, refuse)
 }
 
 // A Merge makes the configuration that comes of applying documents to one, with

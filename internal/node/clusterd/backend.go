@@ -157,7 +157,10 @@ func (n *node) conditions() []api.Condition {
 func (b *backend) Submit(ctx context.Context, c *statepb.Command) (uint64, error) {
 	n := b.n
 	if a := c.GetAnnounceSilence(); a != nil && a.GetNode() != n.id.Node {
-		return 0, &api.Refusal{Code: errcode.Conflict, Message: fmt.Sprintf("a silence is announced by the node itself: run this command on %s, or name the API of %s with --api", a.GetNode(), a.GetNode())}
+		return 0, &api.Refusal{Code: errcode.Conflict,
+			Message: fmt.Sprintf(
+				"a silence is announced by the node itself: run this command on %s, or name the API of %s with --api",
+				a.GetNode(), a.GetNode())}
 	}
 	answer := make(chan engine.Result, 1)
 	var token uint64

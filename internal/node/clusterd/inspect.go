@@ -70,7 +70,9 @@ func (n *node) inspect() {
 			}
 		}
 		// Twice in a row: the two daemons of a peer do not start at the same moment.
-		blocked := slices.DeleteFunc(slices.Clone(found), func(c api.Condition) bool { return !slices.Contains(before, c) })
+		blocked := slices.DeleteFunc(slices.Clone(found), func(c api.Condition) bool {
+			return !slices.Contains(before, c)
+		})
 		before = found
 		n.post(func() {
 			n.inspection.blocked = blocked
@@ -129,7 +131,8 @@ func (n *node) inspectionConditions() (all []api.Condition) {
 	for _, name := range state.SortedKeys(n.engine.State().GetNodes()) {
 		troubles := n.inspection.troubles[name]
 		for _, code := range state.SortedKeys(troubles) {
-			all = append(all, api.Condition{Code: code, Warning: true, Node: name, Message: name + ": " + audit.Line(troubles[code])})
+			all = append(all,
+				api.Condition{Code: code, Warning: true, Node: name, Message: name + ": " + audit.Line(troubles[code])})
 		}
 	}
 	return append(all, n.inspection.blocked...)
@@ -152,7 +155,8 @@ func (n *node) doubts() (all []doubt) {
 		for i, l := range p.GetLinks()[:min(len(p.GetLinks()), len(addresses), len(n.own))] {
 			up := l == guardpb.LinkState_LINK_STATE_UP || l == guardpb.LinkState_LINK_STATE_TROUBLE
 			if p.GetNode() != n.id.Node && !p.GetEngineDown() && (!up || !n.inspection.connected[p.GetNode()]) {
-				all = append(all, doubt{p.GetNode(), netip.MustParseAddrPort(n.own[i]), netip.MustParseAddrPort(addresses[i]), up})
+				all = append(all,
+					doubt{p.GetNode(), netip.MustParseAddrPort(n.own[i]), netip.MustParseAddrPort(addresses[i]), up})
 			}
 		}
 	}
@@ -175,12 +179,12 @@ func (n *node) probe(ctx context.Context, doubts []doubt) []api.Condition {
 			switch {
 			case d.heard && err != nil:
 				found[i] = api.Condition{Code: "tcp-blocked", Warning: true, Node: d.peer, Message: fmt.Sprintf(
-					"%s sends heartbeats from %v, but no connection gets through: let the firewalls pass TCP port %d",
+					"%s sends heartbeats from %v, but no connection gets through: let firewalls pass TCP port %d",
 					d.peer, d.to.Addr(), d.to.Port())}
 			// The kernel accepts connections for a daemon that is stopped: only a handshake shows that it runs.
 			case !d.heard && err == nil && tls.Client(conn, n.apiTLS(d.peer)).HandshakeContext(ctx) == nil:
 				found[i] = api.Condition{Code: "udp-blocked", Warning: true, Node: d.peer, Message: fmt.Sprintf(
-					"%s answers at %v over TCP, but no heartbeats get through: let the firewalls pass UDP port %d both ways",
+					"%s answers at %v over TCP, but no heartbeats get through: let firewalls pass UDP port %d both ways",
 					d.peer, d.to.Addr(), d.to.Port())}
 			}
 		})

@@ -190,7 +190,8 @@ func (b *backend) enrolled(ctx context.Context, own *x509.Certificate, r *peerpb
 	if err != nil {
 		return nil, err
 	}
-	if _, err := b.Submit(ctx, &statepb.Command{TimeMs: n.wall().UnixMilli(), Change: &statepb.Command_Enroll{Enroll: &statepb.Enroll{Id: r.GetId(), Key: key[:]}}}); err != nil {
+	if _, err := b.Submit(ctx, &statepb.Command{TimeMs: n.wall().UnixMilli(),
+		Change: &statepb.Command_Enroll{Enroll: &statepb.Enroll{Id: r.GetId(), Key: key[:]}}}); err != nil {
 		return nil, err
 	}
 	if s, err = b.State(ctx); err != nil {

@@ -125,7 +125,9 @@ func (n *node) giveAccess(ctx context.Context, own uint64, devices []*v1.FenceDe
 		return nil
 	}
 	say := func(done bool) error {
-		_, err := (&backend{n}).Submit(ctx, &statepb.Command{Change: &statepb.Command_Unfence{Unfence: &statepb.Unfence{Node: n.id.Node, RaftId: own, Done: done}}})
+		_, err := (&backend{n}).Submit(ctx,
+			&statepb.Command{Change: &statepb.Command_Unfence{Unfence: &statepb.Unfence{Node: n.id.Node, RaftId: own,
+				Done: done}}})
 		return err
 	}
 	if err := say(false); err != nil {
