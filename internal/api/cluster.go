@@ -54,6 +54,7 @@ func (s *clusterServer) Show(ctx context.Context, _ *connect.Request[v1.ShowClus
 		resp.Members = append(resp.Members, m.GetNode())
 	}
 	slices.Sort(resp.Members)
+	resp.EffectiveTimers.Heartbeat = durationpb.New(timers.Heartbeat(l.GetCluster().GetTimers(), len(l.GetNodes())))
 	resp.Paces = l.paces()
 	return connect.NewResponse(resp), nil
 }

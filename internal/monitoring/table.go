@@ -21,7 +21,7 @@ const prefix = "holdfast_"
 // table of all metrics; docs/reference/metrics.md is generated from it.
 var table = []section{
 	{"Machine", "", "", []metric{
-		{"up daemon", "1 if the daemon answers. One without a socket is left out; clusterd stays if no daemon has one."},
+		{"up daemon", "1 if the daemon answers. Daemons that this machine does not use are left out."},
 		{"info cluster node version", "Always 1; names the cluster, this node and clusterd's version."},
 		{"certificate_expiry_timestamp_seconds certificate", "When the certificate of the node or the authority ends."},
 	}},

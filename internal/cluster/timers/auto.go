@@ -1,10 +1,29 @@
 package timers
 
-import "time"
+import (
+	"time"
 
-// AutoHeartbeat is the interval between heartbeats where peerinact is auto, whatever it is at the moment: what is measured
-// must not depend on what follows from it.
+	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// AutoHeartbeat is the interval between heartbeats of a small cluster whose peerinact is auto, whatever that is at the
+// moment: what is measured must not depend on what follows from it.
 const AutoHeartbeat = 30 * time.Millisecond
+
+// autoRate is how many heartbeats a second a node sends on one link before auto makes them rarer. At AutoHeartbeat
+// each of 32 nodes would send a thousand, and idle at several percent of a core.
+const autoRate = 300
+
+// Heartbeat is the interval of Effective for a cluster of so many nodes. Rarer heartbeats show in what guards measure,
+// and so keep an automatic peerinact long enough. They are never rarer than with the default peerinact.
+func Heartbeat(t *holdfastv1.Timers, nodes int) time.Duration {
+	heartbeat, _, peerinact := Effective(t)
+	if !t.GetPeerinactAuto() {
+		return heartbeat
+	}
+	affordable := (time.Duration(nodes-1) * time.Second / autoRate).Truncate(time.Millisecond)
+	return max(heartbeat, min(affordable, peerinact/10, DefaultPeerinact/10))
+}
 
 // steps of a peerinact that the cluster chooses.
 var steps = [...]time.Duration{ShortestAuto, 400 * time.Millisecond, 600 * time.Millisecond, time.Second, LongestAuto}

@@ -311,7 +311,7 @@ func (k *Keeper) Next(now time.Duration, s *pb.State, sight Sight) (*pb.Command,
 			continue
 		}
 		// Its vote counts for everybody's lease from then on: it has to be acknowledging by then.
-		heartbeat, _, _ := timers.Effective(s.GetCluster().GetTimers())
+		heartbeat := timers.Heartbeat(s.GetCluster().GetTimers(), len(s.GetNodes()))
 		if due := own.since + acknowledgeBeats*heartbeat; now < due {
 			sooner(due)
 		} else {

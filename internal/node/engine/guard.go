@@ -342,8 +342,10 @@ func (e *Engine) leaveOn() {
 	}
 }
 
-func (e *Engine) timers() (heartbeat, peertrouble, peerinact time.Duration) {
-	return timers.Effective(e.s.GetCluster().GetTimers())
+func (e *Engine) timers() (heartbeat, trouble, inact time.Duration) {
+	t := e.s.GetCluster().GetTimers()
+	_, trouble, inact = timers.Effective(t)
+	return timers.Heartbeat(t, len(e.s.GetNodes())), trouble, inact
 }
 
 // configuredFrom is all that guardConfiguration looks at. Most steps change
