@@ -98,7 +98,8 @@ func (c *Core) silenceOver(p *peer, st stamp) {
 	if silent > timers.LongestAuto && rounds*c.heartbeat > silent/2 {
 		return
 	}
-	if p.raftID == 0 && p.suspicion.goodbye == 0 {
+	// A silence that a lease outlasts is not why the peer was evicted.
+	if p.raftID == 0 && p.suspicion.goodbye == 0 && silent >= timers.Lease(c.inact) {
 		c.pace.record.Held = held
 		c.pace.record.HeldWhy = fmt.Sprintf("%s was evicted though it lived: it had been silent for %v", p.node, silent.Round(time.Millisecond))
 	}
