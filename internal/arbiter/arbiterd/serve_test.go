@@ -404,11 +404,10 @@ func TestConnectionsAreBounded(t *testing.T) {
 		must(t, wire.ReadFrame(r, new(arbiterpb.FromArbiter), arbiter.FrameMax))
 		conns = append(conns, c)
 	}
-	if _, err := conns[0].Read(make([]byte, 1)); err == nil || isTimeout(err) {
-		t.Errorf("the oldest connection stays: %v", err)
-	}
-	if got := w2.s.open(); got > connsPerNode+1 {
-		t.Errorf("%d connections of one node", got)
+	for i, c := range conns[:len(conns)-connsPerNode] {
+		if _, err := c.Read(make([]byte, 1)); err == nil || isTimeout(err) {
+			t.Errorf("old connection %d stays: %v", i, err)
+		}
 	}
 }
 

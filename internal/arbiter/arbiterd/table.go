@@ -199,6 +199,9 @@ func (c *cluster) enter(k *conn) (old []*conn, ok bool) {
 	case len(c.conns) >= connsPerCluster:
 		old = append(old, any)
 	}
+	for _, o := range old {
+		delete(c.conns, o) // or the next one could take the same place while this one closes
+	}
 	c.conns[k] = struct{}{}
 	return old, true
 }
