@@ -67,6 +67,7 @@ func briefProblem(st *v1.ResourceStatus) string {
 
 // shorten a text to its first words.
 func shorten(text string) string {
+	text, _, _ = strings.Cut(text, "; log: ")
 	text = strings.Join(strings.Fields(text), " ")
 	if utf8.RuneCountInString(text) <= briefMost {
 		return text

@@ -114,7 +114,7 @@ func (r *Runtime) broughtOnline(x *resource, now time.Duration, res Result) {
 		x.verdict = res.Verdict
 	}
 	if res.TimedOut {
-		r.needClean(x, now, OnlineHung, thenRetry, x.failure)
+		r.needClean(x, now, OnlineHung, thenRetry, res.withLog(x.failure))
 		return
 	}
 	x.phase, x.tries = appearing, 0
@@ -129,13 +129,14 @@ func (r *Runtime) broughtOnline(x *resource, now time.Duration, res Result) {
 func (r *Runtime) takenOffline(x *resource, now time.Duration, res Result) {
 	x.failure, x.verdict = Done{Result: res}.failure(x, Offline), 0
 	if x.failure != "" {
-		x.verdict = res.Verdict
+		x.failure, x.verdict = res.withLog(x.failure), res.Verdict
 	}
 	if x.verdict == v1.Verdict_VERDICT_HALT_ABORTED {
 		x.message = x.failure
 		r.giveUp(x, now)
 		return
 	}
+	r.warnKilled(x, now, res)
 	if res.TimedOut {
 		r.needClean(x, now, OfflineHung, thenOffline, x.failure)
 		return
@@ -168,6 +169,7 @@ func (r *Runtime) monitored(x *resource, now time.Duration, res Result) {
 	} else {
 		x.note, x.doubts = "", 0
 		x.watched = x.asked && res.Watched
+		r.warnUnguarded(x, now, res.Unguarded)
 	}
 	// Before what it found is acted on: that may change the state, and with it these begin anew.
 	if x.phase == steady && x.asked && found != unknown {
@@ -277,7 +279,7 @@ func (r *Runtime) monitoredAppearing(x *resource, now time.Duration, found v1.Re
 		if res.Verdict != 0 {
 			x.verdict = res.Verdict
 		}
-		r.needClean(x, now, OnlineIneffective, thenRetry, why)
+		r.needClean(x, now, OnlineIneffective, thenRetry, res.withLog(why))
 	default:
 		r.lookAgainSoon(x, now)
 	}
@@ -352,7 +354,7 @@ func (r *Runtime) monitoredSteady(x *resource, now time.Duration, found v1.Resou
 	}
 	switch {
 	case res.TimedOut && x.state == online && x.probed && !x.uncleaned:
-		r.monitorHung(x, now)
+		r.monitorHung(x, now, res)
 		return
 	case found == online:
 		r.foundOnline(x, now, first)
@@ -468,7 +470,7 @@ func (r *Runtime) foundOffline(x *resource, now time.Duration, res Result) {
 // foundBroken: something of it is there and does not work. That is a fault like an unexpected offline, but it is never
 // taken for offline before it has been cleaned (A4).
 func (r *Runtime) foundBroken(x *resource, now time.Duration, res Result, anew bool) {
-	why := cmp.Or(x.notice, res.Message, "the monitor found it broken")
+	why := res.withLog(cmp.Or(x.notice, res.Message, "the monitor found it broken"))
 	switch {
 	case x.config.GetMonitorOnly() && !x.persistent():
 		if x.note = why; anew {
@@ -508,7 +510,7 @@ func (x *resource) judged(v v1.Verdict) v1.Verdict {
 	return v
 }
 
-func (r *Runtime) monitorHung(x *resource, now time.Duration) {
+func (r *Runtime) monitorHung(x *resource, now time.Duration, res Result) {
 	if x.hung == 0 || now-x.hungSince >= hungMonitorMemory {
 		x.hung, x.hungSince = 0, now
 	}
@@ -521,19 +523,13 @@ func (r *Runtime) monitorHung(x *resource, now time.Duration) {
 		r.schedule(x, now)
 	default:
 		x.hung, x.note, x.verdict = 0, "", 0
-		r.fault(x, now, MonitorHung, why)
+		r.fault(x, now, MonitorHung, res.withLog(why))
 	}
 }
 
 // detail is what is known of why it went offline.
 func (x *resource) detail(res Result) string {
-	switch {
-	case x.notice != "":
-		return x.notice
-	case res.Message != "":
-		return res.Message
-	}
-	return "the monitor found it offline"
+	return res.withLog(cmp.Or(x.notice, res.Message, "the monitor found it offline"))
 }
 
 func (r *Runtime) becomeOnline(x *resource, now time.Duration) {

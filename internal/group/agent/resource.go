@@ -194,6 +194,8 @@ type resource struct {
 	seen                                           outlook
 	inDirty, inChanged, forgotten                  bool
 	countedUnprobed, countedUnheard, countedActive bool
+	// unguarded is the last Result.Unguarded.
+	unguarded string
 }
 
 // outlook is what other resources of the group can see of a resource.

@@ -29,6 +29,7 @@ import (
 //	remove group=NAME
 //	behave [GROUP/]RESOURCE [ENTRY=ok|err|hang|noeffect|unknown|broken|always|lies (it works, and says that it failed)] [shows=DUR] [takes=DUR (online)] [ENTRYtakes=DUR]
 //	       [watched] [unwatched] [partly] [confidence=N] [intentional] [plain] [nothingleft] [verdict=NAME|none] [info=key:value,key:value]
+//	       [lastwords=TEXT] [killedafter=LIMIT] [unguarded=TEXT]
 //	order GROUP intent=N want=online|offline|nothing [RESOURCE=online|offline] [takeover]
 //	      [await=NODE] [send=NODE] [receive=NODE] [sent=NODE]      its part in the move of what goes on running
 //	lease held|lost
@@ -249,6 +250,12 @@ func (w *world) behave(t *testing.T, d *datadriven.TestData, th *thing) {
 			th.partly = true
 		case "intentional", "plain":
 			th.intentional = a.Key == "intentional"
+		case "lastwords":
+			th.says.LastWords, th.says.Log = v, "/log/of/it"
+		case "killedafter":
+			th.says.KilledAfter = v
+		case "unguarded":
+			th.says.Unguarded = v
 		case "nothingleft":
 			th.nothingLeft = true
 		case "confidence":

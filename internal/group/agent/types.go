@@ -179,6 +179,12 @@ type Result struct {
 	TimedOut bool
 	// Message for people: "no process with pid 812", the last output of a program.
 	Message string
+	// LastWords of the service, and the Log that has the rest, of a call that failed or did not find it online.
+	LastWords, Log string
+	// KilledAfter, of an offline that had to kill the service, names the limit: "StopWait (30s)".
+	KilledAfter string
+	// Unguarded, of a monitor, says what else on this node may start the service, and how to prevent that.
+	Unguarded string
 	// Wait so long after online or offline before the first monitor.
 	Wait time.Duration
 	// Watched, of a monitor: a change of what it found will be told by a Notice, so polling may be slow.

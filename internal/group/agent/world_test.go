@@ -67,6 +67,7 @@ type thing struct {
 	confidence  int
 	intentional bool
 	nothingLeft bool
+	says        Result
 	verdict     v1.Verdict
 	info        map[string]string
 	busy        EntryPoint
@@ -486,6 +487,8 @@ func (w *world) complete(p completion) {
 	case p.call.Entry == Info && ok:
 		res.Info = th.info
 	}
+	res.LastWords, res.Log = th.says.LastWords, th.says.Log
+	res.KilledAfter, res.Unguarded = th.says.KilledAfter, th.says.Unguarded
 	if res.Err != "" || res.TimedOut {
 		res.Verdict = th.verdict
 	}

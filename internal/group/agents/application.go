@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -107,7 +108,8 @@ func runApplication(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	case agent.Online:
 		err = app.online(ctx)
 	case agent.Offline:
-		err = app.offline(ctx)
+		killed, err := app.offline(ctx)
+		return stoppedWithin("StopWait", duration(app.a["StopWait"]), killed, err)
 	case agent.Clean:
 		err = app.clean(ctx, c.CleanReason)
 	}
@@ -161,7 +163,6 @@ func (a application) online(ctx context.Context) error {
 }
 
 func (a application) monitor(ctx context.Context, watch bool) agent.Result {
-	a.trimLog()
 	var procs []process
 	for _, f := range a.files {
 		p, why, ok := a.fromPidFile(f)
@@ -266,34 +267,34 @@ func (a application) known() []process {
 	return procs
 }
 
-func (a application) offline(ctx context.Context) error {
+func (a application) offline(ctx context.Context) (killed bool, err error) {
 	l, err := a.launch("StopProgram")
 	if err != nil {
-		return err
+		return false, err
 	}
 	if l == nil {
-		return a.stop(ctx, a.known(), duration(a.a["StopWait"]))
+		return a.stop(ctx, unix.SIGTERM, a.known(), duration(a.a["StopWait"]))
 	}
 	o, err := a.runCall(ctx, "stop", *l)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if o.status != 0 {
-		return o.failure(*l)
+		return false, o.failure(*l)
 	}
 	// It may only have asked. Offline means that nothing runs any more, whatever a pid file says.
 	patient, cancel := context.WithTimeout(ctx, duration(a.a["StopWait"]))
 	defer cancel()
 	left, err := a.all()
 	if err != nil {
-		return err
+		return false, err
 	}
 	for _, m := range left {
-		if m.waitGone(patient) != nil && ctx.Err() != nil {
-			return ctx.Err()
+		if killed = m.waitGone(patient) != nil || killed; killed && ctx.Err() != nil {
+			return false, ctx.Err()
 		}
 	}
-	return a.end(ctx, nil)
+	return killed, a.end(ctx, nil)
 }
 
 func (a application) clean(ctx context.Context, reason agent.CleanReason) error {

@@ -35,7 +35,7 @@ func TestApplication(t *testing.T) {
 			t.Error("it is not watched")
 		}
 		p := place{h: r.h, group: "web", resource: "app"}
-		if log := p.logSince(0); log != "hello there" {
+		if log := p.logTail(); log != "hello there" {
 			t.Errorf("the start program printed %q", log)
 		}
 		r.reopen()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -129,6 +130,11 @@ func (h *Host) carryOut(ctx context.Context, c agent.Call) agent.Result {
 		defer h.unwatch(key{c.Group, c.Resource})
 	}
 	r := kind.run(ctx, h, c)
+	if r.Err != "" || c.Entry == agent.Monitor && r.State != v1.ResourceState_RESOURCE_STATE_ONLINE {
+		if p := (place{h: h, group: c.Group, resource: c.Resource}); !missing(p.logFile()) {
+			r.LastWords, r.Log = lastLines(p.logTail()), p.logFile()
+		}
+	}
 	switch {
 	case r.Err == "":
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):

@@ -259,7 +259,7 @@ func drillSystemdUnit(ctx context.Context, a map[string]string, d *findings) {
 	u := unit{h: d.h, key: d.key, name: unitName(a["Unit"])}
 	s, err := u.lookUp(ctx)
 	if err == nil {
-		err = u.fit(s)
+		err = u.fit(ctx, s)
 	}
 	if err != nil {
 		d.missing("Unit: %v", err)

@@ -22,8 +22,10 @@ import (
 type Options struct {
 	// Node is the name of this node.
 	Node string
-	// RunDir holds logs and records; it is gone after a reboot. No other node may use it.
+	// RunDir holds records; it is gone after a reboot. No other node may use it.
 	RunDir string
+	// LogDir holds what services print, and outlives a reboot. Empty: a directory in RunDir.
+	LogDir string
 	// CgroupRoot is the control group (version 2) below which holdfast-NODE is made. Empty: that of this process.
 	CgroupRoot string
 	// Changed is called when the answer of Protect for a group has changed: without control groups the processes of a
@@ -79,6 +81,11 @@ type Host struct {
 	kindOf      func(string) *kind
 	giveUpAfter time.Duration
 
+	logDir      string
+	logsBounded sync.Once
+	// trimming keeps readers from a log that is half cut.
+	trimming sync.RWMutex
+
 	// dirs keeps Release from removing a control group that something is about to enter.
 	dirs sync.RWMutex
 
@@ -104,10 +111,12 @@ func NewHost(o Options) (*Host, error) {
 		node: o.Node, runDir: filepath.Clean(o.RunDir), log: o.Log, onChange: o.Changed, look: o.Look, mayStart: o.MayStart, vold: o.Vold, notices: newMailbox(), records: records{all: map[key]record{}},
 		pool: newPool(cpus()), calls: map[uint64]context.CancelFunc{}, stuck: map[key]bool{}, adapted: map[key]adapted{}, ocfRoot: ocfRoot, kindOf: kindOf, giveUpAfter: stuckTime,
 	}
-	for _, dir := range []string{"agents", "log"} {
-		if err := os.MkdirAll(filepath.Join(h.runDir, dir), 0o700); err != nil {
-			return nil, fmt.Errorf("agents: %w", err)
-		}
+	err := os.MkdirAll(h.recordsDir(), 0o700)
+	if err == nil {
+		h.logDir, err = makeLogDir(h.runDir, o.LogDir)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("agents: %w", err)
 	}
 	var why string
 	if h.cgroup, why = findCgroup(o.Node, o.CgroupRoot); h.cgroup == "" {
@@ -116,7 +125,6 @@ func NewHost(o Options) (*Host, error) {
 	h.fresh.dirs = map[string]bool{}
 	h.direct = h.cgroup != "" && bornInside(h.cgroup)
 	h.ordinary = isOrdinary()
-	var err error
 	if h.watcher, err = newWatcher(h.notice); err != nil {
 		return nil, fmt.Errorf("agents: %w", err)
 	}
@@ -128,6 +136,9 @@ func NewHost(o Options) (*Host, error) {
 	h.announcer = newAnnouncer(h.log)
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	h.undo()
+	if len(h.allLogs()) > 0 {
+		h.boundLogs()
+	}
 	return h, nil
 }
 

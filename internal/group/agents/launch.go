@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/user"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -21,8 +19,6 @@ import (
 const (
 	// tailSize is how much of a program's output is kept for messages.
 	tailSize = 4 << 10
-	// logSize is how long the log of a service may get before its older half goes.
-	logSize = 1 << 20
 	// killTime is how long the end of a killed program is waited for.
 	killTime = 5 * time.Second
 )
@@ -66,7 +62,7 @@ func (p place) start(l launch, careful bool) (*child, error) {
 		"HOLDFAST_NODE=" + p.h.node, "HOLDFAST_GROUP=" + p.group, "HOLDFAST_RESOURCE=" + p.resource, mark + "=" + p.mark(),
 	}, l.env)
 	if l.service {
-		log, err := p.openLog()
+		log, err := p.beginLog(l.argv[0])
 		if err != nil {
 			return nil, err
 		}
@@ -170,10 +166,6 @@ func (p place) run(ctx context.Context, l launch) (outcome, error) {
 
 func (p place) runOnce(ctx context.Context, l launch, careful bool) (o outcome, direct bool, err error) {
 	o.status = -1
-	from := int64(0)
-	if l.service {
-		from = p.logEnd()
-	}
 	c, err := p.start(l, careful)
 	if err != nil {
 		return o, false, err
@@ -212,7 +204,7 @@ func (p place) runOnce(ctx context.Context, l launch, careful bool) (o outcome, 
 	c.release()
 	o.output = tail.String()
 	if l.service {
-		o.output = p.logSince(from)
+		o.output = p.logTail()
 	}
 	switch {
 	case over:
@@ -271,70 +263,3 @@ func printable(b []byte) string {
 }
 
 var terminalCodes = regexp.MustCompile("\x1b\\[[0-9;?]*[ -/]*[@-~]")
-
-func (p place) logFile() string {
-	return filepath.Join(p.h.runDir, "log", fileName(p.group)+"."+fileName(p.resource)+".log")
-}
-
-// openLog opens the service's log for appending: several processes write to it, and trimLog may shorten it meanwhile.
-func (p place) openLog() (*os.File, error) {
-	p.trimLog()
-	return os.OpenFile(p.logFile(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-}
-
-func (p place) logEnd() int64 {
-	st, err := os.Stat(p.logFile())
-	if err != nil {
-		return 0
-	}
-	return st.Size()
-}
-
-// logSince returns the end of what was logged after offset from.
-func (p place) logSince(from int64) string {
-	fd, err := unix.Open(p.logFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return ""
-	}
-	defer unix.Close(fd)
-	var st unix.Stat_t
-	if unix.Fstat(fd, &st) != nil {
-		return ""
-	}
-	if st.Size < from {
-		from = 0
-	}
-	if st.Size == from {
-		return ""
-	}
-	b := make([]byte, tailSize)
-	n, err := unix.Pread(fd, b, max(from, st.Size-tailSize))
-	if err != nil {
-		return ""
-	}
-	return printable(b[:n])
-}
-
-// trimLog drops the older half of a log that has grown too long. What is written in the same instant may be lost.
-func (p place) trimLog() {
-	if p.logEnd() <= logSize {
-		return
-	}
-	f, err := os.OpenFile(p.logFile(), os.O_RDWR, 0)
-	if err != nil {
-		return
-	}
-	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return
-	}
-	keep := make([]byte, logSize/2)
-	n, err := f.ReadAt(keep, st.Size()-int64(len(keep)))
-	if err != nil && !errors.Is(err, io.EOF) {
-		return
-	}
-	if f.Truncate(0) == nil {
-		_, _ = f.WriteAt(keep[:n], 0)
-	}
-}

@@ -47,6 +47,7 @@ var mountKind = kind{
 	},
 	notes: "It is not brought online while the device is mounted elsewhere on the node, or anything else at the mount point. A file system that has become read-only by itself after an error " +
 		"is a fault. A file system of the node that another mount namespace still holds counts as online. The deep monitor reads the directory, so that a server that no longer answers is noticed. " +
+		"Offline first unmounts whatever is mounted below the mount point, by the same rules (KillUsers). " +
 		"In a parallel or hybrid group a file system on a block device is mounted only if it is made for several nodes (gfs2, ocfs2 …), is never written (squashfs …; ro with noload or norecovery), or OwnDevice says that each node has its own. " +
 		"Types that need more than the kernel (nfs, cifs, fuse …) are mounted by their mount.FSTYPE program. A node that loses its lease unmounts after its processes have ended, and a machine that was paused may write when it wakes: a failover group with a file system that is mounted for writing, and not just in memory, " +
 		"starts elsewhere only when its lost node is proven to be off (takeover: storage), unless it says takeover: time, which is right where no other node can reach the device.",

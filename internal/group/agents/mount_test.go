@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -274,20 +275,9 @@ func TestBusyMount(t *testing.T) {
 	r.do("Mount", agent.Clean, a)
 	r.wantState("Mount", a, isOffline)
 
-	// Neither a mount below it nor the cluster itself is removed.
+	// The cluster itself is not ended.
 	a["KillUsers"] = "true"
 	r.do("Mount", agent.Online, a)
-	below := filepath.Join(point, "below")
-	if err := os.Mkdir(below, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.Mount("x", below, "tmpfs", 0, ""); err != nil {
-		t.Fatal(err)
-	}
-	r.wantErr(offline, below+" is mounted below it")
-	if err := unix.Unmount(below, 0); err != nil {
-		t.Fatal(err)
-	}
 	own := must(os.Open(point))
 	r.wantErr(offline, fmt.Sprintf("may not be freed: used by %d", os.Getpid()))
 	if err := own.Close(); err != nil {
@@ -406,7 +396,7 @@ func TestBindMount(t *testing.T) {
 
 func TestParseMount(t *testing.T) {
 	m, err := parseMount(`36 35 98:7 /mnt1 /mnt\0402 rw,noatime master:1 - ext3 /dev/ro\134ot rw,errors=continue`)
-	want := mounted{36, 98, 7, "/mnt1", "/mnt 2", "rw,noatime", "ext3", `/dev/ro\ot`, "rw,errors=continue"}
+	want := mounted{36, 35, 98, 7, "/mnt1", "/mnt 2", "rw,noatime", "ext3", `/dev/ro\ot`, "rw,errors=continue"}
 	if err != nil || m != want {
 		t.Errorf("%+v, %v", m, err)
 	}
@@ -416,6 +406,43 @@ func TestParseMount(t *testing.T) {
 	for _, s := range []string{"", "36 35 98:7 /mnt1 /mnt2 rw", "a 35 98:7 / / rw - ext3 x rw", "36 35 98 / / rw - ext3 x rw", "36 35 98:7 / - ext3 x rw"} {
 		if m, err := parseMount(s); err == nil {
 			t.Errorf("%q: %+v", s, m)
+		}
+	}
+}
+
+// What is mounted below goes first: nested, stacked, covered or busy. Nothing outside of the file system is touched.
+func TestMountsBelow(t *testing.T) {
+	if !withMounts(t) {
+		return
+	}
+	r := newRig(t, "sessions")
+	point, outside := t.TempDir(), t.TempDir()
+	mount := func(source, dir string, flags uintptr) {
+		t.Helper()
+		if err := errors.Join(os.MkdirAll(dir, 0o755), unix.Mount(source, dir, "tmpfs", flags, "")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	staying := []string{point + "/older", outside, outside + "/pts"}
+	for _, dir := range staying {
+		mount("stays", dir, 0)
+		mount("", dir, unix.MS_SHARED)
+		defer unix.Unmount(dir, unix.MNT_DETACH)
+	}
+	a := map[string]string{"MountPoint": point, "BlockDevice": "data", "FSType": "tmpfs", "KillUsers": "false"}
+	r.do("Mount", agent.Online, a)
+	for _, dir := range []string{"/a/covered", "/a", "/a", "/a/in use"} {
+		mount("goes", point+dir, 0)
+	}
+	mount(outside, point+"/dev", unix.MS_BIND|unix.MS_REC)
+	using(t, "cd '"+point+"/a/in use'")
+	r.wantErr(agent.Call{Type: "Mount", Entry: agent.Offline, Attributes: a}, point+"/a/in use is busy: used by")
+	a["KillUsers"] = "true"
+	r.do("Mount", agent.Offline, a)
+	r.wantState("Mount", a, isOffline)
+	for _, dir := range staying {
+		if len(at(must(mountsOf(mountTable)), dir)) != 1 {
+			t.Errorf("%s was unmounted", dir)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // mounted is one line of mountinfo.
 type mounted struct {
-	id           int
+	id, parent   int
 	major, minor uint32
 	root, point  string
 	options      string
@@ -61,11 +61,13 @@ func parseMount(line string) (mounted, error) {
 	ma, mi, _ := strings.Cut(f[2], ":")
 	major, err2 := strconv.ParseUint(ma, 10, 32)
 	minor, err3 := strconv.ParseUint(mi, 10, 32)
-	if err := errors.Join(err1, err2, err3); err != nil {
+	parent, err4 := strconv.Atoi(f[1])
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return mounted{}, fmt.Errorf("mount table: %q: %w", line, err)
 	}
 	return mounted{
-		id: id, major: uint32(major), minor: uint32(minor), root: plainPath(f[3]), point: plainPath(f[4]), options: f[5],
+		id: id, parent: parent, major: uint32(major), minor: uint32(minor),
+		root: plainPath(f[3]), point: plainPath(f[4]), options: f[5],
 		fstype: g[0], source: plainPath(g[1]), super: g[2],
 	}, nil
 }

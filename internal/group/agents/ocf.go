@@ -364,7 +364,7 @@ func (o ocfAgent) offline(ctx context.Context) agent.Result {
 	}
 	o.offlineNow()
 	// The agent has stopped all that it knows. What it has left must not go on beside the service on another node.
-	if err := o.stop(ctx, nil, leftoverGrace); err != nil {
+	if err := o.stopLeftovers(ctx); err != nil {
 		return failed(err)
 	}
 	return agent.Result{}

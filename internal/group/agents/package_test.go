@@ -243,7 +243,7 @@ func TestForcedHalt(t *testing.T) {
 	if got := strings.ReplaceAll(logged(t, dir), " web n1 \n", " "); got != "start stop stop " {
 		t.Errorf("calls: %q", got)
 	}
-	if got := (place{h: r.h, group: "web", resource: "app"}).logSince(0); got != "stop: why\nstop: why" {
+	if got := (place{h: r.h, group: "web", resource: "app"}).logTail(); got != "stop: why\nstop: why" {
 		t.Errorf("the log of the resource has %q", got)
 	}
 }

@@ -84,7 +84,6 @@ func (s packageScript) launch(what string) launch {
 }
 
 func (s packageScript) monitor(ctx context.Context) agent.Result {
-	s.trimLog()
 	switch s.record().Stage {
 	case started:
 		return found(true, false, "")

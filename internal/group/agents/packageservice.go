@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -64,7 +65,8 @@ func runPackageService(ctx context.Context, h *Host, c agent.Call) agent.Result 
 	case agent.Offline:
 		var main []process
 		if main, _, err = s.find(); err == nil {
-			err = s.stop(ctx, main, s.stopWait)
+			killed, err := s.stop(ctx, unix.SIGTERM, main, s.stopWait)
+			return stoppedWithin("HaltTimeout", s.stopWait, killed, err)
 		}
 	case agent.Clean:
 		err = s.end(ctx, nil)
@@ -83,7 +85,6 @@ func (s service) online(ctx context.Context) error {
 }
 
 func (s service) monitor(watch bool) agent.Result {
-	s.trimLog()
 	main, ran, err := s.find()
 	if err != nil {
 		return failed(err)
@@ -96,7 +97,7 @@ func (s service) monitor(watch bool) agent.Result {
 	if err != nil {
 		return failed(err)
 	}
-	r := leftovers(found(false, false, s.lastWords(s.ending(s.record(), ""))), len(left))
+	r := leftovers(found(false, false, s.ending(s.record(), "")), len(left))
 	if ran {
 		r.Verdict = s.failure
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -80,7 +79,7 @@ func runProcess(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	case agent.Online:
 		err = d.online(ctx)
 	case agent.Offline:
-		err = d.offline(ctx)
+		return d.offline(ctx)
 	case agent.Clean:
 		err = d.clean(ctx)
 	}
@@ -146,10 +145,9 @@ func (d daemon) monitor(watch bool) agent.Result {
 	}
 	watched := d.watch(watch, procs)
 	if len(procs) > 0 {
-		d.trimLog()
 		return found(true, watched, "")
 	}
-	return leftovers(found(false, false, d.lastWords(why)), left)
+	return leftovers(found(false, false, why), left)
 }
 
 // leftovers turns a monitor's offline into faulted if processes of the service are left: it does not work, but it may not
@@ -160,15 +158,6 @@ func leftovers(r agent.Result, left int) agent.Result {
 		r.Message += fmt.Sprintf("; %d of its processes are left", left)
 	}
 	return r
-}
-
-// lastWords adds the end of its log to why it does not run.
-func (p place) lastWords(why string) string {
-	if out := p.logSince(0); out != "" && why != "" {
-		lines := strings.Split(out, "\n")
-		why += fmt.Sprintf("; its last output: %q", lines[len(lines)-1])
-	}
-	return why
 }
 
 // watch has the end of procs told, or, unless wanted, nothing any more; it says whether it does.
@@ -260,21 +249,36 @@ func (d daemon) ending(r record, otherwise string) string {
 	return fmt.Sprintf("no process of %s", d.argv[0])
 }
 
-func (d daemon) offline(ctx context.Context) error {
+func (d daemon) offline(ctx context.Context) agent.Result {
 	procs, _, _, err := d.find()
 	if err != nil {
-		return err
+		return failed(err)
 	}
-	return d.stopBy(ctx, cmp.Or(unix.SignalNum("SIG"+d.a["StopSignal"]), unix.SIGTERM), procs, d.stopWait)
+	killed, err := d.stop(ctx, cmp.Or(unix.SignalNum("SIG"+d.a["StopSignal"]), unix.SIGTERM), procs, d.stopWait)
+	return stoppedWithin("StopWait", d.stopWait, killed, err)
 }
 
-// stop asks procs to end, and then whatever they leave (or all, if procs is empty), and kills what is left after patience.
-func (p place) stop(ctx context.Context, procs []process, patience time.Duration) error {
-	return p.stopBy(ctx, unix.SIGTERM, procs, patience)
+// stoppedWithin is the result of an offline that gave the service as long as an attribute says. Who gives it no time
+// wants the kill, and no warning.
+func stoppedWithin(attribute string, patience time.Duration, killed bool, err error) agent.Result {
+	switch {
+	case err != nil:
+		return failed(err)
+	case killed && patience > 0:
+		return agent.Result{KilledAfter: fmt.Sprintf("%s (%s)", attribute, patience)}
+	}
+	return agent.Result{}
 }
 
-// stopBy is stop with a signal of the service's own.
-func (p place) stopBy(ctx context.Context, by unix.Signal, procs []process, patience time.Duration) error {
+// stopLeftovers ends the processes that an agent has left behind.
+func (p place) stopLeftovers(ctx context.Context) error {
+	_, err := p.stop(ctx, unix.SIGTERM, nil, leftoverGrace)
+	return err
+}
+
+// stop asks procs to end, and then whatever they leave (or all, if procs is empty). It kills what is left after
+// patience, and says whether it had to.
+func (p place) stop(ctx context.Context, by unix.Signal, procs []process, patience time.Duration) (bool, error) {
 	patient, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	err := p.endBySelf(patient, procs, by)
@@ -286,9 +290,9 @@ func (p place) stopBy(ctx context.Context, by unix.Signal, procs []process, pati
 	}
 	// Only that patience is over is no reason to give up.
 	if err != nil && (patient.Err() == nil || ctx.Err() != nil) {
-		return err
+		return false, err
 	}
-	return p.end(ctx, procs)
+	return err != nil, p.end(ctx, procs)
 }
 
 func (p place) all() ([]process, error) {

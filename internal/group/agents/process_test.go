@@ -270,20 +270,33 @@ func TestLog(t *testing.T) {
 		return strings.Contains(r.monitor("Process", a).Message, "exited with status 3")
 	})
 	res := r.watchState("Process", a, isOffline)
-	if !strings.Contains(res.Message, "can not open the configuration") {
-		t.Errorf("message %q", res.Message)
+	if !strings.Contains(res.LastWords, "can not open the configuration") {
+		t.Errorf("%+v", res)
 	}
-	p := place{h: r.h, group: "web", resource: "app"}
-	line := strings.Repeat("x", 1023) + "\n"
-	if err := os.WriteFile(p.logFile(), []byte(strings.Repeat(line, 2*logSize/1024)+"the end\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p.trimLog()
-	if size := p.logEnd(); size > logSize {
-		t.Errorf("the log has %d bytes", size)
-	}
-	if out := p.logSince(0); !strings.HasSuffix(out, "the end") {
-		t.Errorf("the log ends with %q", out)
+}
+
+// A service that is killed because it does not stop names the limit; one that stops in time does not.
+func TestKillNamesTheLimit(t *testing.T) {
+	deaf := writeProgram(t, "trap '' TERM; echo ready; exec sleep 1000")
+	forks := writeProgram(t, deaf+" &")
+	willing := writeProgram(t, "echo ready; exec sleep 1000")
+	for _, c := range []struct {
+		typ, want  string
+		attributes map[string]string
+	}{
+		{"Process", "", map[string]string{"PathName": willing}},
+		{"Process", "StopWait (10ms)", map[string]string{"PathName": deaf, "StopWait": "10ms"}},
+		{"PackageService", "HaltTimeout (10ms)", map[string]string{"Command": deaf, "HaltTimeout": "10ms"}},
+		{"PackageService", "", map[string]string{"Command": deaf}},
+		{"Application", "StopWait (10ms)", map[string]string{
+			"StartProgram": forks, "StopProgram": "/bin/true", "MonitorProgram": "/bin/false", "StopWait": "10ms"}},
+	} {
+		r := newRig(t, "sessions")
+		r.do(c.typ, agent.Online, c.attributes)
+		r.waitForLog("ready")
+		if res := r.do(c.typ, agent.Offline, c.attributes); res.KilledAfter != c.want {
+			t.Errorf("%s %v: %+v", c.typ, c.attributes, res)
+		}
 	}
 }
 

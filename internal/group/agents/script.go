@@ -176,7 +176,6 @@ func (s scriptAgent) program(name string, extra ...string) (launch, error) {
 }
 
 func (s scriptAgent) monitor(ctx context.Context) agent.Result {
-	s.trimLog()
 	l, err := s.program("monitor")
 	if err != nil {
 		return failed(err)
@@ -192,7 +191,7 @@ func (s scriptAgent) monitor(ctx context.Context) agent.Result {
 		was := s.recall()
 		s.watch(false)
 		if was.stopping {
-			if err := s.stop(ctx, nil, leftoverGrace); err != nil {
+			if err := s.stopLeftovers(ctx); err != nil {
 				return failed(err)
 			}
 		}

@@ -358,3 +358,15 @@ func (b *systemBus) close() {
 		_ = conn.Close()
 	}
 }
+
+// inGroup: the unit is a resource of that group.
+func (b *systemBus) inGroup(group, unit string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for k, name := range b.units {
+		if k.group == group && name == unit {
+			return true
+		}
+	}
+	return false
+}

@@ -39,6 +39,8 @@ type fakeUnit struct {
 	jobType                         string
 	// start and stop are how such a job ends: done, failed, …; "hang": it never does.
 	start, stop string
+	// related units, by property.
+	related map[string][]string
 }
 
 func newFakeSystemd(t *testing.T, units map[string]*fakeUnit) *fakeSystemd {
@@ -224,6 +226,9 @@ func (m fakeManager) job(what, name, mode string) (dbus.ObjectPath, *dbus.Error)
 			f.turn(name, "active", "running", "success")
 		case how == "failed" && what == "start":
 			f.turn(name, "failed", "failed", "exit-code")
+		case how == "killed":
+			f.turn(name, "failed", "failed", "timeout")
+			how = "done"
 		case how == "done":
 			f.turn(name, "inactive", "dead", "success")
 		}
@@ -296,12 +301,15 @@ func (p fakeProperties) GetAll(of string) (map[string]dbus.Variant, *dbus.Error)
 				Path   dbus.ObjectPath
 			}{u.job, jobPath(u.job)},
 		}
+		for property, names := range u.related {
+			all[property] = names
+		}
 	case systemdName + ".Service":
 		all = map[string]any{
 			"Type": u.kind, "RemainAfterExit": u.remain, "Restart": u.restart, "Result": u.result, "Slice": u.slice, "ControlGroup": u.cgroup,
 			"ExecMainCode": u.code, "ExecMainStatus": u.status,
 		}
-	case systemdName + ".Timer":
+	case systemdName + ".Timer", systemdName + ".Socket", systemdName + ".Path":
 		all["Result"] = u.result
 	case systemdName + ".Job":
 		all["JobType"] = u.jobType
@@ -543,4 +551,51 @@ func TestSystemdIsProtected(t *testing.T) {
 	f.crash()
 	until(t, "nothing is started that can't be stopped", func() bool { _, err := r.h.Protect(g, nil); return err != nil })
 	f.begin()
+}
+
+// A unit that a socket, path or timer can start on a standby is reported there, and is not brought online.
+func TestSystemdActivation(t *testing.T) {
+	for name, c := range map[string]struct {
+		by              string
+		unit            fakeUnit
+		relations       []string
+		resourceOf      string
+		warned, refused bool
+	}{
+		"listening":      {by: "u.socket", unit: fakeUnit{active: "active", file: "static"}, warned: true, refused: true},
+		"at boot":        {by: "u.timer", unit: fakeUnit{file: "enabled"}, warned: true, refused: true},
+		"other group":    {by: "u.path", unit: fakeUnit{active: "active"}, resourceOf: "db", warned: true, refused: true},
+		"same group":     {by: "u.socket", unit: fakeUnit{active: "active"}, resourceOf: "web"},
+		"disabled":       {by: "u.socket"},
+		"starts with it": {by: "u.socket", relations: []string{"Requires"}, refused: true},
+		"stops with it":  {by: "u.socket", relations: []string{"Requires", "ConsistsOf"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			service := &fakeUnit{related: map[string][]string{"TriggeredBy": {c.by}}}
+			for _, property := range c.relations {
+				service.related[property] = []string{c.by}
+			}
+			r := newSystemdRig(t, newFakeSystemd(t, map[string]*fakeUnit{"u.service": service, c.by: &c.unit}))
+			if c.resourceOf != "" {
+				r.call(agent.Call{Type: "SystemdUnit", Entry: agent.Monitor, Group: c.resourceOf, Resource: "by",
+					Attributes: map[string]string{"Unit": c.by}})
+			}
+			a := map[string]string{"Unit": "u"}
+			if res := r.wantState("SystemdUnit", a, isOffline); strings.Contains(res.Unguarded, c.by) != c.warned {
+				t.Errorf("monitor: %+v", res)
+			}
+			res := r.call(agent.Call{Type: "SystemdUnit", Entry: agent.Online, Attributes: a})
+			if (res.Err != "") != c.refused || c.refused && !strings.Contains(res.Err, c.by+" can start u.service") {
+				t.Errorf("online: %+v", res)
+			}
+		})
+	}
+}
+
+func TestSystemdKillsAtStop(t *testing.T) {
+	r := newSystemdRig(t, newFakeSystemd(t, map[string]*fakeUnit{"u.service": {active: "active", stop: "killed"}}))
+	res := r.do("SystemdUnit", agent.Offline, map[string]string{"Unit": "u"})
+	if res.KilledAfter != "TimeoutStopSec of u.service" {
+		t.Errorf("%+v", res)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/godbus/dbus/v5"
@@ -27,8 +28,10 @@ var systemdUnitKind = kind{
 		},
 	},
 	notes: "It is online while systemd calls it active or reloading. While systemd starts or stops it, or has a job for it, nothing is concluded. " +
-		"Three things keep it from being brought online, because the cluster could not keep its word then: that it is enabled, so that systemd would start it at boot (systemctl disable UNIT); a setting Restart= other than " +
+		"Four things keep it from being brought online, because the cluster could not keep its word then: that it is enabled, so that systemd would start it at boot (systemctl disable UNIT); a setting Restart= other than " +
 		"no, as systemd would start it again after it was killed because the node's lease had ended (a drop-in with [Service] and Restart=no; the cluster restarts it within RestartLimit); " +
+		"a socket, path or timer unit that can activate it and is enabled, is active, or would outlive it, " +
+		"unless that is a resource of the same group (each node's monitor reports it: event resource.unguarded); " +
 		"and Type=oneshot without RemainAfterExit=yes, which is never active. The cluster writes no drop-ins. A resource type with an agent systemd does the same, with an attribute Unit of its own.",
 	check: func(a map[string]string) []error {
 		if err := checkUnit(unitName(a["Unit"])); err != nil {
@@ -80,11 +83,15 @@ func runSystemdUnit(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	var err error
 	switch c.Entry {
 	case agent.Monitor:
-		return u.monitor(ctx, c.Watch)
+		r := u.monitor(ctx, c.Watch)
+		r.Log = "journalctl -u " + u.name
+		return r
 	case agent.Online:
 		err = u.online(ctx)
 	case agent.Offline:
-		err = u.offline(ctx)
+		if err = u.offline(ctx); err == nil {
+			return agent.Result{KilledAfter: u.killedAfter(ctx)}
+		}
 	case agent.Clean:
 		err = u.clean(ctx)
 	}
@@ -149,6 +156,13 @@ func (u unit) monitor(ctx context.Context, watch bool) agent.Result {
 	if err != nil {
 		return failed(err)
 	}
+	r := u.judge(ctx, s, watched)
+	r.Unguarded, _ = u.unguarded(ctx, s, false) // the unit's own state is known all the same
+	return r
+}
+
+// judge says what the state of a unit means.
+func (u unit) judge(ctx context.Context, s unitState, watched bool) agent.Result {
 	now := s.active() + " (" + word(s.unit, "SubState") + ")"
 	unsettled := agent.Result{State: v1.ResourceState_RESOURCE_STATE_UNKNOWN, Message: fmt.Sprintf("%s is %s", u.name, now), Watched: watched}
 	switch s.active() {
@@ -228,7 +242,7 @@ func (u unit) online(ctx context.Context) error {
 	if a := s.active(); a == "active" || a == "reloading" || a == "refreshing" {
 		return nil
 	}
-	if err := u.fit(s); err != nil {
+	if err := u.fit(ctx, s); err != nil {
 		return err
 	}
 	// A unit that has failed too often would be refused; how often is the cluster's business.
@@ -249,7 +263,7 @@ func (u unit) online(ctx context.Context) error {
 }
 
 // fit says why a unit can't be left to the cluster.
-func (u unit) fit(s unitState) error {
+func (u unit) fit(ctx context.Context, s unitState) error {
 	switch load := word(s.unit, "LoadState"); load {
 	case "loaded":
 	case "not-found":
@@ -259,8 +273,10 @@ func (u unit) fit(s unitState) error {
 	default:
 		return fmt.Errorf("systemd could not load %s: %s", u.name, load)
 	}
-	if word(s.unit, "UnitFileState") == "enabled" {
-		return errors.New(u.enabled())
+	if why, err := u.unguarded(ctx, s, true); err != nil {
+		return err
+	} else if why != "" {
+		return errors.New(why)
 	}
 	stays, _ := s.own["RemainAfterExit"].Value().(bool)
 	restart := word(s.own, "Restart")
@@ -271,6 +287,49 @@ func (u unit) fit(s unitState) error {
 		return fmt.Errorf("%s has Restart=%s, so that systemd would restart it even where the cluster has ended it: set Restart=no in a drop-in; the cluster restarts it within RestartLimit", u.name, restart)
 	}
 	return nil
+}
+
+// related are the units that some properties of a unit name.
+func (s unitState) related(properties ...string) (units []string) {
+	for _, p := range properties {
+		names, _ := s.unit[p].Value().([]string)
+		units = append(units, names...)
+	}
+	return units
+}
+
+// unguarded says how systemd could start the unit on a standby, now or, if it is about to start, afterwards.
+func (u unit) unguarded(ctx context.Context, s unitState, starting bool) (string, error) {
+	if word(s.unit, "UnitFileState") == "enabled" {
+		return u.enabled(), nil
+	}
+	for _, name := range s.related("TriggeredBy") {
+		if u.h.bus.inGroup(u.key.group, name) {
+			continue
+		}
+		by, err := unit{h: u.h, name: name}.lookUp(ctx)
+		if err != nil {
+			return "", err
+		}
+		outlives := slices.Contains(s.related("Requires", "Wants", "BindsTo"), name) &&
+			!slices.Contains(s.related("ConsistsOf", "BoundBy"), name) && word(by.unit, "LoadState") == "loaded"
+		can := fmt.Sprintf("%s can start %s where the cluster does not want it", name, u.name)
+		switch {
+		case word(by.unit, "UnitFileState") == "enabled", by.active() == "active" && s.active() != "active":
+			return fmt.Sprintf("%s: systemctl disable --now %s", can, name), nil
+		case starting && outlives:
+			return fmt.Sprintf("%s, since it starts with it and stays: add it to group %s as a SystemdUnit", can, u.key.group), nil
+		}
+	}
+	return "", nil
+}
+
+// killedAfter names the limit after which systemd killed the unit that it was to stop; empty: it did not.
+func (u unit) killedAfter(ctx context.Context) string {
+	if s, err := u.lookUp(ctx); err != nil || word(s.own, "Result") != "timeout" {
+		return ""
+	}
+	return "TimeoutStopSec of " + u.name
 }
 
 func (u unit) offline(ctx context.Context) error {

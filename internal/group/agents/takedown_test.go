@@ -52,10 +52,11 @@ func TestTakeDown(t *testing.T) {
 	if err := unix.Mount("x", inTheWay, "tmpfs", 0, ""); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.h.TakeDown(t.Context(), "db"); err == nil || !strings.Contains(err.Error(), "is mounted below it") {
-		t.Fatalf("with something mounted below it: %v", err)
+	open := must(os.Open(inTheWay))
+	if err := r.h.TakeDown(t.Context(), "db"); err == nil || !strings.Contains(err.Error(), "may not be freed") {
+		t.Fatalf("with something below it that can't be unmounted: %v", err)
 	}
-	if err := unix.Unmount(inTheWay, 0); err != nil {
+	if err := open.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.h.TakeDown(t.Context(), "db"); err != nil {

@@ -51,19 +51,28 @@ func (m fileSystem) unmountAll(ctx context.Context, kill bool, termWait time.Dur
 		case ctx.Err() != nil:
 			return did, ctx.Err()
 		}
+		next, f, err := m.innermost(f)
+		if err != nil {
+			return did, err
+		}
 		flags := unix.UMOUNT_NOFOLLOW
-		if kill && termWait == 0 && !f.block && m.fstype != "bind" {
+		if kill && termWait == 0 && !f.block && m.fstype != "bind" && next.point == m.point {
 			flags |= unix.MNT_FORCE // ends what waits for a server
 		}
-		err = unix.Unmount(m.point, flags)
+		err = unix.Unmount(next.point, flags)
 		switch {
+		case err == nil && next.point != m.point:
+			m.h.log.Warn("a file system below a mount point was unmounted",
+				"group", m.group, "resource", m.resource, "mountpoint", next.point)
+			try = 0
+			continue
 		case err == nil:
 			did = true
 			continue
 		case !errors.Is(err, unix.EBUSY):
-			return did, fmt.Errorf("%s can't be unmounted: %w", m.point, err)
+			return did, fmt.Errorf("%s can't be unmounted: %w", next.point, err)
 		}
-		if err := m.free(ctx, f, kill && try < m.retries, termWait); err != nil {
+		if err := next.free(ctx, f, kill && try < m.retries, termWait); err != nil {
 			return did, err
 		}
 		if try++; try > 1 {
@@ -72,17 +81,43 @@ func (m fileSystem) unmountAll(ctx context.Context, kill bool, termWait time.Dur
 	}
 }
 
-// free makes processes let go of a busy file system, or says why it can't.
-func (m fileSystem) free(ctx context.Context, f mountFinding, kill bool, termWait time.Duration) error {
+// innermost returns what has to be unmounted next: something below the file system, or else itself.
+func (m fileSystem) innermost(f mountFinding) (fileSystem, mountFinding, error) {
 	all, err := mountsOf(mountTable)
 	if err != nil {
-		return err
+		return m, f, err
 	}
-	for _, x := range all {
-		if strings.HasPrefix(x.point, m.point+"/") {
-			return fmt.Errorf("%s is busy: %s is mounted below it", m.point, x.point)
+	// Of two mounts on one file system the shorter path may cover the longer one.
+	slices.SortStableFunc(all, func(a, b mounted) int { return len(a.point) - len(b.point) })
+	inner := f.stack[f.own]
+	for {
+		i := slices.IndexFunc(all, func(x mounted) bool { return x.parent == inner.id })
+		if i < 0 {
+			break
 		}
+		// Below a second view of a directory (rbind of /dev, say) an unmount would reach the original, too.
+		if m.alsoOutside(inner, all) {
+			if err := unix.Mount("", inner.point, "", unix.MS_SLAVE, ""); err != nil {
+				return m, f, fmt.Errorf("%s can't be separated from its original: %w", inner.point, err)
+			}
+		}
+		inner = all[i]
 	}
+	if inner == f.stack[f.own] {
+		return m, f, nil
+	}
+	return fileSystem{place: m.place, point: inner.point}, mountFinding{stack: []mounted{inner}}, nil
+}
+
+// alsoOutside: the same file system is mounted somewhere that is not at or below the mount point.
+func (m fileSystem) alsoOutside(inner mounted, all []mounted) bool {
+	return slices.ContainsFunc(all, func(x mounted) bool {
+		return x.major == inner.major && x.minor == inner.minor && !strings.HasPrefix(x.point+"/", m.point+"/")
+	})
+}
+
+// free makes processes let go of a busy file system, or says why it can't.
+func (m fileSystem) free(ctx context.Context, f mountFinding, kill bool, termWait time.Duration) error {
 	users, err := m.users(f)
 	if err != nil {
 		return err

@@ -138,6 +138,8 @@ var Table = []Code{
 		"The message says what is missing; `holdfast explain group GROUP`."},
 	{"resource.faulted", one(failure), "A resource has failed on a node.",
 		"The message says how; `holdfast resource show RESOURCE`."},
+	{"resource.killed", one(warning), "A service did not stop in time and is killed.",
+		"It may have to recover its data at the next start. Raise the limit that the message names."},
 	{"resource.monitor-slow", one(warning), "A resource's average monitor time is close to its timeout.",
 		"See the times in `holdfast resource show`. Find the cause, or raise `monitorTimeout`."},
 	{"resource.monitor-timed-out", one(warning), "A resource's monitor has taken too long.",
@@ -149,6 +151,8 @@ var Table = []Code{
 	{"resource.unable-to-offline", one(failure),
 		"A resource can't be taken offline: something of it may still run, so its group is started nowhere else.",
 		"End it by hand, then `holdfast resource clear RESOURCE`."},
+	{"resource.unguarded", one(warning), "systemd may start a unit on a node without the cluster, as a second copy.",
+		"Run the command in the message on that node. Until then the cluster refuses to start the unit there."},
 	{"resource.unknown", one(warning), "A resource's state on a node is unknown.",
 		"Its monitor fails or takes too long: the message says how."},
 
