@@ -87,6 +87,8 @@ func lintGroup(p protoyaml.Path, g *v1.Group, needed bool, note func(p protoyaml
 	idle(g.OnlineRetryInterval != nil && g.GetOnlineRetryLimit() == 0, "onlineRetryInterval", "there are no attempts on the same node", "write onlineRetryLimit, or remove the line")
 	idle(g.AutoClearInterval != nil && g.GetAutoClearLimit() == 0, "autoClearInterval", "faults are not cleared by themselves", "write autoClearLimit, or remove the line")
 	idle(g.PreOnlineTimeout != nil && !enabled("preonline"), "preOnlineTimeout", "preonline is not among triggersEnabled", "add it there, or remove the line")
+	idle(g.GetPreOnlineVeto() && !enabled("preonline"), "preOnlineVeto", "preonline is not among triggersEnabled",
+		"add it there, or remove the line")
 	idle(g.PreOfflineTimeout != nil && !enabled("preoffline"), "preOfflineTimeout", "preoffline is not among triggersEnabled", "add it there, or remove the line")
 	idle(g.PreSwitchTimeout != nil && !enabled("preswitch"), "preSwitchTimeout", "preswitch is not among triggersEnabled", "add it there, or remove the line")
 	idle(g.GetOnlineClearParent() && !needed, "onlineClearParent", "no group depends on this one", "remove the line")

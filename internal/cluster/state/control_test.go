@@ -196,11 +196,19 @@ func TestTriggerArguments(t *testing.T) {
 		{&pb.TriggerRun{Trigger: "sysoffline", Node: "n1", Facts: map[string]string{"system": "n3", "state": "FAULTED"}}, "sysoffline n3 FAULTED"},
 		{&pb.TriggerRun{Trigger: "else", Node: "n1"}, "else n1"},
 	} {
-		if got := strings.Join(TriggerArguments(c.run), " "); got != c.want {
+		if got := strings.Join(TriggerArguments(nil, c.run), " "); got != c.want {
 			t.Errorf("%s, want %s", got, c.want)
 		}
 	}
 	s := three(t)
+	s.Cluster.TriggerArguments = new("vcs")
+	fault := &pb.TriggerRun{Trigger: "resfault", Node: "n1", Group: "web", Resource: "ip", Facts: map[string]string{"was": "ONLINE"}}
+	for own, want := range map[string]string{"": "n1 ip ONLINE", "holdfast": "resfault n1 ip ONLINE"} {
+		s.Groups["web"].TriggerArguments = &own
+		if got := strings.Join(TriggerArguments(s, fault), " "); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
 	if p := TriggerProgram(s, s.Groups["web"], "preonline"); p != "/etc/holdfast/triggers/preonline" {
 		t.Error(p)
 	}

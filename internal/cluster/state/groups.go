@@ -87,6 +87,9 @@ func (a *applier) release(c *pb.Clear) {
 // forgive has a group tried again where it has failed.
 func (a *applier) forgive(c *pb.Clear) {
 	for _, b := range a.s.GroupStatus[c.GetGroup()].Instances { // in any order: one has nothing to do with another
+		if delete(b.Vetoes, c.GetNode()); c.GetNode() == "" {
+			b.Vetoes = nil
+		}
 		tried := len(b.Tried)
 		if b.Tried = slices.DeleteFunc(b.Tried, func(n string) bool { return c.GetNode() == "" || n == c.GetNode() }); len(b.Tried) < tried {
 			b.Retries, b.Clears, b.NoTarget = 0, 0, false

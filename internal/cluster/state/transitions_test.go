@@ -14,7 +14,7 @@ import (
 func added(s *pb.State, n uint64) (all []string) {
 	for _, t := range s.Triggers {
 		if t.Number > n {
-			all = append(all, strings.Join(TriggerArguments(t), " ")+" @"+t.Node)
+			all = append(all, strings.Join(TriggerArguments(nil, t), " ")+" @"+t.Node)
 		}
 	}
 	return all

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -26,6 +27,7 @@ const (
 	FactSystem    = "system"    // the node that it is about, if it is not the one that runs it
 	FactWhy       = "why"       // why it is brought online or offline: manual, fault, auto …
 	FactFrom      = "from"      // the node that it comes from
+	FactLeft      = "left"      // the node that a failover or a switch takes it from
 	FactTo        = "to"        // the node that it goes to
 	FactWas       = "was"       // the state of a resource before
 	FactIs        = "is"        // and now
@@ -58,8 +60,28 @@ var arguments = map[string][]string{
 	"resstatechange": {"resource", FactWas, FactIs},
 }
 
-// TriggerArguments are those of the program of a run.
-func TriggerArguments(t *pb.TriggerRun) []string {
+// TriggerProtocol is the version of the protocol from which on all members know preOnlineVeto and triggerArguments.
+const TriggerProtocol = 2
+
+// TriggerArguments are those of the program of a run, in the style that its group or the cluster asks for.
+func TriggerArguments(s *pb.State, t *pb.TriggerRun) []string {
+	args := ownArguments(t)
+	if cmp.Or(s.GetGroups()[t.GetGroup()].GetTriggerArguments(), s.GetCluster().GetTriggerArguments()) != "vcs" {
+		return args
+	}
+	// The manuals of VCS show a triggertype first, but its scripts get the system as their first argument.
+	switch left := t.GetFacts()[FactLeft]; {
+	case t.GetTrigger() == "preonline" && left != "":
+		return []string{t.GetNode(), t.GetGroup(), "FAULT", left}
+	case t.GetTrigger() == "preonline":
+		return []string{t.GetNode(), t.GetGroup(), "MANUAL"}
+	case t.GetTrigger() == "nofailover" && left != "":
+		return []string{left, t.GetGroup()}
+	}
+	return args[1:]
+}
+
+func ownArguments(t *pb.TriggerRun) []string {
 	about := t.GetNode()
 	if other := t.GetFacts()[FactSystem]; other != "" {
 		about = other

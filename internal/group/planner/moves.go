@@ -51,6 +51,11 @@ func (w *work) evacuate(h *spot) {
 		stays(or(c.sentence(), "it has no other node on its system list"))
 		return
 	}
+	id := w.evacuations[h.node].op.GetId()
+	if w.book.GetEvacuation() == id && w.book.GetParting() == "" {
+		stays("it has come back, since no other node could start it")
+		return
+	}
 	if why := w.ends(h, c.to); why != "" {
 		stays(why)
 		return
@@ -59,7 +64,7 @@ func (w *work) evacuate(h *spot) {
 		w.ledger.claim(w, c.to.node)
 		return
 	}
-	w.book.Cause = h.node + " is being evacuated"
+	w.book.Cause, w.book.Evacuation = h.node+" is being evacuated", id
 	w.takeOff(h, w.book.Cause, c.why)
 }
 

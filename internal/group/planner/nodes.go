@@ -32,6 +32,8 @@ type evacuation struct {
 	op *v1.Operation
 	// What is on its way, and what stays and why.
 	moving, staying []string
+	// What it has taken offline and is not online again, and why.
+	down []string
 }
 
 // findLeaving says which members leave, or are left. A stop that would have to take a
@@ -116,6 +118,9 @@ func (gr *group) noteBusy() {
 		}
 	}
 	for node, e := range gr.evacuations { // in any order: one has nothing to do with another
+		for _, w := range gr.instances {
+			e.follow(w)
+		}
 		w := gr.at(node)
 		if w == nil {
 			continue
@@ -132,6 +137,38 @@ func (gr *group) noteBusy() {
 			e.moving = append(e.moving, gr.g.GetName())
 		}
 	}
+}
+
+// joinEvacuation: an instance that goes offline with a group that it requires is a part of that group's evacuation.
+func (w *work) joinEvacuation() {
+	for _, d := range w.children {
+		for _, child := range d.child.instances {
+			w.book.Evacuation = max(w.book.Evacuation, child.book.GetEvacuation())
+		}
+	}
+}
+
+// follow an instance that the evacuation has taken offline, until it is online again or nothing more is being tried.
+func (e *evacuation) follow(w *work) {
+	h := w.home()
+	if w.book.GetEvacuation() != e.op.GetId() || w.book.GetHeldOffline() || h != nil && w.complete(h) {
+		return
+	}
+	if held := or(w.frozen(), w.held); held != "" || !w.underWay() {
+		e.down = append(e.down, fmt.Sprintf("%s is not online again: %s", w.g.GetName(), or(held, whyOffline(w.g, w.book))))
+		return
+	}
+	e.moving = append(e.moving, w.g.GetName())
+}
+
+// underWay: a trigger or agents are at work for the instance, or others make room for it.
+func (w *work) underWay() bool {
+	if h := w.home(); w.gated || w.claims != "" || h != nil && (w.book.GetWaiting() == "" || w.book.GetParting() != "") {
+		return true
+	}
+	return slices.ContainsFunc(w.spots, func(sp *spot) bool {
+		return sp.member && sp.want() == wantOffline && len(sp.stuck) == 0 && (!sp.confirmed() || len(sp.moving) > 0)
+	})
 }
 
 func (p *pass) endNodeStops() {
@@ -159,7 +196,9 @@ func (p *pass) endNodeStops() {
 		slices.Sort(e.staying)
 		switch {
 		case len(e.moving) > 0:
-			p.endOperation(e.op, running, fmt.Sprintf("moving %s away from %s", list(e.moving), node))
+			p.endOperation(e.op, running, fmt.Sprintf("moving %s away from %s", list(slices.Compact(e.moving)), node))
+		case len(e.down) > 0:
+			p.endOperation(e.op, failed, atMost(append(e.down, e.staying...)))
 		case len(e.staying) > 0:
 			p.endOperation(e.op, failed, fmt.Sprintf("not all groups have left %s: %s", node, atMost(e.staying)))
 		default:

@@ -221,6 +221,7 @@ func (w *work) stalled(sp *spot) bool {
 func (w *work) begin() {
 	b := w.book
 	b.Operation, b.Outcome, b.OutcomeFailed, b.WaitsSinceMs = w.op.GetId(), "", false, 0
+	b.Vetoes = nil
 	h := w.home()
 	switch w.op.GetKind() {
 	case opOffline:

@@ -115,6 +115,7 @@ func (w *work) bring(sp *spot, rejections []*v1.Rejection, reasons ...string) {
 	b := w.book
 	b.IntentOnline, b.AutoStarted, b.HeldOffline = true, true, false
 	b.Active, b.Online, b.Waiting, b.WaitsForNode, b.NoTarget = sp.node, false, w.hindrance(sp), "", false
+	delete(b.Vetoes, sp.node)
 	b.Parting, b.PartingMs, b.LeftInPart = "", 0, false
 	b.BoundFor, b.GivesWayTo, b.WaitsSinceMs, b.PlacedMs = "", "", 0, w.nowMs
 }

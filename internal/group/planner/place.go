@@ -72,7 +72,15 @@ func (w *work) found() bool {
 	if w.attr.pulledUp && !b.IntentOnline {
 		second = "externalStateChange has the rest of " + g + " follow"
 	}
-	w.bring(best, nil, why, second)
+	switch {
+	case !mayVeto(w.g) || w.wholly(best):
+		w.bring(best, nil, why, second)
+	case w.vetoed(best) != "":
+		w.takeOff(best, why, w.vetoed(best))
+		return false
+	default: // a leftover mount must not get the service past preonline
+		w.arrive(&choice{to: best}, true, why, second)
+	}
 	return true
 }
 
@@ -272,6 +280,9 @@ func (w *work) arrive(c *choice, byItself bool, why, second string) bool {
 	if byItself {
 		facts[state.FactWhy] = "auto"
 	}
+	if left := w.left(); left != "" && (byItself && w.book.GetIntentOnline() || w.op.GetKind() == opSwitch) {
+		facts[state.FactLeft] = left
+	}
 	if g := w.before(preOnline, c.to.node, facts); g.waits != "" {
 		w.ledger.enter(w, c.to)
 		w.claims = c.to.node // what has given way there stays away
@@ -284,8 +295,17 @@ func (w *work) arrive(c *choice, byItself bool, why, second string) bool {
 	w.bring(c.to, c.rejections(), why, second)
 	d := w.plan.Decisions[len(w.plan.Decisions)-1]
 	d.Inputs, d.WouldChange = c.inputs, c.wouldChange()
-	w.book.FailedOver = byItself
+	// Each failback to a node that vetoes would interrupt the service for nothing.
+	w.book.FailedOver = byItself && (len(w.book.Vetoes) == 0 || w.book.Vetoes[w.systemList()[0]] == "")
 	return true
+}
+
+// left is the node on which the instance ran, or was tried, last.
+func (w *work) left() string {
+	if b := w.book; b.Active == "" && len(b.Tried) > 0 {
+		return b.Tried[len(b.Tried)-1]
+	}
+	return or(w.book.Active, w.book.LastOnline)
 }
 
 // allUp: all nodes of the AutoStartList are there, or have had their time. Only

@@ -181,6 +181,9 @@ func (w *work) unfit(sp *spot, manual bool) *rejection {
 	if why := w.rejectState(sp); why != "" {
 		return &rejection{node: sp.node, why: why}
 	}
+	if why := w.vetoed(sp); why != "" && (!manual || w.op != nil) { // a new operation asks again
+		return &rejection{node: sp.node, why: why}
+	}
 	if !manual {
 		if why := w.rejectAgain(sp); why != "" {
 			return &rejection{node: sp.node, why: why}

@@ -73,6 +73,8 @@ func (w *work) forget() {
 	if b.Trigger != 0 && w.run == nil {
 		b.Trigger = 0 // it was dropped
 	}
+	w.heedVeto()
+	w.forgetVetoes()
 }
 
 // unfrozen brings a group online that was frozen and is down (onlineAtUnfreeze).
@@ -225,6 +227,7 @@ func (w *work) forced(h *spot, why string) bool {
 	}
 	if w.mayGoOff(h, "dependency") {
 		w.book.Cause = why
+		w.joinEvacuation()
 		w.takeOff(h, why)
 	}
 	return true
@@ -394,7 +397,7 @@ func (w *work) fault(h *spot, f fault) {
 // noFailover tells that the group stays down.
 func (w *work) noFailover(node, why string) {
 	w.event(v1.Severity_SEVERITY_CRITICAL, "group.nofailover", node, why)
-	w.tell(noFailover, w.lowest(), map[string]string{state.FactWhy: why})
+	w.tell(noFailover, w.lowest(), map[string]string{state.FactWhy: why, state.FactLeft: w.left()})
 }
 
 func (w *work) failsOver() bool { return w.attr.autoFailOver > 0 }

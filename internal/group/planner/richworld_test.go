@@ -87,6 +87,7 @@ func (w *world) drawGroup(name string) *v1.Group {
 			g.TriggersEnabled = append(g.TriggersEnabled, trigger)
 		}
 	}
+	g.PreOnlineVeto = proto.Bool(one("veto", 2))
 	if one("package", 4) {
 		g.Package = &v1.Package{Name: name}
 	}

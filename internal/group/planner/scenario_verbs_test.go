@@ -100,7 +100,7 @@ func (b *bench) more(t *testing.T, d *datadriven.TestData, word func(int) string
 		b.trigger(word(0), word(1))
 	case "triggers":
 		for _, r := range b.s.Triggers {
-			fmt.Fprintf(&b.out, "%s %s %s\n", strings.Join(state.TriggerArguments(r), " "), r.Program, r.Timeout.AsDuration())
+			fmt.Fprintf(&b.out, "%s %s %s\n", strings.Join(state.TriggerArguments(b.s, r), " "), r.Program, r.Timeout.AsDuration())
 		}
 	case "disable", "enable", "autoenable":
 		e := &statepb.Enable{Group: word(0), Node: word(1), AutoEnable: d.Cmd == "autoenable"}
@@ -207,6 +207,6 @@ func (b *bench) printMore(p *statepb.Plan) {
 		if r.Blocking {
 			wait = fmt.Sprintf(", waited for up to %v", r.Timeout.AsDuration())
 		}
-		fmt.Fprintf(&b.out, "trigger %s on %s%s\n", strings.Join(state.TriggerArguments(r), " "), r.Node, wait)
+		fmt.Fprintf(&b.out, "trigger %s on %s%s\n", strings.Join(state.TriggerArguments(b.s, r), " "), r.Node, wait)
 	}
 }

@@ -27,6 +27,7 @@ func settle(s *statepb.State, env Env) []*v1.Decision {
 	for range maxRounds {
 		changed := succeed(s, all)
 		all = false
+		passTriggers(s)
 		p, _ := Plan(s, env)
 		if p == nil && !changed {
 			break
@@ -39,6 +40,13 @@ func settle(s *statepb.State, env Env) []*v1.Decision {
 		}
 	}
 	return made
+}
+
+// passTriggers has the programs that the planner waits for end with status 0.
+func passTriggers(s *statepb.State) {
+	for _, run := range s.GetTriggers() {
+		run.Ended = true
+	}
 }
 
 // forgetNode takes what is known to run on a node out of the state, but for what

@@ -388,7 +388,7 @@ func (m *simulation) group(g, before, after string, made []*v1.Decision) *v1.Sim
 	out := &v1.SimulatedGroup{Group: g, Before: before, After: after}
 	for _, d := range made {
 		if d.GetGroup() == g && slices.Contains(strings.Split(after, ", "), d.GetNode()) && len(d.GetReasons()) > 0 {
-			out.Reason = strings.Join(d.GetReasons(), "; ")
+			out.Reason = strings.Join(d.GetReasons(), "; ") + unlessVetoed(m.s.GetGroups()[g])
 		}
 	}
 	switch {

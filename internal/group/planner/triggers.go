@@ -3,6 +3,7 @@ package planner
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -86,9 +87,7 @@ func (w *work) before(trigger, node string, facts map[string]string) gate {
 		return gate{passed: true}
 	}
 	w.gated = true
-	waits := fmt.Sprintf("%s of %s runs on %s", trigger, w.g.GetName(), node)
-	run := w.run
-	if run.GetTrigger() != trigger || run.GetNode() != node {
+	if w.run.GetTrigger() != trigger || w.run.GetNode() != node {
 		if w.newRun == 0 {
 			w.dropRun()
 			w.plan.Triggers = append(w.plan.Triggers, &statepb.TriggerRun{
@@ -97,11 +96,21 @@ func (w *work) before(trigger, node string, facts map[string]string) gate {
 			})
 			w.newRun = uint32(len(w.plan.Triggers))
 		}
-		return gate{waits: waits}
+		return w.awaiting(trigger, node)
 	}
+	return w.outcome()
+}
+
+func (w *work) awaiting(trigger, node string) gate {
+	return gate{waits: fmt.Sprintf("%s of %s runs on %s", trigger, w.g.GetName(), node)}
+}
+
+// outcome of the run that is waited for. One that is over is dropped.
+func (w *work) outcome() gate {
+	run, trigger, node := w.run, w.run.GetTrigger(), w.run.GetNode()
 	if !run.GetEnded() {
 		if !w.due(run.GetClockMs() + w.timeout(trigger).AsDuration().Milliseconds()) {
-			return gate{waits: waits}
+			return w.awaiting(trigger, node)
 		}
 		w.dropRun() // before its node could say so
 		w.event(v1.Severity_SEVERITY_WARNING, "trigger.failed", node, fmt.Sprintf("trigger %s on %s: it did not end within %v", trigger, node, w.timeout(trigger).AsDuration()))
@@ -111,7 +120,11 @@ func (w *work) before(trigger, node string, facts map[string]string) gate {
 	if run.GetExitStatus() == 0 {
 		return gate{passed: true}
 	}
-	return gate{why: fmt.Sprintf("%s of %s failed on %s (exit status %d): %s", trigger, w.g.GetName(), node, run.GetExitStatus(), run.GetMessage())}
+	why := fmt.Sprintf("%s of %s failed on %s (exit status %d)", trigger, w.g.GetName(), node, run.GetExitStatus())
+	if said := run.GetMessage(); said != "" {
+		why += ": " + said[strings.LastIndexByte(said, '\n')+1:] // the event has all lines
+	}
+	return gate{why: why}
 }
 
 // dropRun: the run that was waited for is over.

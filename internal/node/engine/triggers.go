@@ -87,7 +87,7 @@ func (e *Engine) triggersOn() {
 func (e *Engine) triggerCall(r *statepb.TriggerRun) TriggerCall {
 	c := TriggerCall{
 		Number: r.GetNumber(), Trigger: r.GetTrigger(), Group: r.GetGroup(), Resource: r.GetResource(),
-		Program: r.GetProgram(), Arguments: state.TriggerArguments(r), Timeout: r.GetTimeout().AsDuration(),
+		Program: r.GetProgram(), Arguments: state.TriggerArguments(e.s, r), Timeout: r.GetTimeout().AsDuration(),
 	}
 	if c.Timeout <= 0 {
 		c.Timeout = defaultTriggerTimeout
