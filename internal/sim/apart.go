@@ -96,7 +96,7 @@ func (n *node) runTriggers(out engine.Out) {
 	for _, t := range out.Triggers {
 		n.c.count("trigger.run")
 		took := n.c.upTo(2 * time.Second)
-		n.triggers[t.Number] = p.post(took, func() { n.triggerEnds(t.Number, int32(n.c.luck.IntN(2))) })
+		n.triggers[t.Number] = p.post(took, func() { n.triggerEnds(t.Number, n.triggerStatus()) })
 	}
 	for _, number := range out.CancelTriggers {
 		n.c.count("trigger.cancelled")
@@ -109,6 +109,13 @@ func (n *node) runTriggers(out engine.Out) {
 			n.signals[name] = v.GetValue()
 		}
 	}
+}
+
+func (n *node) triggerStatus() int32 {
+	if n.c.luck.IntN(2) == 1 && n.c.heals == 0 || n.vetoes {
+		return 1
+	}
+	return 0
 }
 
 func (n *node) triggerEnds(number uint64, status int32) {

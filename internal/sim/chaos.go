@@ -36,6 +36,7 @@ type Options struct {
 	Calm          bool          // for scripts: nothing is left to chance
 	Chaos         time.Duration // length of the first phase
 	Schedule      []Fault
+	Chores        []string // of the third phase, by their rules
 }
 
 // A Fault is a line of the language, and when it happens.
@@ -119,6 +120,7 @@ func Swarm(seed uint64) Options {
 	o.Schedule = append(o.Schedule, o.apart()...)
 	o.Schedule = append(o.Schedule, o.changes()...)
 	o.Schedule = append(o.Schedule, o.moves()...)
+	o.Schedule = append(o.Schedule, o.people()...)
 	o.retimed()
 	slices.SortStableFunc(o.Schedule, func(a, b Fault) int { return int(a.At - b.At) })
 	return o

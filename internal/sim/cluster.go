@@ -141,9 +141,10 @@ func configuration(o Options, r interface {
 	cfg := &v1.Configuration{
 		Cluster: &v1.Cluster{Name: "sim", Uuid: "00112233445566778899aabbccddeeff", Timers: &v1.Timers{Peerinact: durationpb.New(o.Peerinact)}},
 		Types: []*v1.ResourceType{
-			{Name: "Sim", Operations: v1.Operations_OPERATIONS_ON_OFF},
+			{Name: "Sim", Attributes: simAttributes, Operations: v1.Operations_OPERATIONS_ON_OFF},
 			{Name: "SimNIC", Operations: v1.Operations_OPERATIONS_NONE},
-			{Name: "SimGuest", Operations: v1.Operations_OPERATIONS_ON_OFF, Migrate: true, Agent: &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: "sim", Agent: "guest"}}},
+			{Name: "SimGuest", Operations: v1.Operations_OPERATIONS_ON_OFF, Migrate: true, Attributes: simAttributes,
+				Agent: &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: "sim", Agent: "guest"}}},
 		},
 	}
 	var names []string

@@ -5,7 +5,8 @@
 // A run has two phases. In the first anything of the language below may happen
 // at any time. Then everything is healed: all machines up, the network whole,
 // disks quick, agents good. Within a bounded time all nodes must be members,
-// and every group that can be online must be online exactly once.
+// and every group that can be online must be online exactly once. In runs
+// with plain groups a third phase follows, in which people work (chores.go).
 //
 // # Faults
 //
@@ -36,7 +37,8 @@
 // Administrators are a part of the chaos:
 //
 //	online|switch G [N], offline G, freeze|unfreeze G|N, clear G, flush G, stop N [evacuate|detach], start N,
-//	silence N D, set peerinact=D|auto, points P,…|none, note TEXT, spare G in|out, confirm N (is down, which is true), signal S N VALUE
+//	silence N D, set peerinact=D|auto, points P,…|none, note TEXT, spare G in|out, confirm N (is down, which is true), signal S N VALUE,
+//	evacuate N, switching G on|off, edit G start-typo|monitor-typo|monitor-lies|right
 //
 // And the leader's plans bring what no planner would have reason for here:
 //
@@ -67,6 +69,15 @@
 //	L2  each group that can be online is online, on exactly one node, and all nodes know it
 //	L3  all trigger programs have been run, and agents know of the signals
 //	L4  without faults nothing moves to and fro
+//
+// And in the third phase, while engines are replaced at random:
+//
+//	W1  a part of an offline group that is started by hand stays, alone, and the group says so
+//	W2  every operation on a group with a wrong attribute ends, and the corrected group starts
+//	W3  a group that can't start gets its retries on each node; after the cause it starts, by itself or by a clear
+//	W4  an evacuation that succeeds has left all groups online elsewhere
+//	W5  a node that is detached and started again stops and starts no service
+//	W6  a group starts on the first node whose preonline agrees, and triggers do not confuse predictions
 //
 // Half of the seeds run groups of all kinds (rich.go). Of these L2 says that what runs is what is wanted and what the state
 // believes, that nothing but room and other groups keeps one offline, and that dependencies and capacities are kept.

@@ -85,6 +85,7 @@ func (h *host) set(s *service, alive bool, why string) {
 		return
 	}
 	s.alive = alive
+	h.n.c.count("service.changed")
 	if alive {
 		h.n.tell("%s runs (%s)", s.resource, why)
 	} else {
@@ -112,6 +113,8 @@ func (h *host) run(x agent.Call) {
 	} else if b.flaky > 0 {
 		b = behaviour{slow: b.slow}
 	}
+	b.onlineFails = b.onlineFails || x.Attributes["Start"] == "typo"
+	b.monitorUnknown = b.monitorUnknown || x.Attributes["Monitor"] == "typo"
 	var took time.Duration
 	switch x.Entry {
 	case agent.Monitor:
@@ -212,7 +215,7 @@ func (c *call) monitor(s *service, b behaviour, looks, took time.Duration) {
 	c.at(looks, func() {
 		switch {
 		case b.monitorUnknown:
-		case s.alive || persistent(s.resource):
+		case s.alive || persistent(s.resource) || c.Attributes["Monitor"] == "true":
 			state = v1.ResourceState_RESOURCE_STATE_ONLINE
 		default:
 			state = v1.ResourceState_RESOURCE_STATE_OFFLINE

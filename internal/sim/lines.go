@@ -400,6 +400,16 @@ func (c *cluster) doAdmin(verb string, args []string) error {
 		return operate(v1.OperationKind_OPERATION_KIND_GROUP_MIGRATE, &v1.Operation{Group: arg(0), Node: arg(1)})
 	case "stop":
 		return operate(v1.OperationKind_OPERATION_KIND_NODE_STOP, &v1.Operation{Node: arg(0), Evacuate: arg(1) == "evacuate", Detach: arg(1) == "detach"})
+	case "evacuate":
+		return operate(v1.OperationKind_OPERATION_KIND_NODE_EVACUATE, &v1.Operation{Node: arg(0)})
+	case "switching":
+		x := &pb.SetSwitching{Group: arg(0)}
+		if arg(1) == "off" {
+			x.Off = "an administrator switched it off"
+		}
+		return c.ask(&pb.Command{Change: &pb.Command_SetSwitching{SetSwitching: x}})
+	case "edit":
+		return c.edit(arg(0), arg(1))
 	case "confirm":
 		return c.confirm(arg(0))
 	case "signal":

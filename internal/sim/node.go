@@ -66,6 +66,9 @@ type node struct {
 	// N2: until then processes here may be stale.
 	wokeUntil time.Duration
 
+	// Its trigger programs fail after the first phase, too.
+	vetoes bool
+
 	maxEpoch, maxEpochID uint64
 	triggers             map[uint64]*simEvent // running programs of the engine that runs
 	signals              map[string]int64     // as agents know them

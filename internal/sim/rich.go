@@ -58,6 +58,9 @@ func enrich(o Options, cfg *v1.Configuration) {
 		if r.IntN(3) == 0 {
 			g.TriggersEnabled = []string{"preonline", "preoffline", "postonline"}[:1+r.IntN(3)]
 			g.PreOnlineTimeout, g.PreOfflineTimeout = durationpb.New(time.Second), durationpb.New(time.Second)
+			if newRand(o.Seed, "veto of "+g.GetName()).IntN(2) == 0 {
+				g.PreOnlineVeto, g.PreOnlineTimeout = new(true), durationpb.New(3*time.Second)
+			}
 		}
 		for _, res := range g.GetResources() {
 			if r.IntN(5) == 0 {

@@ -93,11 +93,14 @@ func (c *cluster) recover() (excused string) {
 			return "a majority of disks is gone"
 		}
 		why := cmp.Or(c.check.settled(), c.tenant.Settled())
-		if why == "" {
+		if g := c.leftWrong(); g != "" {
+			_ = c.edit(g, "right") // it is repeated until an engine takes it
+		} else if why == "" {
 			c.tell("--", "settled")
 			if c.o.Rich {
 				c.calmStays()
 			}
+			c.doChores()
 			c.final()
 			return ""
 		}
@@ -235,7 +238,7 @@ var mustSee = []string{
 	"lease.ended", "stale.processes", "goodbye",
 	"fault.crash", "fault.boot", "fault.kill", "fault.pause", "fault.cut", "fault.flap", "fault.split", "fault.net", "fault.disk",
 	"fault.point-down", "fault.unreach", "point.asked", "point.refused.REASON_SUSPECTED", "lockdisk.asked", "lockdisk.late",
-	"fault.die", "fault.agents", "fault.stop", "fault.silence", "fault.set",
+	"fault.die", "fault.agents", "fault.stop", "fault.silence", "fault.set", "fault.edit",
 	"event.node.detached", "event.group.attached", "event.node.reset", "restart", "last.words.lost", "trigger.run", "trigger.cancelled", "fault.signal",
 }
 

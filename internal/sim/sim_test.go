@@ -93,3 +93,16 @@ func TestShrink(t *testing.T) {
 		t.Errorf("no way to see it again in:\n%s", r.Report())
 	}
 }
+
+// TestChores: each chore is done in some of its variants, whichever seeds a campaign has the time for.
+func TestChores(t *testing.T) {
+	for seed := range uint64(8) {
+		r := Run(Options{Seed: seed, Nodes: 3, Links: 1, Groups: 2, Peerinact: time.Second, DiskSync: time.Millisecond,
+			Chaos: 3 * time.Second, Chores: sortedKeys(chores)}, nil)
+		if r.Failure != nil {
+			t.Errorf("seed %d: %v\n%s", seed, r.Failure, r.Tail)
+		} else if r.Cover["chore.W6"] != 1 {
+			t.Errorf("seed %d: the chores were not done: %s", seed, r.Excused)
+		}
+	}
+}
