@@ -229,7 +229,7 @@ func (s *supervisor) start() {
 		s.ended(fmt.Sprintf("can't be started: %v", err))
 		return
 	}
-	s.pid, s.started = pid, time.Now()
+	s.pid, s.started, s.asked = pid, time.Now(), time.Time{} // or a stop that follows soon would be undone
 }
 
 // reap collects every child that has ended.
