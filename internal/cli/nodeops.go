@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // freezing flags of node freeze and group freeze.
@@ -291,6 +292,10 @@ and it is started nowhere else, until the node is started again.`,
 			if err != nil {
 				return err
 			}
+			var stranded []string
+			if evacuate {
+				stranded = strandedByStop(ctx, c, args[0])
+			}
 			m, err := call(ctx, c, c.nodes.Stop, &v1.StopNodeRequest{Node: args[0], Evacuate: evacuate, Detach: detach})
 			if err != nil {
 				return err
@@ -299,7 +304,11 @@ and it is started nowhere else, until the node is started again.`,
 			if n.GetNode().GetSelf() {
 				gone = args[0]
 			}
-			return a.finish(ctx, c, m.GetOperation(), w, gone)
+			if err := a.finish(ctx, c, m.GetOperation(), w, gone); err != nil || w.no || len(stranded) == 0 {
+				return err
+			}
+			return &failure{code: errcode.Failed, message: strings.Join(stranded, "; "),
+				next: "holdfast status on another node shows what runs"}
 		}),
 	})
 	c.Flags().BoolVar(&evacuate, "evacuate", false, "move its groups to other nodes first")
@@ -307,4 +316,17 @@ and it is started nowhere else, until the node is started again.`,
 	dryFlag(c, &dry)
 	w.flags(c)
 	return c
+}
+
+// strandedByStop names the groups that find no other node. It asks before the stop, which may end the daemon that
+// answers. A prediction that fails does not prevent the stop.
+func strandedByStop(ctx context.Context, c *client, node string) (stranded []string) {
+	step := &v1.SimulateStep{Step: &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: node, Evacuate: true}}}
+	plan, _ := call(ctx, c, c.simulate.Simulate, &v1.SimulateRequest{Steps: []*v1.SimulateStep{step}})
+	for _, g := range plan.GetGroups() {
+		if g.GetBefore() != "" && g.GetAfter() == "" {
+			stranded = append(stranded, fmt.Sprintf("%s could not move: %s", g.GetGroup(), g.GetReason()))
+		}
+	}
+	return stranded
 }

@@ -110,7 +110,10 @@ func (a *app) finish(ctx context.Context, c *client, op *v1.Operation, w *waitin
 	})
 }
 
-const reconnect = 100 * time.Millisecond
+const (
+	reconnect    = 100 * time.Millisecond
+	catchUpTries = 300
+)
 
 // follow an operation to its end. A daemon that restarts meanwhile is asked
 // again: operations survive it.
@@ -140,6 +143,9 @@ func (a *app) follow(ctx context.Context, c *client, op *v1.Operation, p *progre
 			return nil, &failure{message: "interrupted",
 				next: fmt.Sprintf("%s continues; follow it with: holdfast operation wait %d", operationName(op),
 					op.GetId())}
+		case lost > 0 && lost < catchUpTries && errors.As(err, &e) &&
+			(detailOf(e).GetCode() == errcode.NotFound || detailOf(e).GetCode() == errcode.Conflict):
+			// The daemon has restarted, and has not caught up with the operation yet.
 		case errors.As(err, &e) && detailOf(e) != nil && (gone == "" || detailOf(e).GetCode() != errcode.Internal): // else it is ending
 			return nil, c.failed(err)
 		}

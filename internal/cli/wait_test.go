@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/api"
@@ -124,6 +127,51 @@ func TestStoppingTheOwnNode(t *testing.T) {
 	// Of another node that would say nothing: this one just can't be asked any more.
 	if got := stop("n2", "--timeout", "1s"); got != "exit 5" {
 		t.Error(got)
+	}
+}
+
+func TestEvacuatingStopThatEndsAService(t *testing.T) {
+	s, errs := moving(t, v1.OperationState_OPERATION_STATE_DONE, "n1 has left")
+	s.Change(func(st *statepb.State, _ *api.Local) { st.GroupStatus["web"].SwitchingOff = "by hand" })
+	args := []string{"--api", s.socket, "node", "stop", "n1", "--evacuate"}
+	errs.next = errs.next[1:]
+	status := Main(t.Context(), Streams{Out: io.Discard, Err: errs}, args)
+	if got := errs.shown.String(); status != errcode.ExitError || !strings.Contains(got, "web could not move") {
+		t.Errorf("exit %d\n%s", status, got)
+	}
+}
+
+// failingWatch answers the first calls with errors.
+type failingWatch struct {
+	v1.OperationServiceClient
+	errs []error
+}
+
+func (f *failingWatch) Watch(ctx context.Context, q *connect.Request[v1.WatchOperationRequest],
+) (_ *connect.ServerStreamForClient[v1.WatchOperationResponse], err error) {
+	if len(f.errs) == 0 {
+		return nil, io.EOF
+	}
+	err, f.errs = f.errs[0], f.errs[1:]
+	return nil, err
+}
+
+// A node that is started again at once answers while it is still joining. Its stop has not failed for that.
+func TestStoppedNodeReturnsAtOnce(t *testing.T) {
+	daemon := &failingWatch{errs: []error{io.EOF}}
+	for _, code := range []string{errcode.NotFound, errcode.Conflict} {
+		detail, err := connect.NewErrorDetail(&v1.ErrorDetail{Code: code})
+		if err != nil {
+			t.Fatal(err)
+		}
+		e := connect.NewError(connect.CodeUnknown, io.ErrNoProgress)
+		e.AddDetail(detail)
+		daemon.errs = append(daemon.errs, e)
+	}
+	a := &app{Streams: Streams{Err: io.Discard}}
+	op, err := a.follow(t.Context(), &client{operations: daemon}, &v1.Operation{}, &progress{a: a}, "n1")
+	if op.GetState() != v1.OperationState_OPERATION_STATE_DONE {
+		t.Errorf("%v, %v", op, err)
 	}
 }
 
