@@ -124,6 +124,7 @@ func (r *Runtime) cleanSucceeded(x *resource, now time.Duration) {
 func (r *Runtime) leaveToAdmin(x *resource, now time.Duration) {
 	switch {
 	case r.mayAct:
+		x.changedMs = now.Milliseconds() + r.wallOffset
 		r.waitForAdmin(x)
 	case x.phase == steady && x.probed && x.state == online && x.then != thenOffline:
 		x.note = x.message

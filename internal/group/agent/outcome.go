@@ -319,6 +319,10 @@ func (r *Runtime) monitoredCleaned(x *resource, now time.Duration, found v1.Reso
 	switch {
 	case recheck && found == offline:
 		r.cleanSucceeded(x, now)
+	case found == online && x.typ.GetOperations() == v1.Operations_OPERATIONS_ON_ONLY:
+		// It has recovered. No clean would ever take it offline, and none has to.
+		x.message, x.uncleaned = "", false
+		r.becomeOnline(x, now)
 	case recheck:
 		x.phase, x.due = cleaning, now
 	case found == online:

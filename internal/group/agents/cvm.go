@@ -69,28 +69,40 @@ func runCVMCluster(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	}
 	switch c.Entry {
 	case agent.Online:
-		for {
-			m, err := h.volumeManager().cluster(ctx)
-			if err == nil && slices.Contains(m.Nodes, m.Node) {
-				break
-			}
-			select {
-			case <-ctx.Done():
-				return failed(cmp.Or(err, errNotInView))
-			case <-time.After(20 * time.Millisecond):
-			}
-		}
-	case agent.Monitor:
-		m, err := h.volumeManager().cluster(ctx)
-		if err != nil {
+		if err := h.awaitView(ctx); err != nil {
 			return failed(err)
 		}
-		if !slices.Contains(m.Nodes, m.Node) {
-			return passing(found(false, false, errNotInView.Error()))
+	case agent.Monitor:
+		// A node that has just joined is probed before its vold has heard of that.
+		ctx, cancel := half(ctx)
+		defer cancel()
+		switch err := h.awaitView(ctx); {
+		case errors.Is(err, errNotInView):
+			return passing(found(false, false, err.Error()))
+		case err != nil:
+			return failed(err)
 		}
 		return found(true, false, "")
 	}
 	return agent.Result{}
+}
+
+// awaitView waits until vold counts this node as a member. If ctx ends first it returns vold's last answer.
+func (h *Host) awaitView(ctx context.Context) (last error) {
+	for v := h.volumeManager(); ; {
+		m, err := v.cluster(ctx)
+		if err == nil && slices.Contains(m.Nodes, m.Node) {
+			return nil
+		}
+		if last == nil || ctx.Err() == nil {
+			last = cmp.Or(err, errNotInView)
+		}
+		select {
+		case <-ctx.Done():
+			return last
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
 }
 
 var errNotInView = errors.New("this node is not in the view that vold has")

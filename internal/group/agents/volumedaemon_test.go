@@ -132,6 +132,15 @@ func (s *starting) List(context.Context, *connect.Request[v1.ListDiskGroupsReque
 	return connect.NewResponse(&v1.ListDiskGroupsResponse{Groups: []*v1.DiskGroupInfo{{Name: "data", Conditions: s.problems}}}), nil
 }
 
+func (s *starting) ShowCluster(context.Context, *connect.Request[v1.ShowVolumeClusterRequest],
+) (*connect.Response[v1.ShowVolumeClusterResponse], error) {
+	m := &v1.ShowVolumeClusterResponse{Cluster: "shop", Node: "n1", Nodes: []string{"n2"}}
+	if s.asked++; s.asked >= 3 {
+		m.Nodes = append(m.Nodes, "n1")
+	}
+	return connect.NewResponse(m), nil
+}
+
 // That is no reason to call what it serves unknown.
 func TestVoldStarts(t *testing.T) {
 	r := newRig(t, "sessions")
@@ -156,6 +165,9 @@ func TestVoldStarts(t *testing.T) {
 		t.Errorf("a group without a disk: %+v", res)
 	}
 	r.notice() // it is looked at again soon
+
+	vold.asked = 0 // after a detach it has the view without this node for a moment
+	r.wantState("CVMCluster", nil, isOnline)
 }
 
 // What vold serves is not gone while vold is started anew, and is given back by its successor.
