@@ -40,6 +40,15 @@ func (l *look) brief(g *v1.Group, i *v1.InstanceInfo) string {
 		}
 	}
 	text, _, _ := strings.Cut(i.GetMessage(), "; ")
+	for _, n := range i.GetNodes() {
+		if where := " (on " + n + ")"; strings.HasSuffix(i.GetMessage(), where) { // a fault on a standby
+			return shorten(strings.TrimSuffix(text, where)) + where
+		}
+		veto := state.Book(l.GetGroupStatus()[g.GetName()], state.InstanceAt(g, n)).GetVetoes()[n]
+		if veto != "" && strings.Contains(text, veto) {
+			return shorten(veto)
+		}
+	}
 	return shorten(text)
 }
 

@@ -102,6 +102,7 @@ func (x *explanation) on(node string) *statepb.GroupOnNode {
 func (x *explanation) resource(r *v1.Resource, node string) *v1.ExplainedResource {
 	on := x.on(node)
 	st := on.GetResources()[r.GetName()]
+	st = seen(st)
 	out := &v1.ExplainedResource{Node: node, Status: st, Want: wantOf(on, r.GetName())}
 	for _, h := range append(x.groupHolds(x.g), x.holdsOn(x.g, node)...) {
 		if (h.GetResource() == "" || h.GetResource() == r.GetName()) && (h.GetNode() == "" || h.GetNode() == node) {

@@ -186,7 +186,8 @@ func (l *look) judgeInstance(g *v1.GroupInfo, i *v1.InstanceInfo) finding {
 	case l.detachedOn(g, i) != "":
 		return finding{text: fmt.Sprintf("%s goes on, detached, on %s", name, l.detachedOn(g, i))}
 	case s == v1.GroupState_GROUP_STATE_UNKNOWN && l.unknownOn(g, i) != "":
-		return finding{failed: b.GetIntentOnline(), text: fmt.Sprintf("nobody can tell whether %s runs on %s%s", name, l.unknownOn(g, i), why)}
+		text := fmt.Sprintf("nobody can tell whether %s runs on %s", name, l.unknownOn(g, i))
+		return finding{failed: b.GetIntentOnline(), text: text}
 	case s == v1.GroupState_GROUP_STATE_ONLINE, i.GetHeldOffline() && s == v1.GroupState_GROUP_STATE_OFFLINE:
 		if i.GetMessage() != "" {
 			return finding{text: name + why}
@@ -359,7 +360,7 @@ func (l *look) conditions(nodes []*v1.NodeInfo, groups []*v1.GroupInfo) (out []*
 			if h.GetKind() != v1.HoldKind_HOLD_KIND_FROZEN {
 				continue // told of the node itself
 			}
-			warn("node-frozen", n.GetName(), "no group comes to %s: it is %s (%s)", n.GetName(), holdText(h), h.GetLift())
+			warn("node-frozen", n.GetName(), "no group comes to %s: it is %s (%s)", n.GetName(), strings.TrimSuffix(holdText(h), ": "+h.GetLift()), h.GetLift())
 		}
 		for _, i := range n.GetLoad() {
 			if i.GetHigh() {

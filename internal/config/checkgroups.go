@@ -326,6 +326,9 @@ func checkValue(kind v1.AttributeKind, value string) (problem, fix string) {
 		if p.Addr().IsUnspecified() || p.Addr().IsMulticast() {
 			return quoted + " is not the address of one machine", "write the service's own address"
 		}
+		if a := p.Addr().String(); a == "127.0.0.1" || a == "::1" {
+			return quoted + " is localhost, which every node needs", "write the service's own address"
+		}
 		if what := notAHost(p); what != "" {
 			return fmt.Sprintf("%s is %s of %v, not that of one machine", quoted, what, p.Masked()), "write the service's own address, with the prefix length of its network"
 		}
