@@ -344,3 +344,19 @@ func TestWatchdogsThatDoNotReset(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+// An alarm with nowayout must be recognised without opening it.
+func TestShownOptions(t *testing.T) {
+	class := t.TempDir()
+	if err := os.Mkdir(class+"/watchdog7", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(class+"/watchdog7/options", []byte("0x8480\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{"watchdog7": "only raises an alarm", "watchdog8": ""} {
+		if got := unfitFor(shownOptions(class, filepath.Join(class, name)), true); got != want {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}

@@ -106,7 +106,7 @@ func unfitFor(options uint32, noWayOut bool) string {
 // whyUnfit asks a device, which has to be opened for that: it is left as it was. What can't be asked is told when it is armed.
 func whyUnfit(path string) string {
 	if noWayOut(watchdogClass, path) {
-		return "" // once opened it could not be left alone
+		return unfitFor(shownOptions(watchdogClass, path), true) // once opened it could not be left alone
 	}
 	was, _ := os.ReadFile(filepath.Join(watchdogClass, className(path), "state"))
 	f, err := os.OpenFile(path, os.O_WRONLY|unix.O_CLOEXEC, 0)
@@ -187,6 +187,13 @@ func className(path string) string {
 func noWayOut(class, path string) bool {
 	raw, err := os.ReadFile(filepath.Join(class, className(path), "nowayout"))
 	return err == nil && strings.TrimSpace(string(raw)) == "1"
+}
+
+// shownOptions of a device that is not opened; 0 where the kernel does not show them.
+func shownOptions(class, path string) uint32 {
+	raw, _ := os.ReadFile(filepath.Join(class, className(path), "options"))
+	options, _ := strconv.ParseUint(strings.TrimSpace(string(raw)), 0, 32)
+	return uint32(options)
 }
 
 // limits of the time-out in seconds, 0: not known.
