@@ -292,6 +292,9 @@ and it is started nowhere else, until the node is started again.`,
 			if err != nil {
 				return err
 			}
+			if detach {
+				a.warnOfVolumes(ctx, c, args[0])
+			}
 			var stranded []string
 			if evacuate {
 				stranded = strandedByStop(ctx, c, args[0])
@@ -329,4 +332,19 @@ func strandedByStop(ctx context.Context, c *client, node string) (stranded []str
 		}
 	}
 	return stranded
+}
+
+// warnOfVolumes names the groups whose volumes need the cluster that the node is about to leave.
+func (a *app) warnOfVolumes(ctx context.Context, c *client, node string) {
+	all, _ := call(ctx, c, c.resources.List, &v1.ListResourcesRequest{}) // the stop itself reports a daemon that fails
+	onlineThere := func(on *v1.ResourceOnNode) bool {
+		return on.GetNode() == node && on.GetStatus().GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE
+	}
+	for _, r := range all.GetResources() {
+		typ := r.GetResource().GetType()
+		if (typ == "DiskGroup" || typ == "CVMVolDg") && slices.ContainsFunc(r.GetNodes(), onlineThere) {
+			fmt.Fprintf(a.Err, "warning: group %s, resource %s: I/O to a shared disk group waits until %s is started again\n",
+				r.GetGroup(), r.GetResource().GetName(), node)
+		}
+	}
 }

@@ -141,6 +141,19 @@ func TestEvacuatingStopThatEndsAService(t *testing.T) {
 	}
 }
 
+func TestDetachWarnsOfVolumes(t *testing.T) {
+	for node, warns := range map[string]bool{"n1": true, "n2": false} {
+		s := newSite(t)
+		s.Change(func(st *statepb.State, _ *api.Local) {
+			resources := st.Groups["web"].Resources
+			resources[len(resources)-1].Type = "DiskGroup"
+		})
+		if got := s.run(t, "node", "stop", node, "--detach", "--no-wait"); strings.Contains(got, "waits until") != warns {
+			t.Errorf("%s: %s", node, got)
+		}
+	}
+}
+
 // failingWatch answers the first calls with errors.
 type failingWatch struct {
 	v1.OperationServiceClient
