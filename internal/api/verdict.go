@@ -360,7 +360,7 @@ func (l *look) conditions(nodes []*v1.NodeInfo, groups []*v1.GroupInfo) (out []*
 			if h.GetKind() != v1.HoldKind_HOLD_KIND_FROZEN {
 				continue // told of the node itself
 			}
-			warn("node-frozen", n.GetName(), "no group comes to %s: it is %s (%s)", n.GetName(), strings.TrimSuffix(holdText(h), ": "+h.GetLift()), h.GetLift())
+			warn("node-frozen", n.GetName(), "no group comes to %s: it is %s (%s)", n.GetName(), holdText(h), h.GetLift())
 		}
 		for _, i := range n.GetLoad() {
 			if i.GetHigh() {
@@ -374,7 +374,8 @@ func (l *look) conditions(nodes []*v1.NodeInfo, groups []*v1.GroupInfo) (out []*
 				continue // it runs where it is known to
 			}
 			if c := holdConditions[h.GetKind()]; c.code != "" {
-				warn(c.code, h.GetNode(), c.format+" (%s)", g.GetName(), holdText(h), h.GetLift())
+				text := strings.TrimSuffix(holdText(h), ": "+h.GetLift())
+				warn(c.code, h.GetNode(), c.format+" (%s)", g.GetName(), text, h.GetLift())
 			}
 		}
 	}

@@ -223,7 +223,8 @@ their state. With --fault they become faulted, or unable to go offline.`,
 				return err
 			}
 			if !fault {
-				return a.did(args[0], args[0]+" is monitored again; what is still broken waits again: repair it, or repeat with --fault")
+				return a.did(args[0],
+					args[0]+" is monitored again; what is still broken waits again: repair it, or repeat with --fault")
 			}
 			return a.did(args[0], args[0]+" does not wait for an administrator any more")
 		}),

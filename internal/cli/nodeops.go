@@ -343,7 +343,8 @@ func (a *app) warnOfVolumes(ctx context.Context, c *client, node string) {
 	for _, r := range all.GetResources() {
 		typ := r.GetResource().GetType()
 		if (typ == "DiskGroup" || typ == "CVMVolDg") && slices.ContainsFunc(r.GetNodes(), onlineThere) {
-			fmt.Fprintf(a.Err, "warning: group %s, resource %s: I/O to a shared disk group waits until %s is started again\n",
+			fmt.Fprintf(a.Err,
+				"warning: group %s, resource %s: I/O to a shared disk group waits until %s is started again\n",
 				r.GetGroup(), r.GetResource().GetName(), node)
 		}
 	}

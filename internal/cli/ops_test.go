@@ -136,8 +136,10 @@ func TestAdminWait(t *testing.T) {
 	r.do("status", "group show shop", "resource show shop-server", "group flush shop", "group flush shop --node n2", "group clear-admin-wait shop-server --node n2",
 		"group clear-admin-wait shop-server --node n1 --fault", "group flush shop --force")
 	r.change("shop-server has died", func(st *statepb.State) {
-		st.GroupStatus["shop"].Nodes["n1"].Resources["shop-server"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE,
-			AdminWait: v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE, Message: "process 7 has ended; log: /a.log", ChangedMs: r.s.Now}
+		st.GroupStatus["shop"].Nodes["n1"].Resources["shop-server"] = &v1.ResourceStatus{
+			State:     v1.ResourceState_RESOURCE_STATE_ONLINE,
+			AdminWait: v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE,
+			Message:   "process 7 has ended; log: /a.log", ChangedMs: r.s.Now}
 	})
 	r.do("explain resource shop-server", "group clear-admin-wait shop")
 	r.golden("adminwait")

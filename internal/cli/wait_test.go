@@ -148,7 +148,8 @@ func TestDetachWarnsOfVolumes(t *testing.T) {
 			resources := st.Groups["web"].Resources
 			resources[len(resources)-1].Type = "DiskGroup"
 		})
-		if got := s.run(t, "node", "stop", node, "--detach", "--no-wait"); strings.Contains(got, "waits until") != warns {
+		got := s.run(t, "node", "stop", node, "--detach", "--no-wait")
+		if strings.Contains(got, "waits until") != warns {
 			t.Errorf("%s: %s", node, got)
 		}
 	}

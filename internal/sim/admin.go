@@ -29,7 +29,8 @@ func (a *admin) book() *pb.Instance { return state.Book(a.state().GetGroupStatus
 
 func (a *admin) expect(holds bool, format string, args ...any) {
 	if !holds {
-		a.fail(a.rule, "%s: expected that %s (it waits for %q)", a.g.GetName(), fmt.Sprintf(format, args...), a.book().GetWaiting())
+		a.fail(a.rule, "%s: expected that %s (it waits for %q)",
+			a.g.GetName(), fmt.Sprintf(format, args...), a.book().GetWaiting())
 	}
 }
 
@@ -97,7 +98,8 @@ func (a *admin) apply(what string, change func(*v1.Group)) {
 
 // parts of the group that can be started.
 func (a *admin) parts() []*v1.Resource {
-	return slices.DeleteFunc(slices.Clone(a.g.GetResources()), func(r *v1.Resource) bool { return persistent(r.GetName()) })
+	return slices.DeleteFunc(slices.Clone(a.g.GetResources()),
+		func(r *v1.Resource) bool { return persistent(r.GetName()) })
 }
 
 func (a *admin) aListedNode() *node { return a.byName[pick(a.r, a.g.GetSystemList()...)] }

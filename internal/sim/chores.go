@@ -37,7 +37,8 @@ func (o *Options) people() (faults []Fault) {
 		return nil
 	}
 	for at := 3 * time.Second; at < o.Chaos; at += between(r, time.Second, 10*time.Second) {
-		faults = append(faults, Fault{at, fmt.Sprintf("edit %s %s", aGroup(o, r), pick(r, "start-typo", "monitor-typo", "right"))})
+		faults = append(faults,
+			Fault{at, fmt.Sprintf("edit %s %s", aGroup(o, r), pick(r, "start-typo", "monitor-typo", "right"))})
 	}
 	return faults
 }
@@ -50,7 +51,8 @@ var mistakes = map[string]map[string]string{
 	"monitor-lies": {"Monitor": "true"},
 }
 
-var simAttributes = []*v1.Attribute{{Name: "Start", Default: "start"}, {Name: "Monitor", Default: "monitor", Looks: true}}
+var simAttributes = []*v1.Attribute{{Name: "Start", Default: "start"},
+	{Name: "Monitor", Default: "monitor", Looks: true}}
 
 func withMistake(name string) func(*v1.Group) {
 	return func(g *v1.Group) { g.Resources[0].Attributes = mistakes[name] }
@@ -131,7 +133,8 @@ func (a *admin) workByHand() {
 		a.expect(a.within(promptly, func() bool { return a.book().GetLeftInPart() }), "it is shown as partial")
 	}
 	a.runUntil(a.now + 3*time.Second)
-	a.expect(a.cover["service.changed"] == before, "nothing starts or stops after %s was started by hand", part.resource)
+	a.expect(a.cover["service.changed"] == before,
+		"nothing starts or stops after %s was started by hand", part.resource)
 	a.must("online")
 	a.expect(a.home(a.g) == n.name, "the rest comes up on %s", n.name)
 }
@@ -158,7 +161,8 @@ func (a *admin) correctMistake() {
 func (a *admin) outliveCause() {
 	g, retries := a.g.GetName(), a.r.IntN(3)
 	a.must("offline")
-	a.apply(fmt.Sprintf("onlineRetryLimit %d", retries), func(g *v1.Group) { g.OnlineRetryLimit = new(uint32(retries)) })
+	a.apply(fmt.Sprintf("onlineRetryLimit %d", retries),
+		func(g *v1.Group) { g.OnlineRetryLimit = new(uint32(retries)) })
 	a.startsFail(true)
 	first := a.state().GetNextDecision()
 	a.operate("online %s", g)
@@ -225,7 +229,8 @@ func (a *admin) gateByTrigger() {
 		g.TriggersEnabled, g.PreOnlineVeto = []string{"preonline", "preoffline"}, new(true)
 	})
 	step := &v1.SimulateStep{Step: &v1.SimulateStep_Online{Online: &v1.GroupOnNodeName{Group: g}}}
-	predicted := planner.Simulate(a.state(), planner.Env{Seeded: true}, &v1.SimulateRequest{Steps: []*v1.SimulateStep{step}})
+	predicted := planner.Simulate(a.state(), planner.Env{Seeded: true},
+		&v1.SimulateRequest{Steps: []*v1.SimulateStep{step}})
 	moves := predicted.GetSteps()[0].GetMoves()
 	a.expect(len(moves) == 1 && moves[0].GetAfter() == list[0], "a start on %s is predicted, not %v", list[0], moves)
 	want := ""

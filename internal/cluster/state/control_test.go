@@ -202,7 +202,8 @@ func TestTriggerArguments(t *testing.T) {
 	}
 	s := three(t)
 	s.Cluster.TriggerArguments = new("vcs")
-	fault := &pb.TriggerRun{Trigger: "resfault", Node: "n1", Group: "web", Resource: "ip", Facts: map[string]string{"was": "ONLINE"}}
+	fault := &pb.TriggerRun{Trigger: "resfault", Node: "n1", Group: "web", Resource: "ip",
+		Facts: map[string]string{"was": "ONLINE"}}
 	for own, want := range map[string]string{"": "n1 ip ONLINE", "holdfast": "resfault n1 ip ONLINE"} {
 		s.Groups["web"].TriggerArguments = &own
 		if got := strings.Join(TriggerArguments(s, fault), " "); got != want {

@@ -24,11 +24,12 @@ func (r *Runtime) warnKilled(x *resource, now time.Duration, res Result) {
 		limit = fmt.Sprintf("offlineTimeout (%s)", x.limits.timeouts[Offline])
 	}
 	if limit != "" {
-		r.tell(now, x, "resource.killed", fmt.Sprintf("%s is killed on %s: it did not stop within %s", x.name, r.node, limit))
+		r.tell(now, x, "resource.killed",
+			fmt.Sprintf("%s is killed on %s: it did not stop within %s", x.name, r.node, limit))
 	}
 }
 
-// warnUnguarded reports once that something else may start the resource. A standby reports it before a failover needs it.
+// warnUnguarded reports once that something else may start the resource, also on a standby.
 func (r *Runtime) warnUnguarded(x *resource, now time.Duration, why string) {
 	if why != "" && why != x.unguarded {
 		r.tell(now, x, "resource.unguarded", fmt.Sprintf("%s on %s: %s", x.name, r.node, why))

@@ -562,9 +562,11 @@ func TestSystemdActivation(t *testing.T) {
 		resourceOf      string
 		warned, refused bool
 	}{
-		"listening":      {by: "u.socket", unit: fakeUnit{active: "active", file: "static"}, warned: true, refused: true},
-		"at boot":        {by: "u.timer", unit: fakeUnit{file: "enabled"}, warned: true, refused: true},
-		"other group":    {by: "u.path", unit: fakeUnit{active: "active"}, resourceOf: "db", warned: true, refused: true},
+		"listening": {by: "u.socket", unit: fakeUnit{active: "active", file: "static"},
+			warned: true, refused: true},
+		"at boot": {by: "u.timer", unit: fakeUnit{file: "enabled"}, warned: true, refused: true},
+		"other group": {by: "u.path", unit: fakeUnit{active: "active"}, resourceOf: "db",
+			warned: true, refused: true},
 		"same group":     {by: "u.socket", unit: fakeUnit{active: "active"}, resourceOf: "web"},
 		"disabled":       {by: "u.socket"},
 		"starts with it": {by: "u.socket", relations: []string{"Requires"}, refused: true},

@@ -318,7 +318,8 @@ func (u unit) unguarded(ctx context.Context, s unitState, starting bool) (string
 		case word(by.unit, "UnitFileState") == "enabled", by.active() == "active" && s.active() != "active":
 			return fmt.Sprintf("%s: systemctl disable --now %s", can, name), nil
 		case starting && outlives:
-			return fmt.Sprintf("%s, since it starts with it and stays: add it to group %s as a SystemdUnit", can, u.key.group), nil
+			return fmt.Sprintf("%s, since it starts with it and stays: add it to group %s as a SystemdUnit",
+				can, u.key.group), nil
 		}
 	}
 	return "", nil

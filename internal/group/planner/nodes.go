@@ -155,7 +155,8 @@ func (e *evacuation) follow(w *work) {
 		return
 	}
 	if held := or(w.frozen(), w.held); held != "" || !w.underWay() {
-		e.down = append(e.down, fmt.Sprintf("%s is not online again: %s", w.g.GetName(), or(held, whyOffline(w.g, w.book))))
+		e.down = append(e.down,
+			fmt.Sprintf("%s is not online again: %s", w.g.GetName(), or(held, whyOffline(w.g, w.book))))
 		return
 	}
 	e.moving = append(e.moving, w.g.GetName())
@@ -163,7 +164,8 @@ func (e *evacuation) follow(w *work) {
 
 // underWay: a trigger or agents are at work for the instance, or others make room for it.
 func (w *work) underWay() bool {
-	if h := w.home(); w.gated || w.claims != "" || h != nil && (w.book.GetWaiting() == "" || w.book.GetParting() != "") {
+	if h := w.home(); w.gated || w.claims != "" ||
+		h != nil && (w.book.GetWaiting() == "" || w.book.GetParting() != "") {
 		return true
 	}
 	return slices.ContainsFunc(w.spots, func(sp *spot) bool {
