@@ -127,7 +127,7 @@ type starting struct {
 
 func (s *starting) List(context.Context, *connect.Request[v1.ListDiskGroupsRequest]) (*connect.Response[v1.ListDiskGroupsResponse], error) {
 	if s.asked++; s.asked < 3 {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("not yet"))
+		return nil, connect.NewError(connect.CodeUnavailable, errors.New("not yet"))
 	}
 	return connect.NewResponse(&v1.ListDiskGroupsResponse{Groups: []*v1.DiskGroupInfo{{Name: "data", Conditions: s.problems}}}), nil
 }
@@ -185,11 +185,13 @@ func TestVoldIsAway(t *testing.T) {
 			return 1
 		}, Keeper: one, Start: func() error { started = true; return nil }}
 		r.reopen()
-		if res := r.call(agent.Call{Type: name, Attributes: a, Entry: agent.Monitor}); res.Err == "" {
+		call := agent.Call{Type: name, Attributes: a, Entry: agent.Monitor, Timeout: 2 * time.Second}
+		if res := r.call(call); res.Err == "" {
 			t.Errorf("%s: its vold can't be asked, and it is %v", name, res.State)
 		}
 		looks, started = 0, false
-		if res := r.call(agent.Call{Type: name, Attributes: a, Entry: agent.Offline}); res.Err == "" || !started {
+		call.Entry = agent.Offline
+		if res := r.call(call); res.Err == "" || !started {
 			t.Errorf("%s: offline without asking vold: %+v", name, res)
 		}
 	}
