@@ -68,7 +68,7 @@ func (c *cluster) fail(rule, format string, args ...any) {
 		return
 	}
 	c.failed = &Failure{Rule: rule, At: c.now, Message: fmt.Sprintf(format, args...)}
-	if strings.HasPrefix(rule, "L") { // what the cluster wants says more than what it does
+	if strings.HasPrefix(rule, "L") || rule == "N6" { // what the cluster wants says more than what it does
 		all := c.check.newest.GetDecisions()
 		for _, d := range all[max(0, len(all)-lastDecisions):] {
 			c.tell("--", "decided at %v: %s: %s", time.Duration(d.GetTimeMs())*time.Millisecond, d.GetAction(), strings.Join(d.GetReasons(), "; "))
