@@ -25,7 +25,8 @@ func TestUpgrade(t *testing.T) {
 	commits := *from
 	if commits == "all" {
 		// Every format has a page, which changes with it.
-		commits = released + " " + onHost(t, `git log --reverse --format=%h "$1..HEAD" -- docs/formats`, released)
+		const changes = `git log --reverse --format=%h --invert-grep --grep ^docs: "$1..HEAD" -- docs/formats`
+		commits = released + " " + onHost(t, changes, released)
 	}
 	for _, commit := range strings.Fields(commits) {
 		t.Run(commit, func(t *testing.T) { upgradeFrom(t, commit) })
