@@ -43,11 +43,8 @@ services:
 	s.cli("n3", "package", "enable", "pack", "--node", "n1")
 
 	// Its address is restored three times. Then it moves, and the first node that may run it is n1 again.
-	remove := "until ip address delete " + addr + "/24 dev eth0; do sleep 0.05; done"
-	for range 4 {
-		if out, err := s.Output(s.ctx, "n2", "sh", "-c", remove); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+	for !s.hasAddress("n1", addr) {
+		_, _ = s.Output(s.ctx, "n2", "ip", "address", "delete", addr+"/24", "dev", "eth0") // it may not be back yet
 	}
 	at("n1", "n2")
 
