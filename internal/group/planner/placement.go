@@ -164,6 +164,9 @@ func (w *work) owed(sp *spot) string {
 			continue
 		}
 		for _, to := range gr.instances {
+			if to.run.GetTrigger() == preOnline && !to.bound(sp) {
+				continue // it has its room on another node
+			}
 			at := to.spot(sp.node)
 			if at != nil && to.awaitsPlace() && to.reject(at, false) == nil && !w.ledger.fits(sp.node, to, w) {
 				return fmt.Sprintf("%s made room on %s for %s", w.g.GetName(), sp.node, gr.g.GetName())
