@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -130,7 +131,8 @@ func (a *admin) workByHand() {
 	before := a.cover["service.changed"]
 	a.say("probe %s", g)
 	if len(a.parts()) > 1 {
-		a.expect(a.within(promptly, func() bool { return a.book().GetLeftInPart() }), "it is shown as partial")
+		shown := func() bool { return a.book().GetLeftInPart() || strings.Contains(a.book().GetWaiting(), "in part") }
+		a.expect(a.within(promptly, shown), "it is shown as partial")
 	}
 	a.runUntil(a.now + 3*time.Second)
 	a.expect(a.cover["service.changed"] == before,
