@@ -67,6 +67,7 @@ type Host struct {
 	vold       VolumeDaemon
 	adopting   sync.Mutex // what has lost its keeper
 	diskGroups diskGroups
+	keeper     atomic.Int64 // the process that a monitor has found last
 	announcer  *announcer
 	notices    *mailbox
 	ctx        context.Context

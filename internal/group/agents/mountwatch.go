@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -155,6 +156,12 @@ func (w *mountWatch) set(k key, point string, there []mounted, begun int) bool {
 		w.tell(k, "")
 	}
 	return true
+}
+
+func (w *mountWatch) watched() []key {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Collect(maps.Keys(w.points))
 }
 
 func mountIDs(ms []mounted) []int {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -65,6 +66,7 @@ func runVolumeDaemon(ctx context.Context, h *Host, c agent.Call) agent.Result {
 			h.watcher.set(k, nil)
 			return passing(found(false, false, "vold does not run"))
 		}
+		h.recheckMounts(ctx)
 		var procs []process
 		if c.Watch {
 			procs = []process{st.process}
@@ -75,6 +77,24 @@ func runVolumeDaemon(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		return found(true, h.watcher.set(k, procs), "")
 	}
 	return agent.Result{} // it is not stopped: other groups may use volumes
+}
+
+// recheckMounts when the keeper is another one. If the data path has died with the last one, block devices have ended,
+// and the kernel reports nothing of the kind to whoever has mounted them.
+func (h *Host) recheckMounts(ctx context.Context) {
+	now := int64(h.vold.Keeper())
+	if last := h.keeper.Swap(now); last == 0 || last == now || len(h.mounts.watched()) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, restartPatience)
+	defer cancel()
+	v := h.volumeManager()
+	// vold answers these when it has its groups again, and when their volumes have their devices.
+	_, _ = v.imported(ctx, "")
+	_, _ = v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{}))
+	for _, k := range h.mounts.watched() {
+		h.notice(k, "")
+	}
 }
 
 // keptVold is for monitors: after its end vold is started again at once, and I/O has gone on without it, so that this is no fault. 0: it does not run,
