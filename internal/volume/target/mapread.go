@@ -24,7 +24,8 @@ func (m *mirror) readMaps(of []*plex, found []foundMap, done func([]foundMap, er
 		done(found, nil)
 		return
 	}
-	a := &areaReader{plex: of[0], from: of[0].maps, all: make([]byte, of[0].maps.Info().Size), done: func(all []byte, err error) {
+	used := func(all []byte) int { return mapUsed(all, m.id) }
+	a := &areaReader{plex: of[0], from: of[0].maps, used: used, done: func(all []byte, err error) {
 		f := foundMap{plex: of[0], err: err}
 		if err == nil {
 			f.image, f.err = parseMap(all, m.id)
@@ -38,16 +39,34 @@ func (m *mirror) readMaps(of []*plex, found []foundMap, done func([]foundMap, er
 	a.next()
 }
 
-// areaReader reads an area piece by piece.
+// mapUsed is how many bytes of a map's area hold something, as far as its beginning tells.
+func mapUsed(all []byte, mirror ID) (end int) {
+	for slot := range uint64(2) {
+		im := &image{seq: slot}
+		head := int(im.place(0))
+		if end = max(end, head+page); head+page > len(all) {
+			continue
+		}
+		if n, err := im.head(all[head:head+page], mirror, slot); err == nil {
+			end = max(end, int(im.place(n-1)/page+1)*page)
+		}
+	}
+	return end
+}
+
+// areaReader reads the used part of an area piece by piece. Most of it is unused, and an import reads hundreds.
 type areaReader struct {
 	block.Request
 	plex  *plex
 	until time.Duration
 	from  block.Device
 	all   []byte
-	at    int
-	done  func([]byte, error)
+	// used is how many bytes are needed, by those that were read.
+	used func(all []byte) int
+	done func([]byte, error)
 }
+
+func (a *areaReader) left() int { return min(a.used(a.all), int(a.from.Info().Size)) - len(a.all) }
 
 func (a *areaReader) next() {
 	m := a.plex.mirror
@@ -57,8 +76,10 @@ func (a *areaReader) next() {
 	if a.Data == nil {
 		a.Data = m.core.Loop.Alloc(imageChunk)
 	}
-	n := min(len(a.all)-a.at, imageChunk)
-	a.Op, a.Offset, a.Length, a.Owner = block.Read, int64(a.at), int64(n), a
+	left := a.left()
+	a.all = slices.Grow(a.all, left)
+	n := min(left, imageChunk)
+	a.Op, a.Offset, a.Length, a.Owner = block.Read, int64(len(a.all)), int64(n), a
 	a.Data = a.Data[:n]
 	m.core.busy++
 	a.from.Submit(&a.Request)
@@ -67,9 +88,8 @@ func (a *areaReader) next() {
 func (a *areaReader) Completed(*block.Request) {
 	core := a.plex.mirror.core
 	defer core.release()
-	copy(a.all[a.at:], a.Data)
-	a.at += len(a.Data)
-	if a.Err == nil && a.at < len(a.all) {
+	a.all = append(a.all, a.Data...)
+	if a.Err == nil && a.left() > 0 {
 		a.next()
 		return
 	}
@@ -163,18 +183,24 @@ func (m *mirror) readJournals(of []*plex, done func()) {
 			done()
 			return
 		}
-		a := &areaReader{plex: of[i], from: of[i].sums, all: make([]byte, sumsJournal), done: func(all []byte, err error) {
+		var entries []sumEntry
+		epoch, place, more := uint64(0), 0, true
+		decode := func(all []byte) (used int) {
+			for ; more && place < len(all)/page; place++ {
+				entries, more = decodeJournal(all[place*page:], m.id, &epoch, place, entries)
+			}
+			if !more {
+				return len(all)
+			}
+			return min(max(2*page, 4*len(all)), sumsJournal)
+		}
+		a := &areaReader{plex: of[i], from: of[i].sums, used: decode, done: func(_ []byte, err error) {
 			bit := uint32(1) << of[i].number
 			if err != nil {
 				m.summed &^= bit // what its pages lack is not known
 				m.sums.unread |= bit
 				from(i + 1)
 				return
-			}
-			var entries []sumEntry
-			epoch, more := uint64(0), true
-			for place := 0; more && place < sumsJournal/page; place++ {
-				entries, more = decodeJournal(all[place*page:], m.id, &epoch, place, entries)
 			}
 			m.sums.journal.epoch = max(m.sums.journal.epoch, epoch)
 			switch {
