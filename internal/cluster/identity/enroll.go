@@ -123,6 +123,9 @@ const (
 	FileRecord      = "guard.record"
 )
 
+// DirServiceLogs has the output of the resources that run on this node.
+const DirServiceLogs = "log"
+
 // NodesFile is nodes.json as this node has it.
 func (id *Identity) NodesFile() ([]byte, error) {
 	return os.ReadFile(filepath.Join(id.Dir, FileNodes))
@@ -140,6 +143,8 @@ func Wipe(dir string) error {
 			all = errors.Join(all, err)
 		}
 	}
-	all = errors.Join(all, os.RemoveAll(filepath.Join(dir, DirEvents)), os.RemoveAll(filepath.Join(dir, DirDecisions)))
+	for _, name := range []string{DirEvents, DirDecisions, DirServiceLogs} {
+		all = errors.Join(all, os.RemoveAll(filepath.Join(dir, name)))
+	}
 	return errors.Join(all, atomicfile.SyncDir(dir))
 }

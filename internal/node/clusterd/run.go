@@ -169,7 +169,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 		}
 	}
 	host, err := agents.NewHost(agents.Options{
-		Node: n.id.Node, RunDir: n.o.RunDir, LogDir: filepath.Join(n.o.StateDir, "log"), Log: n.log,
+		Node: n.id.Node, RunDir: n.o.RunDir, LogDir: filepath.Join(n.o.StateDir, identity.DirServiceLogs), Log: n.log,
 		Changed: func(group string) { n.post(func() { n.protect(group, false) }) },
 		Look:    n.look, MayStart: n.mayStart,
 		Vold: agents.VolumeDaemon{
