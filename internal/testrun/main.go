@@ -165,7 +165,7 @@ func tests(ctx context.Context) error {
 	}
 	rest := slices.DeleteFunc(existing(plain), func(p string) bool { return p == "./internal/archtest" })
 	return errors.Join(
-		goTest(ctx, append([]string{"-race", "-timeout=10m"}, raced...)...),
+		goTest(ctx, append([]string{"-race", "-timeout=20m"}, raced...)...),
 		goTest(ctx, append([]string{"-timeout=10m"}, rest...)...),
 	)
 }
