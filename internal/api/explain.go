@@ -213,7 +213,7 @@ func (x *explanation) afterFault(r *v1.Resource, st *v1.ResourceStatus) (out []s
 		v1.Verdict_VERDICT_NOT_HERE:     "its script says that this node is not to be used for the group until an administrator enables it",
 		v1.Verdict_VERDICT_RESET:        "its failure demands that the node is reset (fail-fast)",
 		v1.Verdict_VERDICT_NEITHER:      "its script did not end in time: the group is started neither here nor elsewhere until an administrator enables it",
-		v1.Verdict_VERDICT_PASSING:      "its volumes were away: the fault is cleared by itself",
+		v1.Verdict_VERDICT_PASSING:      "its volumes or its address were not available: Holdfast clears the fault",
 		v1.Verdict_VERDICT_HALT_ABORTED: "its halt stopped half-way: a person has to look",
 	}[st.GetVerdict()]; v != "" {
 		out = append(out, v)

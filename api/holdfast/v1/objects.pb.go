@@ -386,7 +386,7 @@ const (
 	Verdict_VERDICT_HALT_ABORTED Verdict = 4
 	// NOWHERE and NOT_HERE at once: a run script that took too long.
 	Verdict_VERDICT_NEITHER Verdict = 5
-	// The volumes of the group were away, or their daemons were: the fault is cleared by itself.
+	// The group's volumes or their daemons were away, or a lost node still had its address: the fault is cleared.
 	Verdict_VERDICT_PASSING Verdict = 6
 )
 

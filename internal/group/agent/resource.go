@@ -70,6 +70,17 @@ type group struct {
 	touched, forgotten      bool
 }
 
+// diskGroups that are online. What was committed counts before the first probe, as their daemons may have died with
+// the engine.
+func (g *group) diskGroups() (names []string) {
+	for _, x := range g.resources {
+		if x.state == online && x.phase == steady && x.config.GetType() == "DiskGroup" {
+			names = append(names, x.attributes["DiskGroup"])
+		}
+	}
+	return names
+}
+
 // resource is one resource on this node.
 type resource struct {
 	g       *group

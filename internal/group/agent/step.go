@@ -295,7 +295,7 @@ func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
 			c.Deep = x.deepens()
 		}
 		x.asked = x.wantsWatch()
-		c.Watch = x.asked
+		c.Watch, c.DiskGroups = x.asked, x.g.diskGroups()
 		x.urgent = false
 		x.due = never
 	case Online:

@@ -154,6 +154,8 @@ type Call struct {
 	Watch bool
 	// Deep, of a monitor: the second level is due.
 	Deep bool
+	// DiskGroups, of a monitor, are those that the group is believed to have imported on this node.
+	DiskGroups []string
 	// Name and Arguments of an action.
 	Name      string
 	Arguments []string

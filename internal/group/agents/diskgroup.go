@@ -89,8 +89,6 @@ func (v volumes) online(ctx context.Context, name string) agent.Result {
 			g, err = v.imported(ctx, name) // a vold that was killed meanwhile may have done it
 		}
 		switch {
-		case g != nil && g.Outage == "":
-			return agent.Result{}
 		case g != nil:
 			if err = v.unserved(ctx, name); err == nil {
 				return agent.Result{}
@@ -128,6 +126,12 @@ func (v volumes) unserved(ctx context.Context, name string) (why error) {
 	return why
 }
 
+// lacksDisks: the group is imported without some disk, which may return.
+func (v volumes) lacksDisks(ctx context.Context, name string) bool {
+	g, _ := v.imported(ctx, name)
+	return g.GetDisksMissing() > 0
+}
+
 // deport a group if it is here. That its lock could not be written does not matter: the next node takes it anyway.
 func (v volumes) deport(ctx context.Context, name string, force bool) error {
 	if g, err := v.imported(ctx, name); g == nil {
@@ -152,7 +156,6 @@ func runDiskGroup(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	case agent.Online:
 		return v.online(ctx, name)
 	case agent.Offline, agent.Clean:
-		h.diskGroups.set(c, false)
 		if err := v.deport(ctx, name, c.Entry == agent.Clean); err != nil {
 			return failed(err)
 		}
@@ -164,7 +167,6 @@ func runDiskGroup(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		if g == nil {
 			return found(false, false, "")
 		}
-		h.diskGroups.set(c, true)
 		problems := g.Conditions
 		if all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name})); err == nil {
 			for _, x := range all.Msg.Volumes {
@@ -188,6 +190,9 @@ func runVolume(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	case agent.Online:
 		if _, err = v.volumes.Start(ctx, connect.NewRequest(&v1.StartVolumeRequest{Volume: name})); err == nil {
 			_, err = v.volumes.Attach(ctx, connect.NewRequest(&v1.AttachVolumeRequest{Volume: name}))
+		}
+		if err != nil && v.lacksDisks(ctx, c.Attributes["DiskGroup"]) && connect.CodeOf(err) != connect.CodeNotFound {
+			return passing(failed(plain(err)))
 		}
 	case agent.Offline, agent.Clean:
 		_, err = v.volumes.Detach(ctx, connect.NewRequest(&v1.DetachVolumeRequest{Volume: name, Force: c.Entry == agent.Clean}))

@@ -68,7 +68,10 @@ func runIP(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	case agent.Monitor:
 		return ip.monitor(c.Watch)
 	case agent.Online:
-		err = ip.online(ctx)
+		// The kernel of a paused node still answers for the address, until its guard wakes and removes it.
+		if err = ip.online(ctx); c.Takeover && errors.Is(err, errAddressInUse) {
+			return passing(failed(err))
+		}
 	case agent.Offline, agent.Clean:
 		err = ip.remove()
 	}

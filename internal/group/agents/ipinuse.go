@@ -4,12 +4,15 @@ package agents
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 
 	"github.com/vishvananda/netlink"
 )
+
+var errAddressInUse = errors.New("in use")
 
 // inUse is the error for an address that another machine has. People know that machine by its own address, which the
 // kernel's table of neighbours has if it is a node.
@@ -21,7 +24,7 @@ func inUse(prefix netip.Prefix, link netlink.Link, who net.HardwareAddr) error {
 			there = "on " + n.IP.String()
 		}
 	}
-	return fmt.Errorf("%s is in use by the machine with hardware address %s on the network of %s; "+
+	return fmt.Errorf("%s is %w by the machine with hardware address %s on the network of %s; "+
 		"if it was left over, run ip address del %s dev CARD %s, then clear the group",
-		prefix.Addr(), who, link.Attrs().Name, prefix, there)
+		prefix.Addr(), errAddressInUse, who, link.Attrs().Name, prefix, there)
 }

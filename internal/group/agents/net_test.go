@@ -17,6 +17,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -267,6 +268,9 @@ func TestIPConflict(t *testing.T) {
 	res := r.call(agent.Call{Type: "IP", Entry: agent.Online, Attributes: a, Takeover: true})
 	if !strings.Contains(res.Err, "192.0.2.9 is in use by the machine with hardware address "+p.far.Attrs().HardwareAddr.String()) {
 		t.Fatalf("%+v", res)
+	}
+	if res.Verdict != v1.Verdict_VERDICT_PASSING {
+		t.Errorf("the former owner may still let go, and the verdict is %v", res.Verdict)
 	}
 	r.watchState("IP", a, isOffline)
 	if err := p.nl.AddrDel(p.far, must(netlink.ParseAddr("192.0.2.9/24"))); err != nil {

@@ -13,11 +13,13 @@ const (
 	passingEveryMs = 10_000
 )
 
-// passes: the fault on a node came from the group's volumes, and says nothing about the node or the service. An
-// administrator's autoClearLimit goes first.
+// passes: the fault on a node came from the group's volumes or address, and says nothing about the node or the
+// service. An administrator's autoClearLimit goes first.
 func (w *work) passes(sp *spot) bool {
 	passing := func(i int) bool { return w.status(sp, i).GetVerdict() == v1.Verdict_VERDICT_PASSING }
-	return w.g.AutoClearLimit == nil && slices.ContainsFunc(sp.faulted, passing)
+	lasting := func(i int) bool { return !passing(i) && w.status(sp, i).GetVerdict() != v1.Verdict_VERDICT_UNSPECIFIED }
+	return w.g.AutoClearLimit == nil && slices.ContainsFunc(sp.faulted, passing) &&
+		!slices.ContainsFunc(sp.faulted, lasting)
 }
 
 func (w *work) clearPassing(sp *spot) {
@@ -33,5 +35,6 @@ func (w *work) clearPassing(sp *spot) {
 	w.clear(sp)
 	w.again(sp)
 	w.book.ClearedMs = w.nowMs
-	w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil, "its volumes were away when it faulted there")
+	w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil,
+		"its volumes or its address were not available when it faulted there")
 }

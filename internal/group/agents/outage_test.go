@@ -1,0 +1,25 @@
+package agents
+
+import (
+	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+)
+
+// TestExcuse: the first monitor of a new engine finds a resource gone while vold is dead. That passes only if the
+// resource's group has a disk group here.
+func TestExcuse(t *testing.T) {
+	r := newRig(t, "sessions")
+	r.opts.Vold = VolumeDaemon{Process: func() int { return 0 }, Keeper: func() int { return 0 }}
+	r.reopen()
+	a := map[string]string{"PathName": t.TempDir() + "/missing"}
+	call := agent.Call{Type: "FileOnOff", Attributes: a, Entry: agent.Monitor}
+	if res := r.call(call); res.State != isOffline || res.Verdict != v1.Verdict_VERDICT_UNSPECIFIED {
+		t.Errorf("without a disk group: %+v", res)
+	}
+	call.DiskGroups = []string{"data"}
+	if res := r.call(call); res.State != isOffline || res.Verdict != v1.Verdict_VERDICT_PASSING {
+		t.Errorf("with a disk group: %+v", res)
+	}
+}
