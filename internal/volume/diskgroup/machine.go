@@ -110,7 +110,7 @@ func (m *Machine) add(f *Found) *device {
 	if m.devices == nil {
 		m.devices, m.byDisk = map[string]*device{}, map[ondisk.ID]*device{}
 	}
-	if old := m.byDisk[f.Disk]; old != nil {
+	if old := m.byDisk[f.Disk]; old != nil && m.devices[old.path] == old { // another disk may have its name by now
 		delete(m.devices, old.path)
 	}
 	d := &device{path: f.Path, header: f.Header, fingerprint: f.Fingerprint, slot: f.Slot(), sequence: f.Sequence(), have: f.config()}

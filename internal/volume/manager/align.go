@@ -91,6 +91,14 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	for some := range slices.Chunk(late, atOnce) {
 		faults = append(faults, g.load(ctx, some, idle))
 	}
+	err = errors.Join(faults...)
+	unanswered := slices.ContainsFunc(faults, func(err error) bool { return err != nil && KindOf(err) != Refused })
+	keepsOld := func(t *tablepb.Table) bool {
+		return volumeState(state, t.Volume) != nil && (unanswered || idle[string(t.Volume)] != "")
+	}
+	if g.behind = nil; slices.ContainsFunc(append(first, late...), keepsOld) {
+		g.behind = errBehind
+	}
 	for _, v := range config.Volumes {
 		if why := idle[string(v.Id)]; why != "" && why != g.idle[string(v.Id)] {
 			g.m.Log.Error("a volume can't be served", "volume", config.Name+"/"+v.Name, "reason", why)
@@ -98,7 +106,7 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 		}
 	}
 	g.idle = idle
-	return errors.Join(faults...)
+	return err
 }
 
 // load tables, all at once; if one is refused each on its own, and idle has those that were.

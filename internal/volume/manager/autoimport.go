@@ -27,10 +27,11 @@ func (m *Manager) keepImporting() {
 	}
 	owed := func() bool { return m.cluster.view != nil && !m.surveyed || now().leaseForAwaited }
 	var last news
+	again := false
 	keep(m.life, m, lookEvery, now, func() error {
-		if seen := now(); owed() || seen != last || m.Machine.Changed() {
+		if seen := now(); again || owed() || seen != last || m.Machine.Changed() {
 			last = seen
-			m.autoimport(m.life)
+			again = m.autoimport(m.life)
 		}
 		if owed() {
 			return errAwaited
@@ -39,10 +40,14 @@ func (m *Manager) keepImporting() {
 	})
 }
 
-// autoimport the groups that this host had, and end what iod has of the others.
-func (m *Manager) autoimport(ctx context.Context) {
+// autoimport the groups that this host had, and end what iod has of the others. again: a disk has not answered,
+// and nothing will report that it has recovered.
+func (m *Manager) autoimport(ctx context.Context) (again bool) {
 	m.survey(ctx)
 	scan := m.set.Scan(ctx) // imports for commands do not wait for this one
+	for _, d := range scan.Devices {
+		again = again || errors.Is(d.Err, session.ErrHangs)
+	}
 	for _, f := range scan.Groups {
 		if m.lookup(f.Group.String()) != nil {
 			continue
@@ -50,7 +55,7 @@ func (m *Manager) autoimport(ctx context.Context) {
 		mine, _ := f.Autoimport(m.Host)
 		switch shared := len(f.Lock.GetCluster()) > 0; {
 		case !shared && mine:
-			m.reimport(ctx, f.Group, f.Name)
+			again = passes(m.reimport(ctx, f.Group, f.Name)) || again
 		case shared && !m.surveyed && f.Config != nil && m.had(f.Group, f.Lock) && m.awaits(f.Group.String()) == nil:
 			m.awaited = append(m.awaited, &session.SharedGroup{ID: f.Group, Lock: f.Lock, Config: f.Config.Group})
 		case !shared && f.Config != nil && !m.locks(f.Lock):
@@ -59,9 +64,10 @@ func (m *Manager) autoimport(ctx context.Context) {
 	}
 	for _, g := range slices.Clone(m.awaited) {
 		if m.cluster.view.GetLease() && m.surveyed {
-			m.reimport(ctx, g.ID, g.Config.Name)
+			_ = m.reimport(ctx, g.ID, g.Config.Name) // it stays awaited
 		}
 	}
+	return again
 }
 
 // survey the cluster's records for groups that a vold before this one had.
@@ -69,16 +75,32 @@ func (m *Manager) survey(ctx context.Context) {
 	if m.cluster.view == nil {
 		return
 	}
+	var state *iodpb.StateResponse
+	if m.iod.up {
+		state, _ = m.iod.state(ctx)
+	}
 	if groups, err := m.set.Shared(ctx); err == nil {
-		m.await(groups)
+		m.await(groups, state)
 	}
 }
 
-func (m *Manager) await(groups []*session.SharedGroup) {
+// outdated: iod serves a later table than the cluster's record knows. A clusterd that has just started gives such
+// records, and they may name a former master.
+func outdated(g *session.SharedGroup, state *iodpb.StateResponse) bool {
+	return slices.ContainsFunc(g.Config.Volumes, func(v *recordpb.Volume) bool {
+		return volumeState(state, v.Id).GetTable().GetGeneration() > g.Config.Generation
+	})
+}
+
+func (m *Manager) await(groups []*session.SharedGroup, state *iodpb.StateResponse) {
 	var awaited []*session.SharedGroup
 	for _, g := range groups {
 		switch {
-		case m.lookup(g.ID.String()) != nil || !m.had(g.ID, g.Lock):
+		case m.lookup(g.ID.String()) != nil:
+		case !m.had(g.ID, g.Lock) && outdated(g, state):
+			m.surveyed = false
+			return
+		case !m.had(g.ID, g.Lock):
 		case m.cluster.view.GetStopping():
 			m.givenUp[g.ID] = true
 		case m.surveyed && m.admin.Held() && m.awaits(g.ID.String()) == nil: // this vold is importing it
@@ -114,7 +136,7 @@ func (m *Manager) stopAwaiting(id ondisk.ID) {
 }
 
 // reimport a group, if a scan of this moment shows that it is still this host's.
-func (m *Manager) reimport(ctx context.Context, id ondisk.ID, name string) {
+func (m *Manager) reimport(ctx context.Context, id ondisk.ID, name string) error {
 	err := m.importAs(ctx, id, func(f *diskgroup.Finding) (diskgroup.ImportOptions, error) {
 		o := diskgroup.ImportOptions{
 			Cause: m.record(cause{"vold", "import at start"}), Shared: len(f.Lock.GetCluster()) > 0,
@@ -132,7 +154,7 @@ func (m *Manager) reimport(ctx context.Context, id ondisk.ID, name string) {
 		}
 		return o, nil
 	})
-	_ = m.report(err, "a disk group is left alone; holdfast dg list says more", "group", name)
+	return m.report(err, "a disk group is left alone; holdfast dg list says more", "group", name)
 }
 
 // take a shared group, unless somebody has taken it after that lock.

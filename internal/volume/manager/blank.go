@@ -25,6 +25,9 @@ func (g *group) blanking() []byte {
 // data path does it, as it alone knows whether this machine may still write. The caller has g.change, and has not yet
 // decided that the places are used.
 func (g *group) blank(ctx context.Context, next *recordpb.Group, old, v *recordpb.Volume) (err error) {
+	if g.behind != nil {
+		return g.behind
+	}
 	places := layout.Fresh(old, v)
 	if len(places) == 0 {
 		return nil

@@ -28,6 +28,8 @@ func (m *Manager) record(why cause) *recordpb.Cause {
 	}
 }
 
+var errBehind = stale("the data path still uses space that an earlier change has freed: try again")
+
 // An edit changes a copy of a group's records.
 type edit func(next *recordpb.Group) error
 
@@ -35,6 +37,7 @@ type edit func(next *recordpb.Group) error
 func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
 	defer g.m.Lock(&g.change)()
 	unaligned := g.align(ctx) // V2
+	g.m.Within(ctx, iodPatience, func() bool { return !slices.ContainsFunc(g.Config().Disks, g.unconfirmed) })
 	c, err := g.draft(f)
 	if c == nil {
 		return err
@@ -42,8 +45,11 @@ func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
 	if len(c.tables)+len(c.gone) > 0 && KindOf(unaligned) == Unavailable {
 		return unaligned
 	}
+	if g.behind != nil && c.allocates() {
+		return g.behind
+	}
 	if slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return diskByID(c.old, d.Id) == nil }) {
-		g.see(g.m.set.Scan(ctx), c.next) // iod needs the new ones open for the tables
+		g.see(ctx, g.m.set.Scan(ctx), c.next) // iod needs the new ones open for the tables
 		g.reach(ctx, c.next, iodPatience)
 	}
 	// What is not served because disks are missing, and still could not be, does not hinder a change.
@@ -90,6 +96,12 @@ type draft struct {
 	gone   [][]byte
 }
 
+// allocates: the change takes free space of some disk.
+func (c *draft) allocates() bool {
+	before, after := layout.Free(c.old), layout.Free(c.next)
+	return slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return after[d.Name] < before[d.Name] })
+}
+
 // draft a change; nil: it changes nothing, or is refused.
 func (g *group) draft(f edit) (*draft, error) {
 	if err := context.Cause(g.life); err != nil {
@@ -130,6 +142,7 @@ func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 	}
 	if err := iod.resume(ctx, c.tables, false); err != nil {
 		g.m.Log.Warn("the data path does not have the new tables yet", "group", c.next.Name, "error", err)
+		g.behind = errBehind
 		g.misaligned++
 		return nil
 	}

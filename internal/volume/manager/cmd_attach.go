@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -13,26 +14,29 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 	if q.Here {
 		return s.attachHere(ctx, q)
 	}
-	g, v, err := s.find(q.Volume)
+	g, _, err := s.find(q.Volume)
 	if err != nil {
 		return nil, err
 	}
-	if len(v.Users) > 0 {
-		return nil, refused("node %s has volume %s as a block device of its own: with --here this node can, too, if "+
-			"they agree", v.Users[0].Node, q.Volume)
-	}
-	if v.Stopped || !startable(v) {
-		return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
-	}
-	e, err := s.iod.exportDevice(ctx, v.Id, s.linkOf(g.Config(), v), q.ReadOnly)
-	if KindOf(err) == NotFound {
-		err = passing{refused("volume %s is not served yet: holdfast volume show %[1]s says why", q.Volume)}
-	}
-	if err != nil {
-		return nil, err
-	}
+	var e *iodpb.ExportState
 	_, err = s.change(ctx, q.Volume, "attach", false,
 		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			if len(v.Users) > 0 {
+				return nil, refused("node %s has volume %s as a block device of its own: with --here this node can, "+
+					"too, if "+
+					"they agree", v.Users[0].Node, q.Volume)
+			}
+			if v.Stopped || !startable(v) {
+				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
+			}
+			var err error
+			e, err = s.iod.exportDevice(ctx, v.Id, s.linkOf(g.Config(), v), q.ReadOnly)
+			if KindOf(err) == NotFound {
+				err = passing{refused("volume %s is not served yet: holdfast volume show %[1]s says why", q.Volume)}
+			}
+			if err != nil {
+				return nil, err
+			}
 			v.Attached, v.AttachedReadOnly = true, q.ReadOnly
 			return v, nil
 		})

@@ -72,6 +72,9 @@ func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsRespo
 		if tables, _ := served(g.Config); serves(state, g.Config) || len(tables) == 0 || s.cluster.view.GetLease() {
 			x := groupInfo(g.Config)
 			x.Imported, x.Shared, x.Conditions = true, true, []string{errAwaited.Error()}
+			if len(tables) > 0 && !serves(state, g.Config) {
+				x.Outage = errAwaited.Error()
+			}
 			m.Groups = append(m.Groups, x)
 		}
 	}
@@ -84,7 +87,7 @@ func (s groupService) Show(ctx context.Context, q *v1.ShowDiskGroupRequest) (*v1
 		return nil, err
 	}
 	scan := s.set.Scan(ctx)
-	g.see(scan, g.Config())
+	g.see(ctx, scan, g.Config())
 	c := g.Config()
 	m := &v1.ShowDiskGroupResponse{Group: g.info()}
 	for _, d := range s.diskInfos(scan) {

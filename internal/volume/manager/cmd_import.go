@@ -49,10 +49,13 @@ func (s groupService) obtain(ctx context.Context, q *v1.ImportDiskGroupRequest) 
 	case !c.view.Lease:
 		return nil, errNoLease
 	case requestOf(ctx).Peer: // the master has released the group, though this node may not have read that yet
+		if x := c.otherMaster(shared); x != nil && !strings.HasSuffix(byCaller(ctx, "").actor, "@"+x.Node) {
+			return nil, stale("node %s has imported disk group %s meanwhile", x.Node, shared.Config.Name)
+		}
 		return s.importFound(ctx, q, shared)
 	}
 	if master := c.otherMaster(shared); master != nil {
-		_, err := c.ship(ctx, master, &v1.SetMasterRequest{Group: q.Group, Node: c.Node()}, shipPatience)
+		_, err := c.ship(ctx, master, &v1.SetMasterRequest{Group: shared.ID.String(), Node: c.Node()}, shipPatience)
 		switch {
 		case err == nil, KindOf(err) == NotFound, s.lookup(q.Group) != nil:
 		case memberOf(c.view, master.Node) == nil:
@@ -96,6 +99,11 @@ func (s groupService) importFound(
 	o, err := s.importOptions(ctx, q, found)
 	if err != nil {
 		return nil, err
+	}
+	if shared == nil && !q.Force && !q.ClearLock && !s.cluster.host(found).Cluster.IsZero() {
+		if g, err := s.cluster.sharedGroup(ctx, found.Group.String()); err != nil || s.cluster.otherMaster(g) != nil {
+			return nil, stale("another node may have disk group %s, and has not been asked: try again", found.Name)
+		}
 	}
 	o.After = after
 	imported, err := s.set.Import(ctx, scan, found.Group.String(), o)

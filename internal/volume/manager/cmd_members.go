@@ -112,7 +112,7 @@ func (s groupService) AddDisk(ctx context.Context, q *v1.AddDiskRequest) (*v1.Ad
 
 func (m *Manager) diskInfo(ctx context.Context, g *group, name string) *v1.DiskInfo {
 	scan := m.set.Scan(ctx)
-	g.see(scan, g.Config())
+	g.see(ctx, scan, g.Config())
 	for _, d := range m.diskInfos(scan) {
 		if d.Group == g.Config().Name && d.Name == name {
 			return d
@@ -224,7 +224,7 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 		next.Disks = slices.DeleteFunc(next.Disks, func(x *recordpb.Disk) bool { return x == d })
 		return nil
 	})
-	g.see(s.set.Scan(ctx), g.Config())
+	g.see(ctx, s.set.Scan(ctx), g.Config())
 	return &v1.RemoveDiskResponse{}, err
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// SetUser: the group's master alone decides who uses a volume, and how (R 10.18).
+// SetUser: the group's master alone decides who uses a volume, and how.
 func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) (*v1.SetVolumeUserResponse, error) {
 	asked := q.GetUser()
 	u := &recordpb.User{Node: asked.GetNode(), Shared: asked.GetShared(), ReadOnly: asked.GetReadOnly()}
@@ -62,7 +62,7 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 	return &v1.SetVolumeUserResponse{}, err
 }
 
-// agree says whether two nodes may use a volume at once, as the field's activation modes do (10.18).
+// agree says whether two nodes may use a volume at once, as the field's activation modes do.
 func agree(a, b *recordpb.User) bool {
 	return a.Shared == b.Shared && (a.Shared || a.ReadOnly && b.ReadOnly) ||
 		a.Shared && a.ReadOnly || b.Shared && b.ReadOnly
@@ -112,7 +112,7 @@ func (c *cluster) tellMaster(
 			return err
 		}
 		// It lacks the volume or the group. Only the second is a reason to take the group.
-		_, err = c.ship(ctx, master, &v1.ListVolumeSetsRequest{Group: g.Config.Name}, iodPatience)
+		_, err = c.ship(ctx, master, &v1.ListVolumeSetsRequest{Group: g.ID.String()}, iodPatience)
 		if KindOf(err) != NotFound {
 			return stale("volume %s has changed meanwhile: try again", q.Volume)
 		}

@@ -29,6 +29,8 @@ type disk struct {
 	// opened is the life of iod that has it open; 0: none. opening: iod is being asked.
 	opened  uint64
 	opening bool
+	// unopened is the life of iod that has failed to open it at the last try; 0: none.
+	unopened uint64
 	// noticed: the session's failure on it has been seen.
 	noticed bool
 	suspicion
@@ -41,8 +43,11 @@ func (g *group) disk(id []byte) *disk {
 	return g.disks[string(id)]
 }
 
-// see which disks of a configuration a scan has found.
-func (g *group) see(scan *session.Scan, config *recordpb.Group) {
+// see which disks of a configuration a scan has found. A scan whose caller has gone has not waited for them.
+func (g *group) see(ctx context.Context, scan *session.Scan, config *recordpb.Group) {
+	if ctx.Err() != nil {
+		return
+	}
 	for _, r := range config.Disks {
 		d := g.disk(r.Id)
 		// A copy is not the disk: nobody knows how old it is.
@@ -68,7 +73,7 @@ func (g *group) miss(d *disk) {
 		d.missed = g.m.Now()
 		g.stirred++
 	}
-	d.path, d.hangsAt, d.opened = "", "", 0
+	d.path, d.hangsAt, d.opened, d.unopened = "", "", 0, 0
 	d.suspicion = suspicion{failed: d.failed}
 }
 
@@ -109,6 +114,11 @@ func (g *group) pending(r *recordpb.Disk) bool {
 	return d != nil && d.opening && d.path != "" && !s.Late && (s.Err == nil || s.Err == diskgroup.ErrAbsent)
 }
 
+// unconfirmed: iod has not said yet whether it can use the disk.
+func (g *group) unconfirmed(r *recordpb.Disk) bool {
+	return g.pending(r) && !g.has(r.Id) && g.disk(r.Id).unopened != g.m.iod.life
+}
+
 func (g *group) open(r *recordpb.Disk, d *disk) {
 	m := g.m
 	q := &iodpb.Disk{Id: r.Id, Path: d.path, Importer: m.Host.ID[:]}
@@ -121,6 +131,9 @@ func (g *group) open(r *recordpb.Disk, d *disk) {
 	if err == nil {
 		err = m.report(m.iod.open(g.life, q), "the data path can't use a disk", "group", g.Config().Name, "disk",
 			r.Name)
+	}
+	if d.unopened = 0; err != nil {
+		d.unopened = life
 	}
 	if err != nil || d.path != q.Path {
 		life = 0

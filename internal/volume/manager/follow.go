@@ -53,7 +53,7 @@ func (c *cluster) follow(ctx context.Context) error {
 		return err
 	}
 	if err == nil {
-		m.await(groups)
+		m.await(groups, state)
 	}
 	faults := []error{err}
 	wanted := map[string]bool{}
@@ -98,6 +98,8 @@ func (c *cluster) place(g *session.SharedGroup, state *iodpb.StateResponse) *v1.
 			m.Go(func() { own.giveWay(fmt.Errorf("%w: host %s", diskgroup.ErrTaken, g.Lock.GetHostName())) })
 		}
 	case m.awaits(g.ID.String()) != nil:
+	case outdated(g, state): // V6
+		return nil
 	default:
 		if serves(state, g.Config) {
 			m.Go(func() { _ = m.disown(m.life, g.ID, g.Config) })

@@ -31,6 +31,8 @@ type group struct {
 	refused map[string]error
 	// idle volumes by identity: why iod can't serve them, though it should.
 	idle map[string]string
+	// behind: iod may serve a former table, so free space may still be in use (V2).
+	behind error
 	// spoilers are plexes because of which iod has refused a table.
 	spoilers []*iodpb.PlexFailed
 	// aligned is the life of iod that has last got all that it could take.
@@ -51,7 +53,8 @@ func (m *Manager) add(s *session.Group, scan *session.Scan) *group {
 	g := &group{Group: s, m: m, disks: map[string]*disk{}, absences: absences{}}
 	g.inherited = m.awaits(g.ID().String()) != nil
 	g.life, g.end = context.WithCancelCause(m.life)
-	g.see(scan, g.Config())
+	g.behind = errNoIod
+	g.see(g.life, scan, g.Config())
 	m.groups = append(m.groups, g)
 	slices.SortFunc(m.groups, func(a, b *group) int { return strings.Compare(a.Config().Name, b.Config().Name) })
 	m.stopAwaiting(g.ID())

@@ -226,7 +226,7 @@ func (g *group) giveUp(ctx context.Context, state *iodpb.StateResponse) error {
 		})
 	}
 	return errors.Join(out(false, func(d *recordpb.Disk) bool {
-		return !g.sound(d) && !g.pending(d)
+		return !g.sound(d) && (!g.pending(d) || g.disk(d.Id).unopened == g.m.iod.life)
 	}), out(true, g.lost))
 }
 

@@ -69,10 +69,11 @@ func (g *group) relieve(ctx context.Context) error {
 	}
 	action := "spares take over " + strings.Join(moved, ", ")
 	err := g.edit(ctx, cause{"vold", action}, false, func(next *recordpb.Group) error {
-		changed, _ := layout.Relieve(next, g.has, due)
+		var changed *recordpb.Group
+		changed, moved = layout.Relieve(next, g.has, due)
 		return replaced(next)(changed, nil)
 	})
-	if err == nil {
+	if err == nil && len(moved) > 0 {
 		g.m.announce("volume.spare", "spare disks of group %s take over %s", g.Config().Name, strings.Join(moved, ", "))
 	}
 	return err

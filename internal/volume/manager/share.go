@@ -164,5 +164,5 @@ func (c *cluster) notShared(disk string) error {
 		return refused("node %q is no member of the cluster: holdfast volume cluster show", node)
 	}
 	return refused("node %s does not share %s: on %[1]s say holdfast disk init %[2]s, unless it is prepared, and "+
-		"holdfast disk share %[2]s", node, path)
+		"holdfast disk share %[2]s. If that is a link, write the path that holdfast disk list shows there", node, path)
 }

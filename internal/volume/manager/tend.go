@@ -71,7 +71,7 @@ func (g *group) recoverDisks(ctx context.Context) error {
 	g.checkOutage()
 	config := g.Config()
 	g.refused = g.Rescan(ctx, scan)
-	g.see(scan, config)
+	g.see(ctx, scan, config)
 	for _, d := range g.disks {
 		d.confirmed = d.path != "" && d.at <= began
 	}

@@ -84,10 +84,10 @@ func (g *Group) start(work []*diskgroup.IO) {
 func (g *Group) perform(w *diskgroup.IO) {
 	stop := g.set.o.After(g.set.o.Timeout, func() { g.machine.Overdue(w) })
 	err := g.do(w)
-	stop()
 	if err != nil || g.closed() {
 		g.closeDevice(w.Path) // what comes back at this path may be another device
 	}
+	stop()
 	delete(g.busy, w.Path)
 	g.set.works++
 	g.worked[w.Disk()] = g.set.works
