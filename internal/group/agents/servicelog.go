@@ -22,7 +22,7 @@ const (
 	// trimPause bounds the work that a chatty service causes, and how far its log overshoots.
 	trimPause = 50 * time.Millisecond
 	// startMark begins the line that separates two runs in a log.
-	startMark = "--- holdfast starts "
+	startMark = "--- Holdfast starts "
 )
 
 // makeLogDir returns the directory of the logs, to which "log" in the run directory leads as well. Where that is a
