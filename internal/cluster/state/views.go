@@ -376,26 +376,6 @@ func (a *applier) endJoin(c *pb.EndJoin) *Refused {
 	return nil
 }
 
-// Probation is how long after its last eviction a node may not join: the first
-// evictions cost nothing, each one after them doubles the wait. A link or a node that comes
-// and goes would else take its groups along each time.
-func Probation(s *pb.State, node string) time.Duration {
-	n := int(s.GetNodeStatus()[node].GetEvictions()) - freeEvictions
-	if n <= 0 {
-		return 0
-	}
-	return min(time.Second<<min(n-1, 10), maxProbation)
-}
-
-// SteadyAfter so long as a member a node's evictions are forgotten.
-const SteadyAfter = 5 * time.Minute
-
-const (
-	freeEvictions = 3
-	// maxProbation is short, since the node may have the only complete copy of a volume, and a service waits with it.
-	maxProbation = 8 * time.Second
-)
-
 func (a *applier) steady(c *pb.Steady) *Refused {
 	m := MemberOf(a.s, c.GetNode())
 	if m == nil || m.GetRaftId() != c.GetRaftId() {
