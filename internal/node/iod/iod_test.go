@@ -422,7 +422,7 @@ func TestBlockDevice(t *testing.T) {
 	if err := writer.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for range 4 {
+	for round := range 4 {
 		before := do(b, b.State, &iodpb.StateRequest{}).Volumes[0].Counters.Writes
 		for do(b, b.State, &iodpb.StateRequest{}).Volumes[0].Counters.Writes < before+200 {
 			time.Sleep(time.Millisecond)
@@ -448,8 +448,11 @@ func TestBlockDevice(t *testing.T) {
 		if exports := do(b, b.State, &iodpb.StateRequest{}).Volumes[0].Exports; len(exports) != 1 || exports[0].Address != link {
 			t.Fatalf("after the death of iod the volume is presented as %v", exports)
 		}
+		if round == 0 { // fio catches up after each pause, and may have finished by the last one
+			q := &iodpb.UnexportRequest{Volume: volumeID, Name: link}
+			fails(b, b.Unexport, q, connect.CodeFailedPrecondition, "fio")
+		}
 	}
-	fails(b, b.Unexport, &iodpb.UnexportRequest{Volume: volumeID, Name: link}, connect.CodeFailedPrecondition, "fio")
 	if err := writer.Wait(); err != nil {
 		t.Fatalf("fio: %v\n%s", err, out.String())
 	}
