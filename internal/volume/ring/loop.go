@@ -48,6 +48,8 @@ type Loop struct {
 	ended  chan struct{}
 
 	conditions []string
+	// relieved: the machine has extra threads, until no disk hangs.
+	relieved bool
 }
 
 // A machine carries out system calls while the loop goes on.

@@ -23,7 +23,8 @@ func (l *Loop) watchDisks() {
 
 // look for requests whose time has come, and for disks that keep others from being served.
 func (l *Loop) look() {
-	more, hangs := false, false
+	more, several := false, false
+	var slow *Disk
 	l.machine.each(func(o *op) {
 		if !o.ofDisk {
 			return
@@ -34,7 +35,7 @@ func (l *Loop) look() {
 		if l.Now()-t.begun < lookEvery {
 			return
 		}
-		hangs = true
+		several, slow = several || slow != nil && slow != d, d
 		if t.r != nil && d.flushing != t && d.due(t.r) && l.machine.giveUp(o) {
 			r := t.r
 			t.r = nil
@@ -50,7 +51,10 @@ func (l *Loop) look() {
 			d.late = t.giveBackDue(d.late)
 		}
 	})
-	l.machine.relieve(hangs)
+	// Relief starts threads, which need memory. When memory is short that can wait for this loop, so it is risked only
+	// when one disk may be holding up another.
+	l.relieved = several || l.relieved && slow != nil
+	l.machine.relieve(l.relieved)
 	if more {
 		l.Set(&l.looking, l.Now()+lookEvery)
 	}
