@@ -559,7 +559,7 @@ func (w *watcher) forgive(from, to time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.overlaps = slices.DeleteFunc(w.overlaps, func(o string) bool {
-		at, _, _ := strings.Cut(o, ":")
+		at, _, _ := strings.Cut(strings.TrimPrefix(o, "UNSAFE: at "), " ")
 		d, err := time.ParseDuration(at)
 		return err == nil && d >= from && d <= to+20*time.Millisecond
 	})
