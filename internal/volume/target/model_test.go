@@ -37,6 +37,8 @@ type version struct {
 	media bool
 	// doomed: the disk has forgotten things while it was on its way.
 	doomed bool
+	// onlyRead: a read has made it certain, and no write since the last flush.
+	onlyRead bool
 }
 
 func newModel(blocks int) *model {
@@ -140,7 +142,7 @@ func (m *model) forget() (owed bool) {
 			case slices.ContainsFunc(h, func(w version) bool { return m.durable(w) && w.begun > v.ended }):
 				continue
 			default:
-				owed = owed || v.ok && !v.fua && v.ended > m.answer
+				owed = owed || v.ok && !v.fua && !v.onlyRead && v.ended > m.answer
 				v.ended, v.ok, v.fua, v.media = now, false, false, true
 			}
 			next = append(next, v)
@@ -217,6 +219,7 @@ func (m *model) see(i, begun, now int, value uint64) error {
 	media := !slices.ContainsFunc(h, func(v version) bool { return !v.media })
 	// A write that has failed is not durable because it was to be.
 	seen.fua = media || m.durable(h[j])
+	seen.onlyRead = seen.onlyRead || !seen.ok || seen.ended <= m.answer
 	seen.begun, seen.ended, seen.ok = now, now, true
 	if media {
 		m.blocks[i] = history{seen}
