@@ -63,6 +63,8 @@ type Options struct {
 	Keeper *keeper.Client
 	// Driver to use. Unspecified: nbd where the kernel has it.
 	Driver keeperpb.Driver
+	// Memory that the requests of all FUSE devices share, in bytes. It is at least what one device needs.
+	Memory int
 	// Helper is the command line of [Helper]. Empty: this program's own.
 	Helper []string
 	Log    *slog.Logger
@@ -281,10 +283,11 @@ func (d *Device) serveFUSE(begin func(block.Loop) (*fuse.Session, error)) error 
 	var err error
 	cerr := loop.Call(func() {
 		if d.manager.pool == nil {
-			if err = loop.Reserve(fuse.PoolMemory); err != nil {
+			pool := &fuse.Pool{Limit: max(d.manager.o.Memory, 4*fuse.MaxWrite)}
+			if err = loop.Reserve(pool.Limit + fuse.MaxWrite); err != nil {
 				return
 			}
-			d.manager.pool = fuse.NewPool()
+			d.manager.pool = pool
 		}
 		if d.session, err = begin(loop); err != nil {
 			return

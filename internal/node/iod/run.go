@@ -86,7 +86,9 @@ func Run(ctx context.Context, o Options) error {
 		return fmt.Errorf("iod: %w", err)
 	}
 	defer keeping.Close()
-	devices, err := attach.New(attach.Options{RunDir: o.RunDir, Loop: loop, Keeper: keeping, Log: o.Log})
+	devices, err := attach.New(attach.Options{
+		RunDir: o.RunDir, Loop: loop, Keeper: keeping, Memory: memory.requests / 4, Log: o.Log,
+	})
 	if err != nil {
 		loop.Close()
 		return fmt.Errorf("iod: %w", err)
