@@ -38,7 +38,11 @@ func told(t *testing.T, path string) (numbers []int) {
 // A notifier of three real nodes goes on through an orderly change of the leader
 // without a gap and without telling anything twice, and through a crash without a gap.
 func TestNotifierThroughChangesOfTheLeader(t *testing.T) {
-	ms := cluster(t, []*v1.Group{service("n1", "n2", "n3")}, "n1", "n2", "n3")
+	// Freezing this group makes the events. A node on which a frozen group runs would refuse to stop.
+	idle := service("n1", "n2", "n3")
+	idle.Name, idle.AutoStartList, idle.Resources[0].Name = "idle", nil, "unused"
+	idle.Resources[0].Attributes["Arguments"] = "86401"
+	ms := cluster(t, []*v1.Group{service("n1", "n2", "n3"), idle}, "n1", "n2", "n3")
 	for _, m := range ms {
 		m.start()
 	}
@@ -67,8 +71,8 @@ func TestNotifierThroughChangesOfTheLeader(t *testing.T) {
 				case <-done:
 					return
 				case <-often.C:
-					_, _ = groups.Freeze(t.Context(), connect.NewRequest(&v1.FreezeGroupRequest{Group: "web"}))
-					_, _ = groups.Unfreeze(t.Context(), connect.NewRequest(&v1.UnfreezeGroupRequest{Group: "web"}))
+					_, _ = groups.Freeze(t.Context(), connect.NewRequest(&v1.FreezeGroupRequest{Group: "idle"}))
+					_, _ = groups.Unfreeze(t.Context(), connect.NewRequest(&v1.UnfreezeGroupRequest{Group: "idle"}))
 				}
 			}
 		}()
