@@ -96,7 +96,7 @@ type draft struct {
 	gone   [][]byte
 }
 
-// allocates: the change takes free space of some disk.
+// allocates: the change leaves some disk with less free space than it has.
 func (c *draft) allocates() bool {
 	before, after := layout.Free(c.old), layout.Free(c.next)
 	return slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return after[d.Name] < before[d.Name] })

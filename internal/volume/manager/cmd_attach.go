@@ -23,8 +23,7 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			if len(v.Users) > 0 {
 				return nil, refused("node %s has volume %s as a block device of its own: with --here this node can, "+
-					"too, if "+
-					"they agree", v.Users[0].Node, q.Volume)
+					"too, if they agree", v.Users[0].Node, q.Volume)
 			}
 			if v.Stopped || !startable(v) {
 				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
