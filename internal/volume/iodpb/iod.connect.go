@@ -60,6 +60,8 @@ const (
 	IodServiceUnexportProcedure = "/holdfast.iod.v1.IodService/Unexport"
 	// IodServiceScrubProcedure is the fully-qualified name of the IodService's Scrub RPC.
 	IodServiceScrubProcedure = "/holdfast.iod.v1.IodService/Scrub"
+	// IodServiceChangesProcedure is the fully-qualified name of the IodService's Changes RPC.
+	IodServiceChangesProcedure = "/holdfast.iod.v1.IodService/Changes"
 	// IodServiceTraceProcedure is the fully-qualified name of the IodService's Trace RPC.
 	IodServiceTraceProcedure = "/holdfast.iod.v1.IodService/Trace"
 )
@@ -93,6 +95,8 @@ type IodServiceClient interface {
 	Unexport(context.Context, *connect.Request[UnexportRequest]) (*connect.Response[UnexportResponse], error)
 	// Scrub compares a mirror's plexes with its checksums and each other, and repairs.
 	Scrub(context.Context, *connect.Request[ScrubRequest]) (*connect.Response[ScrubResponse], error)
+	// Changes returns the ranges of a volume that have changed since a moment.
+	Changes(context.Context, *connect.Request[ChangesRequest]) (*connect.Response[ChangesResponse], error)
 	// Trace returns the last requests.
 	Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error)
 }
@@ -187,6 +191,13 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 			connect.WithSchema(iodServiceMethods.ByName("Scrub")),
 			connect.WithClientOptions(opts...),
 		),
+		changes: connect.NewClient[ChangesRequest, ChangesResponse](
+			httpClient,
+			baseURL+IodServiceChangesProcedure,
+			connect.WithSchema(iodServiceMethods.ByName("Changes")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		trace: connect.NewClient[TraceRequest, TraceResponse](
 			httpClient,
 			baseURL+IodServiceTraceProcedure,
@@ -212,6 +223,7 @@ type iodServiceClient struct {
 	export     *connect.Client[ExportRequest, ExportResponse]
 	unexport   *connect.Client[UnexportRequest, UnexportResponse]
 	scrub      *connect.Client[ScrubRequest, ScrubResponse]
+	changes    *connect.Client[ChangesRequest, ChangesResponse]
 	trace      *connect.Client[TraceRequest, TraceResponse]
 }
 
@@ -280,6 +292,11 @@ func (c *iodServiceClient) Scrub(ctx context.Context, req *connect.Request[Scrub
 	return c.scrub.CallUnary(ctx, req)
 }
 
+// Changes calls holdfast.iod.v1.IodService.Changes.
+func (c *iodServiceClient) Changes(ctx context.Context, req *connect.Request[ChangesRequest]) (*connect.Response[ChangesResponse], error) {
+	return c.changes.CallUnary(ctx, req)
+}
+
 // Trace calls holdfast.iod.v1.IodService.Trace.
 func (c *iodServiceClient) Trace(ctx context.Context, req *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error) {
 	return c.trace.CallUnary(ctx, req)
@@ -314,6 +331,8 @@ type IodServiceHandler interface {
 	Unexport(context.Context, *connect.Request[UnexportRequest]) (*connect.Response[UnexportResponse], error)
 	// Scrub compares a mirror's plexes with its checksums and each other, and repairs.
 	Scrub(context.Context, *connect.Request[ScrubRequest]) (*connect.Response[ScrubResponse], error)
+	// Changes returns the ranges of a volume that have changed since a moment.
+	Changes(context.Context, *connect.Request[ChangesRequest]) (*connect.Response[ChangesResponse], error)
 	// Trace returns the last requests.
 	Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error)
 }
@@ -404,6 +423,13 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 		connect.WithSchema(iodServiceMethods.ByName("Scrub")),
 		connect.WithHandlerOptions(opts...),
 	)
+	iodServiceChangesHandler := connect.NewUnaryHandler(
+		IodServiceChangesProcedure,
+		svc.Changes,
+		connect.WithSchema(iodServiceMethods.ByName("Changes")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	iodServiceTraceHandler := connect.NewUnaryHandler(
 		IodServiceTraceProcedure,
 		svc.Trace,
@@ -439,6 +465,8 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 			iodServiceUnexportHandler.ServeHTTP(w, r)
 		case IodServiceScrubProcedure:
 			iodServiceScrubHandler.ServeHTTP(w, r)
+		case IodServiceChangesProcedure:
+			iodServiceChangesHandler.ServeHTTP(w, r)
 		case IodServiceTraceProcedure:
 			iodServiceTraceHandler.ServeHTTP(w, r)
 		default:
@@ -500,6 +528,10 @@ func (UnimplementedIodServiceHandler) Unexport(context.Context, *connect.Request
 
 func (UnimplementedIodServiceHandler) Scrub(context.Context, *connect.Request[ScrubRequest]) (*connect.Response[ScrubResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Scrub is not implemented"))
+}
+
+func (UnimplementedIodServiceHandler) Changes(context.Context, *connect.Request[ChangesRequest]) (*connect.Response[ChangesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Changes is not implemented"))
 }
 
 func (UnimplementedIodServiceHandler) Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error) {

@@ -743,7 +743,9 @@ type PrepareRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tables []*tablepb.Table       `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
 	// Milliseconds. 0: 2,000.
-	HoldLimit     uint32 `protobuf:"varint,2,opt,name=hold_limit,json=holdLimit,proto3" json:"hold_limit,omitempty"`
+	HoldLimit uint32 `protobuf:"varint,2,opt,name=hold_limit,json=holdLimit,proto3" json:"hold_limit,omitempty"`
+	// Moments of these tables that are taken now, all at one instant. Their volumes have logs already.
+	Moments       []uint64 `protobuf:"fixed64,40,rep,packed,name=moments,proto3" json:"moments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -790,6 +792,13 @@ func (x *PrepareRequest) GetHoldLimit() uint32 {
 		return x.HoldLimit
 	}
 	return 0
+}
+
+func (x *PrepareRequest) GetMoments() []uint64 {
+	if x != nil {
+		return x.Moments
+	}
+	return nil
 }
 
 type PrepareResponse struct {
@@ -1106,10 +1115,12 @@ type VolumeState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Table *tablepb.Table         `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
 	// Held since, milliseconds; 0: not held.
-	Held          int64          `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`
-	Counters      *Counters      `protobuf:"bytes,3,opt,name=counters,proto3" json:"counters,omitempty"`
-	Mirrors       []*MirrorState `protobuf:"bytes,4,rep,name=mirrors,proto3" json:"mirrors,omitempty"`
-	Exports       []*ExportState `protobuf:"bytes,5,rep,name=exports,proto3" json:"exports,omitempty"`
+	Held          int64           `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`
+	Counters      *Counters       `protobuf:"bytes,3,opt,name=counters,proto3" json:"counters,omitempty"`
+	Mirrors       []*MirrorState  `protobuf:"bytes,4,rep,name=mirrors,proto3" json:"mirrors,omitempty"`
+	Exports       []*ExportState  `protobuf:"bytes,5,rep,name=exports,proto3" json:"exports,omitempty"`
+	Snapshots     *SnapshotsState `protobuf:"bytes,40,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
+	Cache         *CacheState     `protobuf:"bytes,41,opt,name=cache,proto3" json:"cache,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1175,6 +1186,20 @@ func (x *VolumeState) GetMirrors() []*MirrorState {
 func (x *VolumeState) GetExports() []*ExportState {
 	if x != nil {
 		return x.Exports
+	}
+	return nil
+}
+
+func (x *VolumeState) GetSnapshots() *SnapshotsState {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
+func (x *VolumeState) GetCache() *CacheState {
+	if x != nil {
+		return x.Cache
 	}
 	return nil
 }
@@ -1627,6 +1652,553 @@ func (x *ScrubState) GetRate() int64 {
 	return 0
 }
 
+type SnapshotsState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The log has been read. Until then only error is set.
+	Ready bool `protobuf:"varint,1,opt,name=ready,proto3" json:"ready,omitempty"`
+	// Nothing needs the log: a table may leave it out.
+	Idle bool `protobuf:"varint,2,opt,name=idle,proto3" json:"idle,omitempty"`
+	// Bytes that only the log has.
+	Logged int64 `protobuf:"varint,3,opt,name=logged,proto3" json:"logged,omitempty"`
+	// Why the log can't be read or emptied now.
+	Error         string         `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Moments       []*MomentState `protobuf:"bytes,5,rep,name=moments,proto3" json:"moments,omitempty"`
+	Fill          *FillState     `protobuf:"bytes,6,opt,name=fill,proto3" json:"fill,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotsState) Reset() {
+	*x = SnapshotsState{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotsState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotsState) ProtoMessage() {}
+
+func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotsState.ProtoReflect.Descriptor instead.
+func (*SnapshotsState) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *SnapshotsState) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *SnapshotsState) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
+}
+
+func (x *SnapshotsState) GetLogged() int64 {
+	if x != nil {
+		return x.Logged
+	}
+	return 0
+}
+
+func (x *SnapshotsState) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *SnapshotsState) GetMoments() []*MomentState {
+	if x != nil {
+		return x.Moments
+	}
+	return nil
+}
+
+func (x *SnapshotsState) GetFill() *FillState {
+	if x != nil {
+		return x.Fill
+	}
+	return nil
+}
+
+type MomentState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Why its content is lost. Empty: it is not.
+	Broken string `protobuf:"bytes,2,opt,name=broken,proto3" json:"broken,omitempty"`
+	// Bytes of the regions that have changed since.
+	Changed int64 `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"`
+	// Bytes in the cache: saved for it (older moments may share them), and written to its view.
+	Saved         int64 `protobuf:"varint,4,opt,name=saved,proto3" json:"saved,omitempty"`
+	Written       int64 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MomentState) Reset() {
+	*x = MomentState{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MomentState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MomentState) ProtoMessage() {}
+
+func (x *MomentState) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MomentState.ProtoReflect.Descriptor instead.
+func (*MomentState) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *MomentState) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *MomentState) GetBroken() string {
+	if x != nil {
+		return x.Broken
+	}
+	return ""
+}
+
+func (x *MomentState) GetChanged() int64 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
+func (x *MomentState) GetSaved() int64 {
+	if x != nil {
+		return x.Saved
+	}
+	return 0
+}
+
+func (x *MomentState) GetWritten() int64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
+type FillState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Bytes.
+	Left  int64 `protobuf:"varint,2,opt,name=left,proto3" json:"left,omitempty"`
+	Total int64 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	// All is copied and durable.
+	Done bool `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
+	// Why it does not go on now.
+	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FillState) Reset() {
+	*x = FillState{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FillState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FillState) ProtoMessage() {}
+
+func (x *FillState) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FillState.ProtoReflect.Descriptor instead.
+func (*FillState) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *FillState) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *FillState) GetLeft() int64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *FillState) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *FillState) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *FillState) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+type CacheState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It has been read. Until then only error is set.
+	Ready bool `protobuf:"varint,1,opt,name=ready,proto3" json:"ready,omitempty"`
+	// Bytes.
+	Size int64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Used int64 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
+	// Blocks wait for it to grow.
+	Full          bool   `protobuf:"varint,4,opt,name=full,proto3" json:"full,omitempty"`
+	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CacheState) Reset() {
+	*x = CacheState{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CacheState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CacheState) ProtoMessage() {}
+
+func (x *CacheState) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CacheState.ProtoReflect.Descriptor instead.
+func (*CacheState) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *CacheState) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *CacheState) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *CacheState) GetUsed() int64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *CacheState) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+func (x *CacheState) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+type SnapshotsChanged struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotsChanged) Reset() {
+	*x = SnapshotsChanged{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotsChanged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotsChanged) ProtoMessage() {}
+
+func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotsChanged.ProtoReflect.Descriptor instead.
+func (*SnapshotsChanged) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
+}
+
+type ChangesRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume []byte                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// A moment of the volume. 0, of a view: what was written to it.
+	Since uint64 `protobuf:"fixed64,2,opt,name=since,proto3" json:"since,omitempty"`
+	// A later moment, at whose length the answer ends. Changes after it may be included. 0: now.
+	Until uint64 `protobuf:"fixed64,3,opt,name=until,proto3" json:"until,omitempty"`
+	// Byte to begin at.
+	Offset        int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesRequest) Reset() {
+	*x = ChangesRequest{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesRequest) ProtoMessage() {}
+
+func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
+func (*ChangesRequest) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ChangesRequest) GetVolume() []byte {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *ChangesRequest) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *ChangesRequest) GetUntil() uint64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *ChangesRequest) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+type ChangesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In order.
+	Ranges []*Range `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	// Offset to ask for next. 0: these are the last.
+	Next int64 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
+	// Bytes that the map tells apart.
+	Region        int64 `protobuf:"varint,3,opt,name=region,proto3" json:"region,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesResponse) Reset() {
+	*x = ChangesResponse{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesResponse) ProtoMessage() {}
+
+func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
+func (*ChangesResponse) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ChangesResponse) GetRanges() []*Range {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *ChangesResponse) GetNext() int64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *ChangesResponse) GetRegion() int64 {
+	if x != nil {
+		return x.Region
+	}
+	return 0
+}
+
+type Range struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Offset        int64                  `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length        int64                  `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Range) Reset() {
+	*x = Range{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Range) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Range) ProtoMessage() {}
+
+func (x *Range) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Range.ProtoReflect.Descriptor instead.
+func (*Range) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Range) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Range) GetLength() int64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
 type WatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1635,7 +2207,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +2219,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +2232,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
 }
 
 // Event is something that only vold can end, or wants to know. Those that wait are told again to each watcher.
@@ -1675,6 +2247,7 @@ type Event struct {
 	//	*Event_Current
 	//	*Event_MapFailed
 	//	*Event_PlexSlow
+	//	*Event_SnapshotsChanged
 	Kind isEvent_Kind `protobuf_oneof:"kind"`
 	// Identity of the volume.
 	Volume        []byte `protobuf:"bytes,14,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -1684,7 +2257,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +2269,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +2282,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{28}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Event) GetKind() isEvent_Kind {
@@ -1782,6 +2355,15 @@ func (x *Event) GetPlexSlow() *PlexSlow {
 	return nil
 }
 
+func (x *Event) GetSnapshotsChanged() *SnapshotsChanged {
+	if x != nil {
+		if x, ok := x.Kind.(*Event_SnapshotsChanged); ok {
+			return x.SnapshotsChanged
+		}
+	}
+	return nil
+}
+
 func (x *Event) GetVolume() []byte {
 	if x != nil {
 		return x.Volume
@@ -1827,6 +2409,11 @@ type Event_PlexSlow struct {
 	PlexSlow *PlexSlow `protobuf:"bytes,7,opt,name=plex_slow,json=plexSlow,proto3,oneof"`
 }
 
+type Event_SnapshotsChanged struct {
+	// A snapshot has broken, a fill has ended, a log is idle or a cache is filling up: State says which.
+	SnapshotsChanged *SnapshotsChanged `protobuf:"bytes,40,opt,name=snapshots_changed,json=snapshotsChanged,proto3,oneof"`
+}
+
 func (*Event_PlexFailed) isEvent_Kind() {}
 
 func (*Event_PlexReady) isEvent_Kind() {}
@@ -1841,6 +2428,8 @@ func (*Event_MapFailed) isEvent_Kind() {}
 
 func (*Event_PlexSlow) isEvent_Kind() {}
 
+func (*Event_SnapshotsChanged) isEvent_Kind() {}
+
 type PlexFailed struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Mirror []byte                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
@@ -1854,7 +2443,7 @@ type PlexFailed struct {
 
 func (x *PlexFailed) Reset() {
 	*x = PlexFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +2455,7 @@ func (x *PlexFailed) String() string {
 func (*PlexFailed) ProtoMessage() {}
 
 func (x *PlexFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +2468,7 @@ func (x *PlexFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexFailed.ProtoReflect.Descriptor instead.
 func (*PlexFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PlexFailed) GetMirror() []byte {
@@ -1922,7 +2511,7 @@ type MapFailed struct {
 
 func (x *MapFailed) Reset() {
 	*x = MapFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2523,7 @@ func (x *MapFailed) String() string {
 func (*MapFailed) ProtoMessage() {}
 
 func (x *MapFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2536,7 @@ func (x *MapFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapFailed.ProtoReflect.Descriptor instead.
 func (*MapFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MapFailed) GetMirror() []byte {
@@ -1981,7 +2570,7 @@ type PlexReady struct {
 
 func (x *PlexReady) Reset() {
 	*x = PlexReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2582,7 @@ func (x *PlexReady) String() string {
 func (*PlexReady) ProtoMessage() {}
 
 func (x *PlexReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2595,7 @@ func (x *PlexReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexReady.ProtoReflect.Descriptor instead.
 func (*PlexReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PlexReady) GetMirror() []byte {
@@ -2033,7 +2622,7 @@ type DiskFailed struct {
 
 func (x *DiskFailed) Reset() {
 	*x = DiskFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2634,7 @@ func (x *DiskFailed) String() string {
 func (*DiskFailed) ProtoMessage() {}
 
 func (x *DiskFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2647,7 @@ func (x *DiskFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFailed.ProtoReflect.Descriptor instead.
 func (*DiskFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DiskFailed) GetDisk() []byte {
@@ -2087,7 +2676,7 @@ type Healed struct {
 
 func (x *Healed) Reset() {
 	*x = Healed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2688,7 @@ func (x *Healed) String() string {
 func (*Healed) ProtoMessage() {}
 
 func (x *Healed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2701,7 @@ func (x *Healed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Healed.ProtoReflect.Descriptor instead.
 func (*Healed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Healed) GetMirror() []byte {
@@ -2156,7 +2745,7 @@ type PlexSlow struct {
 
 func (x *PlexSlow) Reset() {
 	*x = PlexSlow{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2757,7 @@ func (x *PlexSlow) String() string {
 func (*PlexSlow) ProtoMessage() {}
 
 func (x *PlexSlow) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2770,7 @@ func (x *PlexSlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexSlow.ProtoReflect.Descriptor instead.
 func (*PlexSlow) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PlexSlow) GetMirror() []byte {
@@ -2220,7 +2809,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2232,7 +2821,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2245,7 +2834,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
 }
 
 type ExportRequest struct {
@@ -2265,7 +2854,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2866,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2879,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ExportRequest) GetVolume() []byte {
@@ -2391,7 +2980,7 @@ type Lending struct {
 
 func (x *Lending) Reset() {
 	*x = Lending{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2992,7 @@ func (x *Lending) String() string {
 func (*Lending) ProtoMessage() {}
 
 func (x *Lending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +3005,7 @@ func (x *Lending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lending.ProtoReflect.Descriptor instead.
 func (*Lending) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Lending) GetEpoch() uint64 {
@@ -2450,7 +3039,7 @@ type NBDSocket struct {
 
 func (x *NBDSocket) Reset() {
 	*x = NBDSocket{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2462,7 +3051,7 @@ func (x *NBDSocket) String() string {
 func (*NBDSocket) ProtoMessage() {}
 
 func (x *NBDSocket) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2475,7 +3064,7 @@ func (x *NBDSocket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDSocket.ProtoReflect.Descriptor instead.
 func (*NBDSocket) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NBDSocket) GetPath() string {
@@ -2500,7 +3089,7 @@ type NBDListener struct {
 
 func (x *NBDListener) Reset() {
 	*x = NBDListener{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +3101,7 @@ func (x *NBDListener) String() string {
 func (*NBDListener) ProtoMessage() {}
 
 func (x *NBDListener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +3114,7 @@ func (x *NBDListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDListener.ProtoReflect.Descriptor instead.
 func (*NBDListener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NBDListener) GetAddress() string {
@@ -2567,7 +3156,7 @@ type BlockDevice struct {
 
 func (x *BlockDevice) Reset() {
 	*x = BlockDevice{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2579,7 +3168,7 @@ func (x *BlockDevice) String() string {
 func (*BlockDevice) ProtoMessage() {}
 
 func (x *BlockDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2592,7 +3181,7 @@ func (x *BlockDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockDevice.ProtoReflect.Descriptor instead.
 func (*BlockDevice) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *BlockDevice) GetLink() string {
@@ -2611,7 +3200,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +3212,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +3225,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExportResponse) GetExport() *ExportState {
@@ -2662,7 +3251,7 @@ type ExportState struct {
 
 func (x *ExportState) Reset() {
 	*x = ExportState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +3263,7 @@ func (x *ExportState) String() string {
 func (*ExportState) ProtoMessage() {}
 
 func (x *ExportState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +3276,7 @@ func (x *ExportState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
 func (*ExportState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExportState) GetName() string {
@@ -2737,7 +3326,7 @@ type UnexportRequest struct {
 
 func (x *UnexportRequest) Reset() {
 	*x = UnexportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2749,7 +3338,7 @@ func (x *UnexportRequest) String() string {
 func (*UnexportRequest) ProtoMessage() {}
 
 func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2762,7 +3351,7 @@ func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportRequest.ProtoReflect.Descriptor instead.
 func (*UnexportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *UnexportRequest) GetVolume() []byte {
@@ -2794,7 +3383,7 @@ type UnexportResponse struct {
 
 func (x *UnexportResponse) Reset() {
 	*x = UnexportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +3395,7 @@ func (x *UnexportResponse) String() string {
 func (*UnexportResponse) ProtoMessage() {}
 
 func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +3408,7 @@ func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportResponse.ProtoReflect.Descriptor instead.
 func (*UnexportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
 }
 
 type ScrubRequest struct {
@@ -2835,7 +3424,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +3436,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +3449,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ScrubRequest) GetVolume() []byte {
@@ -2892,7 +3481,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2904,7 +3493,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2917,7 +3506,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
 }
 
 type TraceRequest struct {
@@ -2931,7 +3520,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +3532,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3545,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TraceRequest) GetVolume() []byte {
@@ -2982,7 +3571,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2994,7 +3583,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3007,7 +3596,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TraceResponse) GetRecords() []*TraceRecord {
@@ -3034,7 +3623,7 @@ type TraceRecord struct {
 
 func (x *TraceRecord) Reset() {
 	*x = TraceRecord{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3046,7 +3635,7 @@ func (x *TraceRecord) String() string {
 func (*TraceRecord) ProtoMessage() {}
 
 func (x *TraceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3059,7 +3648,7 @@ func (x *TraceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRecord.ProtoReflect.Descriptor instead.
 func (*TraceRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TraceRecord) GetAt() int64 {
@@ -3159,11 +3748,12 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x12CloseDisksResponse\"%\n" +
 	"\rRevokeRequest\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\fR\x05disks\"\x10\n" +
-	"\x0eRevokeResponse\"a\n" +
+	"\x0eRevokeResponse\"{\n" +
 	"\x0ePrepareRequest\x120\n" +
 	"\x06tables\x18\x01 \x03(\v2\x18.holdfast.table.v1.TableR\x06tables\x12\x1d\n" +
 	"\n" +
-	"hold_limit\x18\x02 \x01(\rR\tholdLimit\"\x11\n" +
+	"hold_limit\x18\x02 \x01(\rR\tholdLimit\x12\x18\n" +
+	"\amoments\x18( \x03(\x06R\amoments\"\x11\n" +
 	"\x0fPrepareResponse\"?\n" +
 	"\rResumeRequest\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\fR\avolumes\x12\x14\n" +
@@ -3177,13 +3767,15 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\rStateResponse\x120\n" +
 	"\x05disks\x18\x01 \x03(\v2\x1a.holdfast.iod.v1.DiskStateR\x05disks\x126\n" +
 	"\avolumes\x18\x02 \x03(\v2\x1c.holdfast.iod.v1.VolumeStateR\avolumes\x12\x12\n" +
-	"\x04left\x18\x03 \x03(\fR\x04left\"\xf8\x01\n" +
+	"\x04left\x18\x03 \x03(\fR\x04left\"\xea\x02\n" +
 	"\vVolumeState\x12.\n" +
 	"\x05table\x18\x01 \x01(\v2\x18.holdfast.table.v1.TableR\x05table\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\x125\n" +
 	"\bcounters\x18\x03 \x01(\v2\x19.holdfast.iod.v1.CountersR\bcounters\x126\n" +
 	"\amirrors\x18\x04 \x03(\v2\x1c.holdfast.iod.v1.MirrorStateR\amirrors\x126\n" +
-	"\aexports\x18\x05 \x03(\v2\x1c.holdfast.iod.v1.ExportStateR\aexports\"\x9b\x02\n" +
+	"\aexports\x18\x05 \x03(\v2\x1c.holdfast.iod.v1.ExportStateR\aexports\x12=\n" +
+	"\tsnapshots\x18( \x01(\v2\x1f.holdfast.iod.v1.SnapshotsStateR\tsnapshots\x121\n" +
+	"\x05cache\x18) \x01(\v2\x1b.holdfast.iod.v1.CacheStateR\x05cache\"\x9b\x02\n" +
 	"\bCounters\x12\x14\n" +
 	"\x05reads\x18\x01 \x01(\x03R\x05reads\x12\x1d\n" +
 	"\n" +
@@ -3229,8 +3821,47 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\n" +
 	"mismatches\x18\x04 \x01(\x03R\n" +
 	"mismatches\x12\x12\n" +
-	"\x04rate\x18\x05 \x01(\x03R\x04rate\"\x0e\n" +
-	"\fWatchRequest\"\xc4\x03\n" +
+	"\x04rate\x18\x05 \x01(\x03R\x04rate\"\xd0\x01\n" +
+	"\x0eSnapshotsState\x12\x14\n" +
+	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x12\n" +
+	"\x04idle\x18\x02 \x01(\bR\x04idle\x12\x16\n" +
+	"\x06logged\x18\x03 \x01(\x03R\x06logged\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x126\n" +
+	"\amoments\x18\x05 \x03(\v2\x1c.holdfast.iod.v1.MomentStateR\amoments\x12.\n" +
+	"\x04fill\x18\x06 \x01(\v2\x1a.holdfast.iod.v1.FillStateR\x04fill\"\x7f\n" +
+	"\vMomentState\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
+	"\x06broken\x18\x02 \x01(\tR\x06broken\x12\x18\n" +
+	"\achanged\x18\x03 \x01(\x03R\achanged\x12\x14\n" +
+	"\x05saved\x18\x04 \x01(\x03R\x05saved\x12\x18\n" +
+	"\awritten\x18\x05 \x01(\x03R\awritten\"o\n" +
+	"\tFillState\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
+	"\x04left\x18\x02 \x01(\x03R\x04left\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\x03R\x05total\x12\x12\n" +
+	"\x04done\x18\x04 \x01(\bR\x04done\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"t\n" +
+	"\n" +
+	"CacheState\x12\x14\n" +
+	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x12\n" +
+	"\x04used\x18\x03 \x01(\x03R\x04used\x12\x12\n" +
+	"\x04full\x18\x04 \x01(\bR\x04full\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"\x12\n" +
+	"\x10SnapshotsChanged\"l\n" +
+	"\x0eChangesRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x14\n" +
+	"\x05since\x18\x02 \x01(\x06R\x05since\x12\x14\n" +
+	"\x05until\x18\x03 \x01(\x06R\x05until\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\x03R\x06offset\"m\n" +
+	"\x0fChangesResponse\x12.\n" +
+	"\x06ranges\x18\x01 \x03(\v2\x16.holdfast.iod.v1.RangeR\x06ranges\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\x03R\x04next\x12\x16\n" +
+	"\x06region\x18\x03 \x01(\x03R\x06region\"7\n" +
+	"\x05Range\x12\x16\n" +
+	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x16\n" +
+	"\x06length\x18\x02 \x01(\x03R\x06length\"\x0e\n" +
+	"\fWatchRequest\"\x96\x04\n" +
 	"\x05Event\x12>\n" +
 	"\vplex_failed\x18\x01 \x01(\v2\x1b.holdfast.iod.v1.PlexFailedH\x00R\n" +
 	"plexFailed\x12;\n" +
@@ -3242,7 +3873,8 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\acurrent\x18\x05 \x01(\v2\x18.holdfast.iod.v1.CurrentH\x00R\acurrent\x12;\n" +
 	"\n" +
 	"map_failed\x18\x06 \x01(\v2\x1a.holdfast.iod.v1.MapFailedH\x00R\tmapFailed\x128\n" +
-	"\tplex_slow\x18\a \x01(\v2\x19.holdfast.iod.v1.PlexSlowH\x00R\bplexSlow\x12\x16\n" +
+	"\tplex_slow\x18\a \x01(\v2\x19.holdfast.iod.v1.PlexSlowH\x00R\bplexSlow\x12P\n" +
+	"\x11snapshots_changed\x18( \x01(\v2!.holdfast.iod.v1.SnapshotsChangedH\x00R\x10snapshotsChanged\x12\x16\n" +
 	"\x06volume\x18\x0e \x01(\fR\x06volumeB\x06\n" +
 	"\x04kind\"b\n" +
 	"\n" +
@@ -3325,7 +3957,7 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x05 \x01(\x03R\x06length\x12\x12\n" +
 	"\x04took\x18\x06 \x01(\x03R\x04took\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error2\xbc\b\n" +
+	"\x05error\x18\a \x01(\tR\x05error2\x8f\t\n" +
 	"\n" +
 	"IodService\x12R\n" +
 	"\tOpenDisks\x12!.holdfast.iod.v1.OpenDisksRequest\x1a\".holdfast.iod.v1.OpenDisksResponse\x12U\n" +
@@ -3341,7 +3973,8 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x05Watch\x12\x1d.holdfast.iod.v1.WatchRequest\x1a\x16.holdfast.iod.v1.Event0\x01\x12I\n" +
 	"\x06Export\x12\x1e.holdfast.iod.v1.ExportRequest\x1a\x1f.holdfast.iod.v1.ExportResponse\x12O\n" +
 	"\bUnexport\x12 .holdfast.iod.v1.UnexportRequest\x1a!.holdfast.iod.v1.UnexportResponse\x12F\n" +
-	"\x05Scrub\x12\x1d.holdfast.iod.v1.ScrubRequest\x1a\x1e.holdfast.iod.v1.ScrubResponse\x12K\n" +
+	"\x05Scrub\x12\x1d.holdfast.iod.v1.ScrubRequest\x1a\x1e.holdfast.iod.v1.ScrubResponse\x12Q\n" +
+	"\aChanges\x12\x1f.holdfast.iod.v1.ChangesRequest\x1a .holdfast.iod.v1.ChangesResponse\"\x03\x90\x02\x01\x12K\n" +
 	"\x05Trace\x12\x1d.holdfast.iod.v1.TraceRequest\x1a\x1e.holdfast.iod.v1.TraceResponse\"\x03\x90\x02\x01B7Z5github.com/holdfast-ha/holdfast/internal/volume/iodpbb\x06proto3"
 
 var (
@@ -3356,7 +3989,7 @@ func file_internal_volume_iodpb_iod_proto_rawDescGZIP() []byte {
 	return file_internal_volume_iodpb_iod_proto_rawDescData
 }
 
-var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*Disk)(nil),               // 0: holdfast.iod.v1.Disk
 	(*Way)(nil),                // 1: holdfast.iod.v1.Way
@@ -3385,31 +4018,39 @@ var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*Damaged)(nil),            // 24: holdfast.iod.v1.Damaged
 	(*PlexProgress)(nil),       // 25: holdfast.iod.v1.PlexProgress
 	(*ScrubState)(nil),         // 26: holdfast.iod.v1.ScrubState
-	(*WatchRequest)(nil),       // 27: holdfast.iod.v1.WatchRequest
-	(*Event)(nil),              // 28: holdfast.iod.v1.Event
-	(*PlexFailed)(nil),         // 29: holdfast.iod.v1.PlexFailed
-	(*MapFailed)(nil),          // 30: holdfast.iod.v1.MapFailed
-	(*PlexReady)(nil),          // 31: holdfast.iod.v1.PlexReady
-	(*DiskFailed)(nil),         // 32: holdfast.iod.v1.DiskFailed
-	(*Healed)(nil),             // 33: holdfast.iod.v1.Healed
-	(*PlexSlow)(nil),           // 34: holdfast.iod.v1.PlexSlow
-	(*Current)(nil),            // 35: holdfast.iod.v1.Current
-	(*ExportRequest)(nil),      // 36: holdfast.iod.v1.ExportRequest
-	(*Lending)(nil),            // 37: holdfast.iod.v1.Lending
-	(*NBDSocket)(nil),          // 38: holdfast.iod.v1.NBDSocket
-	(*NBDListener)(nil),        // 39: holdfast.iod.v1.NBDListener
-	(*BlockDevice)(nil),        // 40: holdfast.iod.v1.BlockDevice
-	(*ExportResponse)(nil),     // 41: holdfast.iod.v1.ExportResponse
-	(*ExportState)(nil),        // 42: holdfast.iod.v1.ExportState
-	(*UnexportRequest)(nil),    // 43: holdfast.iod.v1.UnexportRequest
-	(*UnexportResponse)(nil),   // 44: holdfast.iod.v1.UnexportResponse
-	(*ScrubRequest)(nil),       // 45: holdfast.iod.v1.ScrubRequest
-	(*ScrubResponse)(nil),      // 46: holdfast.iod.v1.ScrubResponse
-	(*TraceRequest)(nil),       // 47: holdfast.iod.v1.TraceRequest
-	(*TraceResponse)(nil),      // 48: holdfast.iod.v1.TraceResponse
-	(*TraceRecord)(nil),        // 49: holdfast.iod.v1.TraceRecord
-	(*tablepb.Table)(nil),      // 50: holdfast.table.v1.Table
-	(tablepb.PlexState)(0),     // 51: holdfast.table.v1.PlexState
+	(*SnapshotsState)(nil),     // 27: holdfast.iod.v1.SnapshotsState
+	(*MomentState)(nil),        // 28: holdfast.iod.v1.MomentState
+	(*FillState)(nil),          // 29: holdfast.iod.v1.FillState
+	(*CacheState)(nil),         // 30: holdfast.iod.v1.CacheState
+	(*SnapshotsChanged)(nil),   // 31: holdfast.iod.v1.SnapshotsChanged
+	(*ChangesRequest)(nil),     // 32: holdfast.iod.v1.ChangesRequest
+	(*ChangesResponse)(nil),    // 33: holdfast.iod.v1.ChangesResponse
+	(*Range)(nil),              // 34: holdfast.iod.v1.Range
+	(*WatchRequest)(nil),       // 35: holdfast.iod.v1.WatchRequest
+	(*Event)(nil),              // 36: holdfast.iod.v1.Event
+	(*PlexFailed)(nil),         // 37: holdfast.iod.v1.PlexFailed
+	(*MapFailed)(nil),          // 38: holdfast.iod.v1.MapFailed
+	(*PlexReady)(nil),          // 39: holdfast.iod.v1.PlexReady
+	(*DiskFailed)(nil),         // 40: holdfast.iod.v1.DiskFailed
+	(*Healed)(nil),             // 41: holdfast.iod.v1.Healed
+	(*PlexSlow)(nil),           // 42: holdfast.iod.v1.PlexSlow
+	(*Current)(nil),            // 43: holdfast.iod.v1.Current
+	(*ExportRequest)(nil),      // 44: holdfast.iod.v1.ExportRequest
+	(*Lending)(nil),            // 45: holdfast.iod.v1.Lending
+	(*NBDSocket)(nil),          // 46: holdfast.iod.v1.NBDSocket
+	(*NBDListener)(nil),        // 47: holdfast.iod.v1.NBDListener
+	(*BlockDevice)(nil),        // 48: holdfast.iod.v1.BlockDevice
+	(*ExportResponse)(nil),     // 49: holdfast.iod.v1.ExportResponse
+	(*ExportState)(nil),        // 50: holdfast.iod.v1.ExportState
+	(*UnexportRequest)(nil),    // 51: holdfast.iod.v1.UnexportRequest
+	(*UnexportResponse)(nil),   // 52: holdfast.iod.v1.UnexportResponse
+	(*ScrubRequest)(nil),       // 53: holdfast.iod.v1.ScrubRequest
+	(*ScrubResponse)(nil),      // 54: holdfast.iod.v1.ScrubResponse
+	(*TraceRequest)(nil),       // 55: holdfast.iod.v1.TraceRequest
+	(*TraceResponse)(nil),      // 56: holdfast.iod.v1.TraceResponse
+	(*TraceRecord)(nil),        // 57: holdfast.iod.v1.TraceRecord
+	(*tablepb.Table)(nil),      // 58: holdfast.table.v1.Table
+	(tablepb.PlexState)(0),     // 59: holdfast.table.v1.PlexState
 }
 var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	1,  // 0: holdfast.iod.v1.Disk.way:type_name -> holdfast.iod.v1.Way
@@ -3417,63 +4058,71 @@ var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	0,  // 2: holdfast.iod.v1.OpenDisksRequest.disks:type_name -> holdfast.iod.v1.Disk
 	8,  // 3: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
 	22, // 4: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
-	50, // 5: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
+	58, // 5: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
 	8,  // 6: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
 	21, // 7: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
-	50, // 8: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
+	58, // 8: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
 	22, // 9: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
 	23, // 10: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
-	42, // 11: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
-	25, // 12: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
-	26, // 13: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	24, // 14: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
-	51, // 15: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
-	29, // 16: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
-	31, // 17: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
-	32, // 18: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
-	33, // 19: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
-	35, // 20: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
-	30, // 21: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
-	34, // 22: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
-	38, // 23: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
-	39, // 24: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
-	40, // 25: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
-	37, // 26: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
-	42, // 27: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
-	49, // 28: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
-	6,  // 29: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
-	9,  // 30: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
-	11, // 31: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
-	2,  // 32: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
-	4,  // 33: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
-	13, // 34: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
-	15, // 35: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
-	17, // 36: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
-	19, // 37: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
-	27, // 38: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
-	36, // 39: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
-	43, // 40: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
-	45, // 41: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
-	47, // 42: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
-	7,  // 43: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
-	10, // 44: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
-	12, // 45: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
-	3,  // 46: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
-	5,  // 47: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
-	14, // 48: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
-	16, // 49: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
-	18, // 50: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
-	20, // 51: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
-	28, // 52: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
-	41, // 53: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
-	44, // 54: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
-	46, // 55: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
-	48, // 56: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
-	43, // [43:57] is the sub-list for method output_type
-	29, // [29:43] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	50, // 11: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
+	27, // 12: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
+	30, // 13: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
+	25, // 14: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
+	26, // 15: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	24, // 16: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
+	59, // 17: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
+	28, // 18: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
+	29, // 19: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
+	34, // 20: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
+	37, // 21: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
+	39, // 22: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
+	40, // 23: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
+	41, // 24: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
+	43, // 25: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
+	38, // 26: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
+	42, // 27: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
+	31, // 28: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
+	46, // 29: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
+	47, // 30: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
+	48, // 31: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
+	45, // 32: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
+	50, // 33: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
+	57, // 34: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
+	6,  // 35: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
+	9,  // 36: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
+	11, // 37: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
+	2,  // 38: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
+	4,  // 39: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
+	13, // 40: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
+	15, // 41: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
+	17, // 42: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
+	19, // 43: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
+	35, // 44: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
+	44, // 45: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
+	51, // 46: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
+	53, // 47: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
+	32, // 48: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
+	55, // 49: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
+	7,  // 50: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
+	10, // 51: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
+	12, // 52: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
+	3,  // 53: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
+	5,  // 54: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
+	14, // 55: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
+	16, // 56: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
+	18, // 57: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
+	20, // 58: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
+	36, // 59: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
+	49, // 60: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
+	52, // 61: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
+	54, // 62: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
+	33, // 63: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
+	56, // 64: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
+	50, // [50:65] is the sub-list for method output_type
+	35, // [35:50] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_iodpb_iod_proto_init() }
@@ -3481,7 +4130,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 	if File_internal_volume_iodpb_iod_proto != nil {
 		return
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[28].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[36].OneofWrappers = []any{
 		(*Event_PlexFailed)(nil),
 		(*Event_PlexReady)(nil),
 		(*Event_DiskFailed)(nil),
@@ -3489,8 +4138,9 @@ func file_internal_volume_iodpb_iod_proto_init() {
 		(*Event_Current)(nil),
 		(*Event_MapFailed)(nil),
 		(*Event_PlexSlow)(nil),
+		(*Event_SnapshotsChanged)(nil),
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[36].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[44].OneofWrappers = []any{
 		(*ExportRequest_NbdSocket)(nil),
 		(*ExportRequest_NbdListener)(nil),
 		(*ExportRequest_BlockDevice)(nil),
@@ -3502,7 +4152,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_iodpb_iod_proto_rawDesc), len(file_internal_volume_iodpb_iod_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   50,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

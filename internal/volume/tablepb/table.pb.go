@@ -148,10 +148,14 @@ type Table struct {
 	// Generation of the group's configuration that this was compiled from. A lower one than that in force is refused.
 	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Unit of requests in bytes: 512 or 4096, the greatest of its disks.
-	BlockSize     uint32  `protobuf:"varint,4,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
-	ReadOnly      bool    `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
-	Root          *Target `protobuf:"bytes,6,opt,name=root,proto3" json:"root,omitempty"`
-	Limits        *Limits `protobuf:"bytes,7,opt,name=limits,proto3" json:"limits,omitempty"`
+	BlockSize uint32  `protobuf:"varint,4,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	ReadOnly  bool    `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	Root      *Target `protobuf:"bytes,6,opt,name=root,proto3" json:"root,omitempty"`
+	Limits    *Limits `protobuf:"bytes,7,opt,name=limits,proto3" json:"limits,omitempty"`
+	// Unset: the volume has no snapshots, and is not being filled.
+	Snapshots *Snapshots `protobuf:"bytes,40,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
+	// Set: the volume stores the blocks of snapshots.
+	Cache         *Cache `protobuf:"bytes,41,opt,name=cache,proto3" json:"cache,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -235,6 +239,398 @@ func (x *Table) GetLimits() *Limits {
 	return nil
 }
 
+func (x *Table) GetSnapshots() *Snapshots {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
+func (x *Table) GetCache() *Cache {
+	if x != nil {
+		return x.Cache
+	}
+	return nil
+}
+
+// Snapshots is the layer above a volume's root. See docs/design/snapshots.md.
+type Snapshots struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identity of the volume that has this one's moments, change map and log. It may hold acknowledged writes.
+	Log []byte `protobuf:"bytes,1,opt,name=log,proto3" json:"log,omitempty"`
+	// Identity of the volume that stores saved blocks. Empty: no moment is saved.
+	Cache         []byte    `protobuf:"bytes,2,opt,name=cache,proto3" json:"cache,omitempty"`
+	Moments       []*Moment `protobuf:"bytes,3,rep,name=moments,proto3" json:"moments,omitempty"`
+	Fill          *Fill     `protobuf:"bytes,4,opt,name=fill,proto3" json:"fill,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Snapshots) Reset() {
+	*x = Snapshots{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Snapshots) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Snapshots) ProtoMessage() {}
+
+func (x *Snapshots) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Snapshots.ProtoReflect.Descriptor instead.
+func (*Snapshots) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Snapshots) GetLog() []byte {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
+func (x *Snapshots) GetCache() []byte {
+	if x != nil {
+		return x.Cache
+	}
+	return nil
+}
+
+func (x *Snapshots) GetMoments() []*Moment {
+	if x != nil {
+		return x.Moments
+	}
+	return nil
+}
+
+func (x *Snapshots) GetFill() *Fill {
+	if x != nil {
+		return x.Fill
+	}
+	return nil
+}
+
+// Moment of a volume, since which its changes are known.
+type Moment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random, not 0, and never used again.
+	Id uint64 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The content at that moment is kept, too.
+	Saved bool `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`
+	// Of its dirty bitmap, for NBD clients. Empty: it has none.
+	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Moment) Reset() {
+	*x = Moment{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Moment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Moment) ProtoMessage() {}
+
+func (x *Moment) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Moment.ProtoReflect.Descriptor instead.
+func (*Moment) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Moment) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Moment) GetSaved() bool {
+	if x != nil {
+		return x.Saved
+	}
+	return false
+}
+
+func (x *Moment) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// Point is a volume at one of its moments.
+type Point struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        []byte                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Moment        uint64                 `protobuf:"fixed64,2,opt,name=moment,proto3" json:"moment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Point) Reset() {
+	*x = Point{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Point) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Point) ProtoMessage() {}
+
+func (x *Point) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Point.ProtoReflect.Descriptor instead.
+func (*Point) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Point) GetVolume() []byte {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *Point) GetMoment() uint64 {
+	if x != nil {
+		return x.Moment
+	}
+	return 0
+}
+
+// Fill makes a volume read as another one at once, and copies in the background.
+type Fill struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random, not 0. A moment with this identity stands for the volume as filled, without what users have written since.
+	Id uint64 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Moment 0: that volume as it is; nobody may write there meanwhile. Unset: there is nothing to copy.
+	From *Point `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// Only what has changed since any of these is copied. None: everything. Moment 0: what was written to a view.
+	Since []*Point `protobuf:"bytes,3,rep,name=since,proto3" json:"since,omitempty"`
+	// Bytes per second. 0: no limit.
+	Rate          int64 `protobuf:"varint,4,opt,name=rate,proto3" json:"rate,omitempty"`
+	Paused        bool  `protobuf:"varint,5,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fill) Reset() {
+	*x = Fill{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fill) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fill) ProtoMessage() {}
+
+func (x *Fill) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fill.ProtoReflect.Descriptor instead.
+func (*Fill) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Fill) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Fill) GetFrom() *Point {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *Fill) GetSince() []*Point {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *Fill) GetRate() int64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+func (x *Fill) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+// Cache is a volume that stores saved blocks for others.
+type Cache struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All saved moments, in the order in which a full cache breaks them.
+	Kept []*Kept `protobuf:"bytes,1,rep,name=kept,proto3" json:"kept,omitempty"`
+	// A longer table will come if it is full.
+	Grows         bool `protobuf:"varint,2,opt,name=grows,proto3" json:"grows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cache) Reset() {
+	*x = Cache{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cache) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cache) ProtoMessage() {}
+
+func (x *Cache) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cache.ProtoReflect.Descriptor instead.
+func (*Cache) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Cache) GetKept() []*Kept {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *Cache) GetGrows() bool {
+	if x != nil {
+		return x.Grows
+	}
+	return false
+}
+
+// Kept is a moment in a cache.
+type Kept struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Moment uint64                 `protobuf:"fixed64,1,opt,name=moment,proto3" json:"moment,omitempty"`
+	// A restore needs its blocks: they are never freed.
+	Pinned        bool `protobuf:"varint,2,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Kept) Reset() {
+	*x = Kept{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Kept) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Kept) ProtoMessage() {}
+
+func (x *Kept) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Kept.ProtoReflect.Descriptor instead.
+func (*Kept) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Kept) GetMoment() uint64 {
+	if x != nil {
+		return x.Moment
+	}
+	return 0
+}
+
+func (x *Kept) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
+}
+
 // Limits of what all users of a volume get together. 0: none.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -250,7 +646,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[1]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +658,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[1]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +671,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Limits) GetIops() int64 {
@@ -312,6 +708,7 @@ type Target struct {
 	//	*Target_Mirror
 	//	*Target_Zero
 	//	*Target_Missing
+	//	*Target_View
 	Kind          isTarget_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -319,7 +716,7 @@ type Target struct {
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[2]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -331,7 +728,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[2]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -344,7 +741,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Target) GetLength() int64 {
@@ -415,6 +812,15 @@ func (x *Target) GetMissing() *Missing {
 	return nil
 }
 
+func (x *Target) GetView() *Point {
+	if x != nil {
+		if x, ok := x.Kind.(*Target_View); ok {
+			return x.View
+		}
+	}
+	return nil
+}
+
 type isTarget_Kind interface {
 	isTarget_Kind()
 }
@@ -445,6 +851,11 @@ type Target_Missing struct {
 	Missing *Missing `protobuf:"bytes,7,opt,name=missing,proto3,oneof"`
 }
 
+type Target_View struct {
+	// A space-optimised snapshot: a saved moment of another volume, and what was written here. Only as the root.
+	View *Point `protobuf:"bytes,40,opt,name=view,proto3,oneof"`
+}
+
 func (*Target_Extent) isTarget_Kind() {}
 
 func (*Target_Concat) isTarget_Kind() {}
@@ -456,6 +867,8 @@ func (*Target_Mirror) isTarget_Kind() {}
 func (*Target_Zero) isTarget_Kind() {}
 
 func (*Target_Missing) isTarget_Kind() {}
+
+func (*Target_View) isTarget_Kind() {}
 
 // Extent of a disk: what the field calls a subdisk.
 type Extent struct {
@@ -470,7 +883,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[3]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -482,7 +895,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[3]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -495,7 +908,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Extent) GetDisk() []byte {
@@ -522,7 +935,7 @@ type Concat struct {
 
 func (x *Concat) Reset() {
 	*x = Concat{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[4]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +947,7 @@ func (x *Concat) String() string {
 func (*Concat) ProtoMessage() {}
 
 func (x *Concat) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[4]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +960,7 @@ func (x *Concat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concat.ProtoReflect.Descriptor instead.
 func (*Concat) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{4}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Concat) GetParts() []*Target {
@@ -569,7 +982,7 @@ type Stripe struct {
 
 func (x *Stripe) Reset() {
 	*x = Stripe{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[5]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +994,7 @@ func (x *Stripe) String() string {
 func (*Stripe) ProtoMessage() {}
 
 func (x *Stripe) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[5]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +1007,7 @@ func (x *Stripe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stripe.ProtoReflect.Descriptor instead.
 func (*Stripe) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Stripe) GetColumns() []*Target {
@@ -619,7 +1032,7 @@ type Zero struct {
 
 func (x *Zero) Reset() {
 	*x = Zero{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[6]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +1044,7 @@ func (x *Zero) String() string {
 func (*Zero) ProtoMessage() {}
 
 func (x *Zero) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[6]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +1057,7 @@ func (x *Zero) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Zero.ProtoReflect.Descriptor instead.
 func (*Zero) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{12}
 }
 
 // Missing stands for what is on no disk that is here.
@@ -657,7 +1070,7 @@ type Missing struct {
 
 func (x *Missing) Reset() {
 	*x = Missing{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[7]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +1082,7 @@ func (x *Missing) String() string {
 func (*Missing) ProtoMessage() {}
 
 func (x *Missing) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[7]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +1095,7 @@ func (x *Missing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Missing.ProtoReflect.Descriptor instead.
 func (*Missing) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Missing) GetReason() string {
@@ -716,7 +1129,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[8]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -728,7 +1141,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[8]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -741,7 +1154,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Mirror) GetId() []byte {
@@ -822,7 +1235,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[9]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +1247,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[9]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +1260,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -896,7 +1309,7 @@ var File_internal_volume_tablepb_table_proto protoreflect.FileDescriptor
 
 const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\"\xf1\x01\n" +
+	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\"\xdd\x02\n" +
 	"\x05Table\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -907,11 +1320,37 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"block_size\x18\x04 \x01(\rR\tblockSize\x12\x1b\n" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12-\n" +
 	"\x04root\x18\x06 \x01(\v2\x19.holdfast.table.v1.TargetR\x04root\x121\n" +
-	"\x06limits\x18\a \x01(\v2\x19.holdfast.table.v1.LimitsR\x06limits\"P\n" +
+	"\x06limits\x18\a \x01(\v2\x19.holdfast.table.v1.LimitsR\x06limits\x12:\n" +
+	"\tsnapshots\x18( \x01(\v2\x1c.holdfast.table.v1.SnapshotsR\tsnapshots\x12.\n" +
+	"\x05cache\x18) \x01(\v2\x18.holdfast.table.v1.CacheR\x05cache\"\x95\x01\n" +
+	"\tSnapshots\x12\x10\n" +
+	"\x03log\x18\x01 \x01(\fR\x03log\x12\x14\n" +
+	"\x05cache\x18\x02 \x01(\fR\x05cache\x123\n" +
+	"\amoments\x18\x03 \x03(\v2\x19.holdfast.table.v1.MomentR\amoments\x12+\n" +
+	"\x04fill\x18\x04 \x01(\v2\x17.holdfast.table.v1.FillR\x04fill\"B\n" +
+	"\x06Moment\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
+	"\x05saved\x18\x02 \x01(\bR\x05saved\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"7\n" +
+	"\x05Point\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x16\n" +
+	"\x06moment\x18\x02 \x01(\x06R\x06moment\"\xa0\x01\n" +
+	"\x04Fill\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12,\n" +
+	"\x04from\x18\x02 \x01(\v2\x18.holdfast.table.v1.PointR\x04from\x12.\n" +
+	"\x05since\x18\x03 \x03(\v2\x18.holdfast.table.v1.PointR\x05since\x12\x12\n" +
+	"\x04rate\x18\x04 \x01(\x03R\x04rate\x12\x16\n" +
+	"\x06paused\x18\x05 \x01(\bR\x06paused\"J\n" +
+	"\x05Cache\x12+\n" +
+	"\x04kept\x18\x01 \x03(\v2\x17.holdfast.table.v1.KeptR\x04kept\x12\x14\n" +
+	"\x05grows\x18\x02 \x01(\bR\x05grows\"6\n" +
+	"\x04Kept\x12\x16\n" +
+	"\x06moment\x18\x01 \x01(\x06R\x06moment\x12\x16\n" +
+	"\x06pinned\x18\x02 \x01(\bR\x06pinned\"P\n" +
 	"\x06Limits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12\x14\n" +
-	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\xe3\x02\n" +
+	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\x93\x03\n" +
 	"\x06Target\x12\x16\n" +
 	"\x06length\x18\x01 \x01(\x03R\x06length\x123\n" +
 	"\x06extent\x18\x02 \x01(\v2\x19.holdfast.table.v1.ExtentH\x00R\x06extent\x123\n" +
@@ -919,7 +1358,8 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x06stripe\x18\x04 \x01(\v2\x19.holdfast.table.v1.StripeH\x00R\x06stripe\x123\n" +
 	"\x06mirror\x18\x05 \x01(\v2\x19.holdfast.table.v1.MirrorH\x00R\x06mirror\x12-\n" +
 	"\x04zero\x18\x06 \x01(\v2\x17.holdfast.table.v1.ZeroH\x00R\x04zero\x126\n" +
-	"\amissing\x18\a \x01(\v2\x1a.holdfast.table.v1.MissingH\x00R\amissingB\x06\n" +
+	"\amissing\x18\a \x01(\v2\x1a.holdfast.table.v1.MissingH\x00R\amissing\x12.\n" +
+	"\x04view\x18( \x01(\v2\x18.holdfast.table.v1.PointH\x00R\x04viewB\x06\n" +
 	"\x04kind\"4\n" +
 	"\x06Extent\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x16\n" +
@@ -976,43 +1416,57 @@ func file_internal_volume_tablepb_table_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_tablepb_table_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_internal_volume_tablepb_table_proto_goTypes = []any{
-	(ReadPolicy)(0), // 0: holdfast.table.v1.ReadPolicy
-	(PlexState)(0),  // 1: holdfast.table.v1.PlexState
-	(*Table)(nil),   // 2: holdfast.table.v1.Table
-	(*Limits)(nil),  // 3: holdfast.table.v1.Limits
-	(*Target)(nil),  // 4: holdfast.table.v1.Target
-	(*Extent)(nil),  // 5: holdfast.table.v1.Extent
-	(*Concat)(nil),  // 6: holdfast.table.v1.Concat
-	(*Stripe)(nil),  // 7: holdfast.table.v1.Stripe
-	(*Zero)(nil),    // 8: holdfast.table.v1.Zero
-	(*Missing)(nil), // 9: holdfast.table.v1.Missing
-	(*Mirror)(nil),  // 10: holdfast.table.v1.Mirror
-	(*Plex)(nil),    // 11: holdfast.table.v1.Plex
+	(ReadPolicy)(0),   // 0: holdfast.table.v1.ReadPolicy
+	(PlexState)(0),    // 1: holdfast.table.v1.PlexState
+	(*Table)(nil),     // 2: holdfast.table.v1.Table
+	(*Snapshots)(nil), // 3: holdfast.table.v1.Snapshots
+	(*Moment)(nil),    // 4: holdfast.table.v1.Moment
+	(*Point)(nil),     // 5: holdfast.table.v1.Point
+	(*Fill)(nil),      // 6: holdfast.table.v1.Fill
+	(*Cache)(nil),     // 7: holdfast.table.v1.Cache
+	(*Kept)(nil),      // 8: holdfast.table.v1.Kept
+	(*Limits)(nil),    // 9: holdfast.table.v1.Limits
+	(*Target)(nil),    // 10: holdfast.table.v1.Target
+	(*Extent)(nil),    // 11: holdfast.table.v1.Extent
+	(*Concat)(nil),    // 12: holdfast.table.v1.Concat
+	(*Stripe)(nil),    // 13: holdfast.table.v1.Stripe
+	(*Zero)(nil),      // 14: holdfast.table.v1.Zero
+	(*Missing)(nil),   // 15: holdfast.table.v1.Missing
+	(*Mirror)(nil),    // 16: holdfast.table.v1.Mirror
+	(*Plex)(nil),      // 17: holdfast.table.v1.Plex
 }
 var file_internal_volume_tablepb_table_proto_depIdxs = []int32{
-	4,  // 0: holdfast.table.v1.Table.root:type_name -> holdfast.table.v1.Target
-	3,  // 1: holdfast.table.v1.Table.limits:type_name -> holdfast.table.v1.Limits
-	5,  // 2: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
-	6,  // 3: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
-	7,  // 4: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
-	10, // 5: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
-	8,  // 6: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
-	9,  // 7: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
-	4,  // 8: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
-	4,  // 9: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
-	11, // 10: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
-	0,  // 11: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
-	1,  // 12: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
-	4,  // 13: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
-	4,  // 14: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
-	4,  // 15: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	10, // 0: holdfast.table.v1.Table.root:type_name -> holdfast.table.v1.Target
+	9,  // 1: holdfast.table.v1.Table.limits:type_name -> holdfast.table.v1.Limits
+	3,  // 2: holdfast.table.v1.Table.snapshots:type_name -> holdfast.table.v1.Snapshots
+	7,  // 3: holdfast.table.v1.Table.cache:type_name -> holdfast.table.v1.Cache
+	4,  // 4: holdfast.table.v1.Snapshots.moments:type_name -> holdfast.table.v1.Moment
+	6,  // 5: holdfast.table.v1.Snapshots.fill:type_name -> holdfast.table.v1.Fill
+	5,  // 6: holdfast.table.v1.Fill.from:type_name -> holdfast.table.v1.Point
+	5,  // 7: holdfast.table.v1.Fill.since:type_name -> holdfast.table.v1.Point
+	8,  // 8: holdfast.table.v1.Cache.kept:type_name -> holdfast.table.v1.Kept
+	11, // 9: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
+	12, // 10: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
+	13, // 11: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
+	16, // 12: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
+	14, // 13: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
+	15, // 14: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
+	5,  // 15: holdfast.table.v1.Target.view:type_name -> holdfast.table.v1.Point
+	10, // 16: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
+	10, // 17: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
+	17, // 18: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
+	0,  // 19: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
+	1,  // 20: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
+	10, // 21: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
+	10, // 22: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
+	10, // 23: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_tablepb_table_proto_init() }
@@ -1020,13 +1474,14 @@ func file_internal_volume_tablepb_table_proto_init() {
 	if File_internal_volume_tablepb_table_proto != nil {
 		return
 	}
-	file_internal_volume_tablepb_table_proto_msgTypes[2].OneofWrappers = []any{
+	file_internal_volume_tablepb_table_proto_msgTypes[8].OneofWrappers = []any{
 		(*Target_Extent)(nil),
 		(*Target_Concat)(nil),
 		(*Target_Stripe)(nil),
 		(*Target_Mirror)(nil),
 		(*Target_Zero)(nil),
 		(*Target_Missing)(nil),
+		(*Target_View)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1034,7 +1489,7 @@ func file_internal_volume_tablepb_table_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_tablepb_table_proto_rawDesc), len(file_internal_volume_tablepb_table_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   10,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
