@@ -1019,8 +1019,10 @@ func (x *ListDiskGroupsResponse) GetGroups() []*DiskGroupInfo {
 }
 
 type ShowDiskGroupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Also describe how each volume is put together.
+	Trees         bool `protobuf:"varint,100,opt,name=trees,proto3" json:"trees,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1062,13 +1064,21 @@ func (x *ShowDiskGroupRequest) GetName() string {
 	return ""
 }
 
+func (x *ShowDiskGroupRequest) GetTrees() bool {
+	if x != nil {
+		return x.Trees
+	}
+	return false
+}
+
 type ShowDiskGroupResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Group   *DiskGroupInfo         `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Disks   []*DiskInfo            `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
 	Volumes []*VolumeInfo          `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// What lies where on each disk, for drawings.
-	Maps          []*DiskMap `protobuf:"bytes,4,rep,name=maps,proto3" json:"maps,omitempty"`
+	Maps          []*DiskMap    `protobuf:"bytes,4,rep,name=maps,proto3" json:"maps,omitempty"`
+	Trees         []*VolumeTree `protobuf:"bytes,100,rep,name=trees,proto3" json:"trees,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1131,6 +1141,237 @@ func (x *ShowDiskGroupResponse) GetMaps() []*DiskMap {
 	return nil
 }
 
+func (x *ShowDiskGroupResponse) GetTrees() []*VolumeTree {
+	if x != nil {
+		return x.Trees
+	}
+	return nil
+}
+
+// VolumeTree is how a volume, or a part of a layered one, is put together. Sizes and offsets are bytes.
+type VolumeTree struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Rules         *VolumeRules           `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
+	Plexes        []*PlexTree            `protobuf:"bytes,4,rep,name=plexes,proto3" json:"plexes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeTree) Reset() {
+	*x = VolumeTree{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeTree) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeTree) ProtoMessage() {}
+
+func (x *VolumeTree) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeTree.ProtoReflect.Descriptor instead.
+func (*VolumeTree) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *VolumeTree) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VolumeTree) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *VolumeTree) GetRules() *VolumeRules {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *VolumeTree) GetPlexes() []*PlexTree {
+	if x != nil {
+		return x.Plexes
+	}
+	return nil
+}
+
+type PlexTree struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Columns       uint32                 `protobuf:"varint,2,opt,name=columns,proto3" json:"columns,omitempty"`
+	StripeUnit    uint32                 `protobuf:"varint,3,opt,name=stripe_unit,json=stripeUnit,proto3" json:"stripe_unit,omitempty"`
+	Pieces        []*PlexPiece           `protobuf:"bytes,4,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlexTree) Reset() {
+	*x = PlexTree{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlexTree) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlexTree) ProtoMessage() {}
+
+func (x *PlexTree) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlexTree.ProtoReflect.Descriptor instead.
+func (*PlexTree) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *PlexTree) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *PlexTree) GetColumns() uint32 {
+	if x != nil {
+		return x.Columns
+	}
+	return 0
+}
+
+func (x *PlexTree) GetStripeUnit() uint32 {
+	if x != nil {
+		return x.StripeUnit
+	}
+	return 0
+}
+
+func (x *PlexTree) GetPieces() []*PlexPiece {
+	if x != nil {
+		return x.Pieces
+	}
+	return nil
+}
+
+// PlexPiece is a run of a disk, or a volume of the layer below.
+type PlexPiece struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Column uint32                 `protobuf:"varint,1,opt,name=column,proto3" json:"column,omitempty"`
+	// In the column.
+	Offset int64  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length int64  `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
+	Disk   string `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`
+	// From the beginning of the device.
+	DiskOffset    int64       `protobuf:"varint,5,opt,name=disk_offset,json=diskOffset,proto3" json:"disk_offset,omitempty"`
+	Volume        *VolumeTree `protobuf:"bytes,6,opt,name=volume,proto3" json:"volume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlexPiece) Reset() {
+	*x = PlexPiece{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlexPiece) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlexPiece) ProtoMessage() {}
+
+func (x *PlexPiece) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlexPiece.ProtoReflect.Descriptor instead.
+func (*PlexPiece) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *PlexPiece) GetColumn() uint32 {
+	if x != nil {
+		return x.Column
+	}
+	return 0
+}
+
+func (x *PlexPiece) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *PlexPiece) GetLength() int64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
+func (x *PlexPiece) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
+func (x *PlexPiece) GetDiskOffset() int64 {
+	if x != nil {
+		return x.DiskOffset
+	}
+	return 0
+}
+
+func (x *PlexPiece) GetVolume() *VolumeTree {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
 // DiskMap is what a disk's public region is used for, in order, without gaps.
 type DiskMap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1142,7 +1383,7 @@ type DiskMap struct {
 
 func (x *DiskMap) Reset() {
 	*x = DiskMap{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1395,7 @@ func (x *DiskMap) String() string {
 func (*DiskMap) ProtoMessage() {}
 
 func (x *DiskMap) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1408,7 @@ func (x *DiskMap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskMap.ProtoReflect.Descriptor instead.
 func (*DiskMap) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DiskMap) GetDisk() string {
@@ -1199,7 +1440,7 @@ type DiskUse struct {
 
 func (x *DiskUse) Reset() {
 	*x = DiskUse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1452,7 @@ func (x *DiskUse) String() string {
 func (*DiskUse) ProtoMessage() {}
 
 func (x *DiskUse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1465,7 @@ func (x *DiskUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUse.ProtoReflect.Descriptor instead.
 func (*DiskUse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DiskUse) GetOffset() int64 {
@@ -1277,7 +1518,7 @@ type CreateDiskGroupRequest struct {
 
 func (x *CreateDiskGroupRequest) Reset() {
 	*x = CreateDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1530,7 @@ func (x *CreateDiskGroupRequest) String() string {
 func (*CreateDiskGroupRequest) ProtoMessage() {}
 
 func (x *CreateDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1543,7 @@ func (x *CreateDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*CreateDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateDiskGroupRequest) GetName() string {
@@ -1342,7 +1583,7 @@ type CreateDiskGroupResponse struct {
 
 func (x *CreateDiskGroupResponse) Reset() {
 	*x = CreateDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1595,7 @@ func (x *CreateDiskGroupResponse) String() string {
 func (*CreateDiskGroupResponse) ProtoMessage() {}
 
 func (x *CreateDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1608,7 @@ func (x *CreateDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*CreateDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CreateDiskGroupResponse) GetGroup() *DiskGroupInfo {
@@ -1407,7 +1648,7 @@ type ImportDiskGroupRequest struct {
 
 func (x *ImportDiskGroupRequest) Reset() {
 	*x = ImportDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1660,7 @@ func (x *ImportDiskGroupRequest) String() string {
 func (*ImportDiskGroupRequest) ProtoMessage() {}
 
 func (x *ImportDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1673,7 @@ func (x *ImportDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*ImportDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ImportDiskGroupRequest) GetGroup() string {
@@ -1521,7 +1762,7 @@ type ImportDiskGroupResponse struct {
 
 func (x *ImportDiskGroupResponse) Reset() {
 	*x = ImportDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1774,7 @@ func (x *ImportDiskGroupResponse) String() string {
 func (*ImportDiskGroupResponse) ProtoMessage() {}
 
 func (x *ImportDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1787,7 @@ func (x *ImportDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*ImportDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ImportDiskGroupResponse) GetGroup() *DiskGroupInfo {
@@ -1570,7 +1811,7 @@ type DeportDiskGroupRequest struct {
 
 func (x *DeportDiskGroupRequest) Reset() {
 	*x = DeportDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1823,7 @@ func (x *DeportDiskGroupRequest) String() string {
 func (*DeportDiskGroupRequest) ProtoMessage() {}
 
 func (x *DeportDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1836,7 @@ func (x *DeportDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeportDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeportDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DeportDiskGroupRequest) GetName() string {
@@ -1634,7 +1875,7 @@ type DeportDiskGroupResponse struct {
 
 func (x *DeportDiskGroupResponse) Reset() {
 	*x = DeportDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1887,7 @@ func (x *DeportDiskGroupResponse) String() string {
 func (*DeportDiskGroupResponse) ProtoMessage() {}
 
 func (x *DeportDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1900,7 @@ func (x *DeportDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeportDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeportDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{26}
 }
 
 type DestroyDiskGroupRequest struct {
@@ -1673,7 +1914,7 @@ type DestroyDiskGroupRequest struct {
 
 func (x *DestroyDiskGroupRequest) Reset() {
 	*x = DestroyDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1926,7 @@ func (x *DestroyDiskGroupRequest) String() string {
 func (*DestroyDiskGroupRequest) ProtoMessage() {}
 
 func (x *DestroyDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1939,7 @@ func (x *DestroyDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*DestroyDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{24}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DestroyDiskGroupRequest) GetName() string {
@@ -1723,7 +1964,7 @@ type DestroyDiskGroupResponse struct {
 
 func (x *DestroyDiskGroupResponse) Reset() {
 	*x = DestroyDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1976,7 @@ func (x *DestroyDiskGroupResponse) String() string {
 func (*DestroyDiskGroupResponse) ProtoMessage() {}
 
 func (x *DestroyDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1989,7 @@ func (x *DestroyDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*DestroyDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{25}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{28}
 }
 
 type RenameDiskGroupRequest struct {
@@ -1761,7 +2002,7 @@ type RenameDiskGroupRequest struct {
 
 func (x *RenameDiskGroupRequest) Reset() {
 	*x = RenameDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +2014,7 @@ func (x *RenameDiskGroupRequest) String() string {
 func (*RenameDiskGroupRequest) ProtoMessage() {}
 
 func (x *RenameDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +2027,7 @@ func (x *RenameDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*RenameDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{26}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RenameDiskGroupRequest) GetName() string {
@@ -1811,7 +2052,7 @@ type RenameDiskGroupResponse struct {
 
 func (x *RenameDiskGroupResponse) Reset() {
 	*x = RenameDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +2064,7 @@ func (x *RenameDiskGroupResponse) String() string {
 func (*RenameDiskGroupResponse) ProtoMessage() {}
 
 func (x *RenameDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +2077,7 @@ func (x *RenameDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*RenameDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{27}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{30}
 }
 
 type AddDiskRequest struct {
@@ -1852,7 +2093,7 @@ type AddDiskRequest struct {
 
 func (x *AddDiskRequest) Reset() {
 	*x = AddDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1864,7 +2105,7 @@ func (x *AddDiskRequest) String() string {
 func (*AddDiskRequest) ProtoMessage() {}
 
 func (x *AddDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1877,7 +2118,7 @@ func (x *AddDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskRequest.ProtoReflect.Descriptor instead.
 func (*AddDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{28}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AddDiskRequest) GetGroup() string {
@@ -1917,7 +2158,7 @@ type AddDiskResponse struct {
 
 func (x *AddDiskResponse) Reset() {
 	*x = AddDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2170,7 @@ func (x *AddDiskResponse) String() string {
 func (*AddDiskResponse) ProtoMessage() {}
 
 func (x *AddDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2183,7 @@ func (x *AddDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskResponse.ProtoReflect.Descriptor instead.
 func (*AddDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{29}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AddDiskResponse) GetDisks() []*DiskInfo {
@@ -1966,7 +2207,7 @@ type RemoveDiskRequest struct {
 
 func (x *RemoveDiskRequest) Reset() {
 	*x = RemoveDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1978,7 +2219,7 @@ func (x *RemoveDiskRequest) String() string {
 func (*RemoveDiskRequest) ProtoMessage() {}
 
 func (x *RemoveDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1991,7 +2232,7 @@ func (x *RemoveDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDiskRequest.ProtoReflect.Descriptor instead.
 func (*RemoveDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{30}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RemoveDiskRequest) GetGroup() string {
@@ -2030,7 +2271,7 @@ type RemoveDiskResponse struct {
 
 func (x *RemoveDiskResponse) Reset() {
 	*x = RemoveDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2283,7 @@ func (x *RemoveDiskResponse) String() string {
 func (*RemoveDiskResponse) ProtoMessage() {}
 
 func (x *RemoveDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2296,7 @@ func (x *RemoveDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDiskResponse.ProtoReflect.Descriptor instead.
 func (*RemoveDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{31}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{34}
 }
 
 type ReplaceDiskRequest struct {
@@ -2072,7 +2313,7 @@ type ReplaceDiskRequest struct {
 
 func (x *ReplaceDiskRequest) Reset() {
 	*x = ReplaceDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2325,7 @@ func (x *ReplaceDiskRequest) String() string {
 func (*ReplaceDiskRequest) ProtoMessage() {}
 
 func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2338,7 @@ func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{32}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReplaceDiskRequest) GetGroup() string {
@@ -2148,7 +2389,7 @@ type ReplaceDiskResponse struct {
 
 func (x *ReplaceDiskResponse) Reset() {
 	*x = ReplaceDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2401,7 @@ func (x *ReplaceDiskResponse) String() string {
 func (*ReplaceDiskResponse) ProtoMessage() {}
 
 func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2414,7 @@ func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{33}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReplaceDiskResponse) GetDisk() *DiskInfo {
@@ -2216,7 +2457,7 @@ type SetDiskRequest struct {
 
 func (x *SetDiskRequest) Reset() {
 	*x = SetDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2469,7 @@ func (x *SetDiskRequest) String() string {
 func (*SetDiskRequest) ProtoMessage() {}
 
 func (x *SetDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2482,7 @@ func (x *SetDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDiskRequest.ProtoReflect.Descriptor instead.
 func (*SetDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{34}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetDiskRequest) GetGroup() string {
@@ -2309,7 +2550,7 @@ type SetDiskResponse struct {
 
 func (x *SetDiskResponse) Reset() {
 	*x = SetDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2562,7 @@ func (x *SetDiskResponse) String() string {
 func (*SetDiskResponse) ProtoMessage() {}
 
 func (x *SetDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2575,7 @@ func (x *SetDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDiskResponse.ProtoReflect.Descriptor instead.
 func (*SetDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{35}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SetDiskResponse) GetDisk() *DiskInfo {
@@ -2355,7 +2596,7 @@ type SetDiskGroupRequest struct {
 
 func (x *SetDiskGroupRequest) Reset() {
 	*x = SetDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2367,7 +2608,7 @@ func (x *SetDiskGroupRequest) String() string {
 func (*SetDiskGroupRequest) ProtoMessage() {}
 
 func (x *SetDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2380,7 +2621,7 @@ func (x *SetDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*SetDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{36}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetDiskGroupRequest) GetName() string {
@@ -2406,7 +2647,7 @@ type SetDiskGroupResponse struct {
 
 func (x *SetDiskGroupResponse) Reset() {
 	*x = SetDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2659,7 @@ func (x *SetDiskGroupResponse) String() string {
 func (*SetDiskGroupResponse) ProtoMessage() {}
 
 func (x *SetDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2672,7 @@ func (x *SetDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{37}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetDiskGroupResponse) GetGroup() *DiskGroupInfo {
@@ -2451,7 +2692,7 @@ type SetMasterRequest struct {
 
 func (x *SetMasterRequest) Reset() {
 	*x = SetMasterRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +2704,7 @@ func (x *SetMasterRequest) String() string {
 func (*SetMasterRequest) ProtoMessage() {}
 
 func (x *SetMasterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +2717,7 @@ func (x *SetMasterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMasterRequest.ProtoReflect.Descriptor instead.
 func (*SetMasterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{38}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetMasterRequest) GetGroup() string {
@@ -2501,7 +2742,7 @@ type SetMasterResponse struct {
 
 func (x *SetMasterResponse) Reset() {
 	*x = SetMasterResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2513,7 +2754,7 @@ func (x *SetMasterResponse) String() string {
 func (*SetMasterResponse) ProtoMessage() {}
 
 func (x *SetMasterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2526,7 +2767,7 @@ func (x *SetMasterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMasterResponse.ProtoReflect.Descriptor instead.
 func (*SetMasterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{39}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{42}
 }
 
 type ShowVolumeClusterRequest struct {
@@ -2537,7 +2778,7 @@ type ShowVolumeClusterRequest struct {
 
 func (x *ShowVolumeClusterRequest) Reset() {
 	*x = ShowVolumeClusterRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2790,7 @@ func (x *ShowVolumeClusterRequest) String() string {
 func (*ShowVolumeClusterRequest) ProtoMessage() {}
 
 func (x *ShowVolumeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2803,7 @@ func (x *ShowVolumeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeClusterRequest.ProtoReflect.Descriptor instead.
 func (*ShowVolumeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{40}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{43}
 }
 
 type ShowVolumeClusterResponse struct {
@@ -2581,7 +2822,7 @@ type ShowVolumeClusterResponse struct {
 
 func (x *ShowVolumeClusterResponse) Reset() {
 	*x = ShowVolumeClusterResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2834,7 @@ func (x *ShowVolumeClusterResponse) String() string {
 func (*ShowVolumeClusterResponse) ProtoMessage() {}
 
 func (x *ShowVolumeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2847,7 @@ func (x *ShowVolumeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeClusterResponse.ProtoReflect.Descriptor instead.
 func (*ShowVolumeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{41}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ShowVolumeClusterResponse) GetCluster() string {
@@ -2659,7 +2900,7 @@ type SharedGroup struct {
 
 func (x *SharedGroup) Reset() {
 	*x = SharedGroup{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2671,7 +2912,7 @@ func (x *SharedGroup) String() string {
 func (*SharedGroup) ProtoMessage() {}
 
 func (x *SharedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2684,7 +2925,7 @@ func (x *SharedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedGroup.ProtoReflect.Descriptor instead.
 func (*SharedGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{42}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SharedGroup) GetName() string {
@@ -2735,7 +2976,7 @@ type SharedVolume struct {
 
 func (x *SharedVolume) Reset() {
 	*x = SharedVolume{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +2988,7 @@ func (x *SharedVolume) String() string {
 func (*SharedVolume) ProtoMessage() {}
 
 func (x *SharedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +3001,7 @@ func (x *SharedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedVolume.ProtoReflect.Descriptor instead.
 func (*SharedVolume) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{43}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SharedVolume) GetName() string {
@@ -2804,7 +3045,7 @@ type VolumeUser struct {
 
 func (x *VolumeUser) Reset() {
 	*x = VolumeUser{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2816,7 +3057,7 @@ func (x *VolumeUser) String() string {
 func (*VolumeUser) ProtoMessage() {}
 
 func (x *VolumeUser) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2829,7 +3070,7 @@ func (x *VolumeUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUser.ProtoReflect.Descriptor instead.
 func (*VolumeUser) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{44}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumeUser) GetNode() string {
@@ -2863,7 +3104,7 @@ type DiskGroupHistoryRequest struct {
 
 func (x *DiskGroupHistoryRequest) Reset() {
 	*x = DiskGroupHistoryRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2875,7 +3116,7 @@ func (x *DiskGroupHistoryRequest) String() string {
 func (*DiskGroupHistoryRequest) ProtoMessage() {}
 
 func (x *DiskGroupHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2888,7 +3129,7 @@ func (x *DiskGroupHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupHistoryRequest.ProtoReflect.Descriptor instead.
 func (*DiskGroupHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{45}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DiskGroupHistoryRequest) GetName() string {
@@ -2908,7 +3149,7 @@ type DiskGroupHistoryResponse struct {
 
 func (x *DiskGroupHistoryResponse) Reset() {
 	*x = DiskGroupHistoryResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3161,7 @@ func (x *DiskGroupHistoryResponse) String() string {
 func (*DiskGroupHistoryResponse) ProtoMessage() {}
 
 func (x *DiskGroupHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3174,7 @@ func (x *DiskGroupHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupHistoryResponse.ProtoReflect.Descriptor instead.
 func (*DiskGroupHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{46}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DiskGroupHistoryResponse) GetChanges() []*DiskGroupChange {
@@ -2957,7 +3198,7 @@ type DiskGroupChange struct {
 
 func (x *DiskGroupChange) Reset() {
 	*x = DiskGroupChange{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2969,7 +3210,7 @@ func (x *DiskGroupChange) String() string {
 func (*DiskGroupChange) ProtoMessage() {}
 
 func (x *DiskGroupChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2982,7 +3223,7 @@ func (x *DiskGroupChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupChange.ProtoReflect.Descriptor instead.
 func (*DiskGroupChange) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{47}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DiskGroupChange) GetGeneration() uint64 {
@@ -3051,7 +3292,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +3304,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +3317,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{48}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *VolumeInfo) GetGroup() string {
@@ -3220,7 +3461,7 @@ type VolumeLimits struct {
 
 func (x *VolumeLimits) Reset() {
 	*x = VolumeLimits{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3473,7 @@ func (x *VolumeLimits) String() string {
 func (*VolumeLimits) ProtoMessage() {}
 
 func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3486,7 @@ func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeLimits.ProtoReflect.Descriptor instead.
 func (*VolumeLimits) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{49}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *VolumeLimits) GetIops() int64 {
@@ -3286,7 +3527,7 @@ type PlexInfo struct {
 
 func (x *PlexInfo) Reset() {
 	*x = PlexInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3298,7 +3539,7 @@ func (x *PlexInfo) String() string {
 func (*PlexInfo) ProtoMessage() {}
 
 func (x *PlexInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +3552,7 @@ func (x *PlexInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexInfo.ProtoReflect.Descriptor instead.
 func (*PlexInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{50}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PlexInfo) GetVolume() string {
@@ -3369,7 +3610,7 @@ type ExportInfo struct {
 
 func (x *ExportInfo) Reset() {
 	*x = ExportInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3622,7 @@ func (x *ExportInfo) String() string {
 func (*ExportInfo) ProtoMessage() {}
 
 func (x *ExportInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3635,7 @@ func (x *ExportInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportInfo.ProtoReflect.Descriptor instead.
 func (*ExportInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{51}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExportInfo) GetKind() string {
@@ -3434,7 +3675,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3446,7 +3687,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3459,7 +3700,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{52}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListVolumesRequest) GetGroup() string {
@@ -3478,7 +3719,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3490,7 +3731,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3503,7 +3744,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{53}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeInfo {
@@ -3522,7 +3763,7 @@ type ShowVolumeRequest struct {
 
 func (x *ShowVolumeRequest) Reset() {
 	*x = ShowVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3775,7 @@ func (x *ShowVolumeRequest) String() string {
 func (*ShowVolumeRequest) ProtoMessage() {}
 
 func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3788,7 @@ func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ShowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{54}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ShowVolumeRequest) GetVolume() string {
@@ -3566,7 +3807,7 @@ type ShowVolumeResponse struct {
 
 func (x *ShowVolumeResponse) Reset() {
 	*x = ShowVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3578,7 +3819,7 @@ func (x *ShowVolumeResponse) String() string {
 func (*ShowVolumeResponse) ProtoMessage() {}
 
 func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3591,7 +3832,7 @@ func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ShowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{55}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ShowVolumeResponse) GetVolume() *VolumeInfo {
@@ -3620,7 +3861,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3632,7 +3873,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3645,7 +3886,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{56}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CreateVolumeRequest) GetGroup() string {
@@ -3729,7 +3970,7 @@ type VolumeRules struct {
 
 func (x *VolumeRules) Reset() {
 	*x = VolumeRules{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3982,7 @@ func (x *VolumeRules) String() string {
 func (*VolumeRules) ProtoMessage() {}
 
 func (x *VolumeRules) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3995,7 @@ func (x *VolumeRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRules.ProtoReflect.Descriptor instead.
 func (*VolumeRules) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *VolumeRules) GetLayout() string {
@@ -3808,7 +4049,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3820,7 +4061,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3833,7 +4074,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CreateVolumeResponse) GetVolume() *VolumeInfo {
@@ -3854,7 +4095,7 @@ type DeleteVolumeRequest struct {
 
 func (x *DeleteVolumeRequest) Reset() {
 	*x = DeleteVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3866,7 +4107,7 @@ func (x *DeleteVolumeRequest) String() string {
 func (*DeleteVolumeRequest) ProtoMessage() {}
 
 func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3879,7 +4120,7 @@ func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeleteVolumeRequest) GetVolume() string {
@@ -3904,7 +4145,7 @@ type DeleteVolumeResponse struct {
 
 func (x *DeleteVolumeResponse) Reset() {
 	*x = DeleteVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3916,7 +4157,7 @@ func (x *DeleteVolumeResponse) String() string {
 func (*DeleteVolumeResponse) ProtoMessage() {}
 
 func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3929,7 +4170,7 @@ func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
 }
 
 type StartVolumeRequest struct {
@@ -3943,7 +4184,7 @@ type StartVolumeRequest struct {
 
 func (x *StartVolumeRequest) Reset() {
 	*x = StartVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4196,7 @@ func (x *StartVolumeRequest) String() string {
 func (*StartVolumeRequest) ProtoMessage() {}
 
 func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4209,7 @@ func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StartVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *StartVolumeRequest) GetVolume() string {
@@ -3994,7 +4235,7 @@ type StartVolumeResponse struct {
 
 func (x *StartVolumeResponse) Reset() {
 	*x = StartVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4247,7 @@ func (x *StartVolumeResponse) String() string {
 func (*StartVolumeResponse) ProtoMessage() {}
 
 func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4260,7 @@ func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StartVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StartVolumeResponse) GetVolume() *VolumeInfo {
@@ -4039,7 +4280,7 @@ type StopVolumeRequest struct {
 
 func (x *StopVolumeRequest) Reset() {
 	*x = StopVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4292,7 @@ func (x *StopVolumeRequest) String() string {
 func (*StopVolumeRequest) ProtoMessage() {}
 
 func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4305,7 @@ func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StopVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StopVolumeRequest) GetVolume() string {
@@ -4089,7 +4330,7 @@ type StopVolumeResponse struct {
 
 func (x *StopVolumeResponse) Reset() {
 	*x = StopVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4101,7 +4342,7 @@ func (x *StopVolumeResponse) String() string {
 func (*StopVolumeResponse) ProtoMessage() {}
 
 func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4114,7 +4355,7 @@ func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StopVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
 }
 
 type ResizeVolumeRequest struct {
@@ -4130,7 +4371,7 @@ type ResizeVolumeRequest struct {
 
 func (x *ResizeVolumeRequest) Reset() {
 	*x = ResizeVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4142,7 +4383,7 @@ func (x *ResizeVolumeRequest) String() string {
 func (*ResizeVolumeRequest) ProtoMessage() {}
 
 func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4155,7 +4396,7 @@ func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ResizeVolumeRequest) GetVolume() string {
@@ -4188,7 +4429,7 @@ type ResizeVolumeResponse struct {
 
 func (x *ResizeVolumeResponse) Reset() {
 	*x = ResizeVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4200,7 +4441,7 @@ func (x *ResizeVolumeResponse) String() string {
 func (*ResizeVolumeResponse) ProtoMessage() {}
 
 func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4213,7 +4454,7 @@ func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ResizeVolumeResponse) GetVolume() *VolumeInfo {
@@ -4244,7 +4485,7 @@ type SetVolumeRequest struct {
 
 func (x *SetVolumeRequest) Reset() {
 	*x = SetVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4256,7 +4497,7 @@ func (x *SetVolumeRequest) String() string {
 func (*SetVolumeRequest) ProtoMessage() {}
 
 func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4269,7 +4510,7 @@ func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SetVolumeRequest) GetVolume() string {
@@ -4351,7 +4592,7 @@ type SetVolumeResponse struct {
 
 func (x *SetVolumeResponse) Reset() {
 	*x = SetVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4363,7 +4604,7 @@ func (x *SetVolumeResponse) String() string {
 func (*SetVolumeResponse) ProtoMessage() {}
 
 func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4376,7 +4617,7 @@ func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SetVolumeResponse) GetVolume() *VolumeInfo {
@@ -4397,7 +4638,7 @@ type AddMirrorRequest struct {
 
 func (x *AddMirrorRequest) Reset() {
 	*x = AddMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4409,7 +4650,7 @@ func (x *AddMirrorRequest) String() string {
 func (*AddMirrorRequest) ProtoMessage() {}
 
 func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4422,7 +4663,7 @@ func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorRequest.ProtoReflect.Descriptor instead.
 func (*AddMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AddMirrorRequest) GetVolume() string {
@@ -4455,7 +4696,7 @@ type AddMirrorResponse struct {
 
 func (x *AddMirrorResponse) Reset() {
 	*x = AddMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4467,7 +4708,7 @@ func (x *AddMirrorResponse) String() string {
 func (*AddMirrorResponse) ProtoMessage() {}
 
 func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4480,7 +4721,7 @@ func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorResponse.ProtoReflect.Descriptor instead.
 func (*AddMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AddMirrorResponse) GetVolume() *VolumeInfo {
@@ -4500,7 +4741,7 @@ type RemoveMirrorRequest struct {
 
 func (x *RemoveMirrorRequest) Reset() {
 	*x = RemoveMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4512,7 +4753,7 @@ func (x *RemoveMirrorRequest) String() string {
 func (*RemoveMirrorRequest) ProtoMessage() {}
 
 func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4525,7 +4766,7 @@ func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RemoveMirrorRequest) GetVolume() string {
@@ -4551,7 +4792,7 @@ type RemoveMirrorResponse struct {
 
 func (x *RemoveMirrorResponse) Reset() {
 	*x = RemoveMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4563,7 +4804,7 @@ func (x *RemoveMirrorResponse) String() string {
 func (*RemoveMirrorResponse) ProtoMessage() {}
 
 func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4576,7 +4817,7 @@ func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveMirrorResponse) GetVolume() *VolumeInfo {
@@ -4597,7 +4838,7 @@ type SetPlexRequest struct {
 
 func (x *SetPlexRequest) Reset() {
 	*x = SetPlexRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4609,7 +4850,7 @@ func (x *SetPlexRequest) String() string {
 func (*SetPlexRequest) ProtoMessage() {}
 
 func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4622,7 +4863,7 @@ func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexRequest.ProtoReflect.Descriptor instead.
 func (*SetPlexRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SetPlexRequest) GetVolume() string {
@@ -4655,7 +4896,7 @@ type SetPlexResponse struct {
 
 func (x *SetPlexResponse) Reset() {
 	*x = SetPlexResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +4908,7 @@ func (x *SetPlexResponse) String() string {
 func (*SetPlexResponse) ProtoMessage() {}
 
 func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +4921,7 @@ func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexResponse.ProtoReflect.Descriptor instead.
 func (*SetPlexResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SetPlexResponse) GetVolume() *VolumeInfo {
@@ -4704,7 +4945,7 @@ type AttachVolumeRequest struct {
 
 func (x *AttachVolumeRequest) Reset() {
 	*x = AttachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4716,7 +4957,7 @@ func (x *AttachVolumeRequest) String() string {
 func (*AttachVolumeRequest) ProtoMessage() {}
 
 func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4729,7 +4970,7 @@ func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*AttachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *AttachVolumeRequest) GetVolume() string {
@@ -4771,7 +5012,7 @@ type AttachVolumeResponse struct {
 
 func (x *AttachVolumeResponse) Reset() {
 	*x = AttachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4783,7 +5024,7 @@ func (x *AttachVolumeResponse) String() string {
 func (*AttachVolumeResponse) ProtoMessage() {}
 
 func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4796,7 +5037,7 @@ func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*AttachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AttachVolumeResponse) GetDevice() string {
@@ -4825,7 +5066,7 @@ type DetachVolumeRequest struct {
 
 func (x *DetachVolumeRequest) Reset() {
 	*x = DetachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +5078,7 @@ func (x *DetachVolumeRequest) String() string {
 func (*DetachVolumeRequest) ProtoMessage() {}
 
 func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +5091,7 @@ func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DetachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DetachVolumeRequest) GetVolume() string {
@@ -4882,7 +5123,7 @@ type DetachVolumeResponse struct {
 
 func (x *DetachVolumeResponse) Reset() {
 	*x = DetachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4894,7 +5135,7 @@ func (x *DetachVolumeResponse) String() string {
 func (*DetachVolumeResponse) ProtoMessage() {}
 
 func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4907,7 +5148,7 @@ func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DetachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
 }
 
 type SetVolumeUserRequest struct {
@@ -4922,7 +5163,7 @@ type SetVolumeUserRequest struct {
 
 func (x *SetVolumeUserRequest) Reset() {
 	*x = SetVolumeUserRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4934,7 +5175,7 @@ func (x *SetVolumeUserRequest) String() string {
 func (*SetVolumeUserRequest) ProtoMessage() {}
 
 func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4947,7 +5188,7 @@ func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetVolumeUserRequest) GetVolume() string {
@@ -4979,7 +5220,7 @@ type SetVolumeUserResponse struct {
 
 func (x *SetVolumeUserResponse) Reset() {
 	*x = SetVolumeUserResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4991,7 +5232,7 @@ func (x *SetVolumeUserResponse) String() string {
 func (*SetVolumeUserResponse) ProtoMessage() {}
 
 func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5004,7 +5245,7 @@ func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
 }
 
 type ScrubVolumeRequest struct {
@@ -5016,7 +5257,7 @@ type ScrubVolumeRequest struct {
 
 func (x *ScrubVolumeRequest) Reset() {
 	*x = ScrubVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5028,7 +5269,7 @@ func (x *ScrubVolumeRequest) String() string {
 func (*ScrubVolumeRequest) ProtoMessage() {}
 
 func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5041,7 +5282,7 @@ func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ScrubVolumeRequest) GetVolume() string {
@@ -5059,7 +5300,7 @@ type ScrubVolumeResponse struct {
 
 func (x *ScrubVolumeResponse) Reset() {
 	*x = ScrubVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5071,7 +5312,7 @@ func (x *ScrubVolumeResponse) String() string {
 func (*ScrubVolumeResponse) ProtoMessage() {}
 
 func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5084,7 +5325,7 @@ func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
 }
 
 type LargestVolumeRequest struct {
@@ -5098,7 +5339,7 @@ type LargestVolumeRequest struct {
 
 func (x *LargestVolumeRequest) Reset() {
 	*x = LargestVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5110,7 +5351,7 @@ func (x *LargestVolumeRequest) String() string {
 func (*LargestVolumeRequest) ProtoMessage() {}
 
 func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5123,7 +5364,7 @@ func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeRequest.ProtoReflect.Descriptor instead.
 func (*LargestVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *LargestVolumeRequest) GetGroup() string {
@@ -5156,7 +5397,7 @@ type LargestVolumeResponse struct {
 
 func (x *LargestVolumeResponse) Reset() {
 	*x = LargestVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5168,7 +5409,7 @@ func (x *LargestVolumeResponse) String() string {
 func (*LargestVolumeResponse) ProtoMessage() {}
 
 func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5181,7 +5422,7 @@ func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeResponse.ProtoReflect.Descriptor instead.
 func (*LargestVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LargestVolumeResponse) GetSize() int64 {
@@ -5207,7 +5448,7 @@ type ExportVolumeRequest struct {
 
 func (x *ExportVolumeRequest) Reset() {
 	*x = ExportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5219,7 +5460,7 @@ func (x *ExportVolumeRequest) String() string {
 func (*ExportVolumeRequest) ProtoMessage() {}
 
 func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5232,7 +5473,7 @@ func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ExportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ExportVolumeRequest) GetVolume() string {
@@ -5286,7 +5527,7 @@ type ExportVolumeResponse struct {
 
 func (x *ExportVolumeResponse) Reset() {
 	*x = ExportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5298,7 +5539,7 @@ func (x *ExportVolumeResponse) String() string {
 func (*ExportVolumeResponse) ProtoMessage() {}
 
 func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5311,7 +5552,7 @@ func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ExportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ExportVolumeResponse) GetExport() *ExportInfo {
@@ -5333,7 +5574,7 @@ type UnexportVolumeRequest struct {
 
 func (x *UnexportVolumeRequest) Reset() {
 	*x = UnexportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5345,7 +5586,7 @@ func (x *UnexportVolumeRequest) String() string {
 func (*UnexportVolumeRequest) ProtoMessage() {}
 
 func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5358,7 +5599,7 @@ func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *UnexportVolumeRequest) GetVolume() string {
@@ -5390,7 +5631,7 @@ type UnexportVolumeResponse struct {
 
 func (x *UnexportVolumeResponse) Reset() {
 	*x = UnexportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5402,7 +5643,7 @@ func (x *UnexportVolumeResponse) String() string {
 func (*UnexportVolumeResponse) ProtoMessage() {}
 
 func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5415,7 +5656,7 @@ func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
 }
 
 type VolumeSetInfo struct {
@@ -5430,7 +5671,7 @@ type VolumeSetInfo struct {
 
 func (x *VolumeSetInfo) Reset() {
 	*x = VolumeSetInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5442,7 +5683,7 @@ func (x *VolumeSetInfo) String() string {
 func (*VolumeSetInfo) ProtoMessage() {}
 
 func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5455,7 +5696,7 @@ func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSetInfo.ProtoReflect.Descriptor instead.
 func (*VolumeSetInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *VolumeSetInfo) GetGroup() string {
@@ -5488,7 +5729,7 @@ type ListVolumeSetsRequest struct {
 
 func (x *ListVolumeSetsRequest) Reset() {
 	*x = ListVolumeSetsRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5500,7 +5741,7 @@ func (x *ListVolumeSetsRequest) String() string {
 func (*ListVolumeSetsRequest) ProtoMessage() {}
 
 func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5513,7 +5754,7 @@ func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListVolumeSetsRequest) GetGroup() string {
@@ -5532,7 +5773,7 @@ type ListVolumeSetsResponse struct {
 
 func (x *ListVolumeSetsResponse) Reset() {
 	*x = ListVolumeSetsResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5544,7 +5785,7 @@ func (x *ListVolumeSetsResponse) String() string {
 func (*ListVolumeSetsResponse) ProtoMessage() {}
 
 func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5557,7 +5798,7 @@ func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListVolumeSetsResponse) GetSets() []*VolumeSetInfo {
@@ -5580,7 +5821,7 @@ type ChangeVolumeSetRequest struct {
 
 func (x *ChangeVolumeSetRequest) Reset() {
 	*x = ChangeVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5592,7 +5833,7 @@ func (x *ChangeVolumeSetRequest) String() string {
 func (*ChangeVolumeSetRequest) ProtoMessage() {}
 
 func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5605,7 +5846,7 @@ func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ChangeVolumeSetRequest) GetSet() string {
@@ -5638,7 +5879,7 @@ type ChangeVolumeSetResponse struct {
 
 func (x *ChangeVolumeSetResponse) Reset() {
 	*x = ChangeVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +5891,7 @@ func (x *ChangeVolumeSetResponse) String() string {
 func (*ChangeVolumeSetResponse) ProtoMessage() {}
 
 func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +5904,7 @@ func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ChangeVolumeSetResponse) GetSet() *VolumeSetInfo {
@@ -5687,7 +5928,7 @@ type RunVolumeSetRequest struct {
 
 func (x *RunVolumeSetRequest) Reset() {
 	*x = RunVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5699,7 +5940,7 @@ func (x *RunVolumeSetRequest) String() string {
 func (*RunVolumeSetRequest) ProtoMessage() {}
 
 func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5712,7 +5953,7 @@ func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RunVolumeSetRequest) GetSet() string {
@@ -5745,7 +5986,7 @@ type RunVolumeSetResponse struct {
 
 func (x *RunVolumeSetResponse) Reset() {
 	*x = RunVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5757,7 +5998,7 @@ func (x *RunVolumeSetResponse) String() string {
 func (*RunVolumeSetResponse) ProtoMessage() {}
 
 func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5770,7 +6011,7 @@ func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RunVolumeSetResponse) GetVolumes() []*VolumeInfo {
@@ -5801,7 +6042,7 @@ type TaskInfo struct {
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5813,7 +6054,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5826,7 +6067,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *TaskInfo) GetId() string {
@@ -5908,7 +6149,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5920,7 +6161,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5933,7 +6174,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListTasksRequest) GetVolume() string {
@@ -5952,7 +6193,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5964,7 +6205,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5977,7 +6218,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListTasksResponse) GetTasks() []*TaskInfo {
@@ -5996,7 +6237,7 @@ type WatchTasksRequest struct {
 
 func (x *WatchTasksRequest) Reset() {
 	*x = WatchTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6008,7 +6249,7 @@ func (x *WatchTasksRequest) String() string {
 func (*WatchTasksRequest) ProtoMessage() {}
 
 func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6021,7 +6262,7 @@ func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchTasksRequest.ProtoReflect.Descriptor instead.
 func (*WatchTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *WatchTasksRequest) GetVolume() string {
@@ -6044,7 +6285,7 @@ type SetTaskRequest struct {
 
 func (x *SetTaskRequest) Reset() {
 	*x = SetTaskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6056,7 +6297,7 @@ func (x *SetTaskRequest) String() string {
 func (*SetTaskRequest) ProtoMessage() {}
 
 func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6069,7 +6310,7 @@ func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskRequest.ProtoReflect.Descriptor instead.
 func (*SetTaskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *SetTaskRequest) GetId() string {
@@ -6108,7 +6349,7 @@ type SetTaskResponse struct {
 
 func (x *SetTaskResponse) Reset() {
 	*x = SetTaskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6120,7 +6361,7 @@ func (x *SetTaskResponse) String() string {
 func (*SetTaskResponse) ProtoMessage() {}
 
 func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6133,7 +6374,7 @@ func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskResponse.ProtoReflect.Descriptor instead.
 func (*SetTaskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
 }
 
 var File_api_holdfast_v1_volumes_proto protoreflect.FileDescriptor
@@ -6206,14 +6447,36 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x15ListDiskGroupsRequest\x12\x1a\n" +
 	"\bimported\x18\x01 \x01(\bR\bimported\"L\n" +
 	"\x16ListDiskGroupsResponse\x122\n" +
-	"\x06groups\x18\x01 \x03(\v2\x1a.holdfast.v1.DiskGroupInfoR\x06groups\"*\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1a.holdfast.v1.DiskGroupInfoR\x06groups\"@\n" +
 	"\x14ShowDiskGroupRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xd3\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05trees\x18d \x01(\bR\x05trees\"\x82\x02\n" +
 	"\x15ShowDiskGroupResponse\x120\n" +
 	"\x05group\x18\x01 \x01(\v2\x1a.holdfast.v1.DiskGroupInfoR\x05group\x12+\n" +
 	"\x05disks\x18\x02 \x03(\v2\x15.holdfast.v1.DiskInfoR\x05disks\x121\n" +
 	"\avolumes\x18\x03 \x03(\v2\x17.holdfast.v1.VolumeInfoR\avolumes\x12(\n" +
-	"\x04maps\x18\x04 \x03(\v2\x14.holdfast.v1.DiskMapR\x04maps\"G\n" +
+	"\x04maps\x18\x04 \x03(\v2\x14.holdfast.v1.DiskMapR\x04maps\x12-\n" +
+	"\x05trees\x18d \x03(\v2\x17.holdfast.v1.VolumeTreeR\x05trees\"\x93\x01\n" +
+	"\n" +
+	"VolumeTree\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12.\n" +
+	"\x05rules\x18\x03 \x01(\v2\x18.holdfast.v1.VolumeRulesR\x05rules\x12-\n" +
+	"\x06plexes\x18\x04 \x03(\v2\x15.holdfast.v1.PlexTreeR\x06plexes\"\x8d\x01\n" +
+	"\bPlexTree\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12\x18\n" +
+	"\acolumns\x18\x02 \x01(\rR\acolumns\x12\x1f\n" +
+	"\vstripe_unit\x18\x03 \x01(\rR\n" +
+	"stripeUnit\x12.\n" +
+	"\x06pieces\x18\x04 \x03(\v2\x16.holdfast.v1.PlexPieceR\x06pieces\"\xb9\x01\n" +
+	"\tPlexPiece\x12\x16\n" +
+	"\x06column\x18\x01 \x01(\rR\x06column\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
+	"\x06length\x18\x03 \x01(\x03R\x06length\x12\x12\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\x12\x1f\n" +
+	"\vdisk_offset\x18\x05 \x01(\x03R\n" +
+	"diskOffset\x12/\n" +
+	"\x06volume\x18\x06 \x01(\v2\x17.holdfast.v1.VolumeTreeR\x06volume\"G\n" +
 	"\aDiskMap\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12(\n" +
 	"\x04uses\x18\x02 \x03(\v2\x14.holdfast.v1.DiskUseR\x04uses\"y\n" +
@@ -6652,7 +6915,7 @@ func file_api_holdfast_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
+var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 108)
 var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(DiskState)(0),                    // 0: holdfast.v1.DiskState
 	(VolumeState)(0),                  // 1: holdfast.v1.VolumeState
@@ -6672,97 +6935,100 @@ var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(*ListDiskGroupsResponse)(nil),    // 15: holdfast.v1.ListDiskGroupsResponse
 	(*ShowDiskGroupRequest)(nil),      // 16: holdfast.v1.ShowDiskGroupRequest
 	(*ShowDiskGroupResponse)(nil),     // 17: holdfast.v1.ShowDiskGroupResponse
-	(*DiskMap)(nil),                   // 18: holdfast.v1.DiskMap
-	(*DiskUse)(nil),                   // 19: holdfast.v1.DiskUse
-	(*CreateDiskGroupRequest)(nil),    // 20: holdfast.v1.CreateDiskGroupRequest
-	(*CreateDiskGroupResponse)(nil),   // 21: holdfast.v1.CreateDiskGroupResponse
-	(*ImportDiskGroupRequest)(nil),    // 22: holdfast.v1.ImportDiskGroupRequest
-	(*ImportDiskGroupResponse)(nil),   // 23: holdfast.v1.ImportDiskGroupResponse
-	(*DeportDiskGroupRequest)(nil),    // 24: holdfast.v1.DeportDiskGroupRequest
-	(*DeportDiskGroupResponse)(nil),   // 25: holdfast.v1.DeportDiskGroupResponse
-	(*DestroyDiskGroupRequest)(nil),   // 26: holdfast.v1.DestroyDiskGroupRequest
-	(*DestroyDiskGroupResponse)(nil),  // 27: holdfast.v1.DestroyDiskGroupResponse
-	(*RenameDiskGroupRequest)(nil),    // 28: holdfast.v1.RenameDiskGroupRequest
-	(*RenameDiskGroupResponse)(nil),   // 29: holdfast.v1.RenameDiskGroupResponse
-	(*AddDiskRequest)(nil),            // 30: holdfast.v1.AddDiskRequest
-	(*AddDiskResponse)(nil),           // 31: holdfast.v1.AddDiskResponse
-	(*RemoveDiskRequest)(nil),         // 32: holdfast.v1.RemoveDiskRequest
-	(*RemoveDiskResponse)(nil),        // 33: holdfast.v1.RemoveDiskResponse
-	(*ReplaceDiskRequest)(nil),        // 34: holdfast.v1.ReplaceDiskRequest
-	(*ReplaceDiskResponse)(nil),       // 35: holdfast.v1.ReplaceDiskResponse
-	(*SetDiskRequest)(nil),            // 36: holdfast.v1.SetDiskRequest
-	(*SetDiskResponse)(nil),           // 37: holdfast.v1.SetDiskResponse
-	(*SetDiskGroupRequest)(nil),       // 38: holdfast.v1.SetDiskGroupRequest
-	(*SetDiskGroupResponse)(nil),      // 39: holdfast.v1.SetDiskGroupResponse
-	(*SetMasterRequest)(nil),          // 40: holdfast.v1.SetMasterRequest
-	(*SetMasterResponse)(nil),         // 41: holdfast.v1.SetMasterResponse
-	(*ShowVolumeClusterRequest)(nil),  // 42: holdfast.v1.ShowVolumeClusterRequest
-	(*ShowVolumeClusterResponse)(nil), // 43: holdfast.v1.ShowVolumeClusterResponse
-	(*SharedGroup)(nil),               // 44: holdfast.v1.SharedGroup
-	(*SharedVolume)(nil),              // 45: holdfast.v1.SharedVolume
-	(*VolumeUser)(nil),                // 46: holdfast.v1.VolumeUser
-	(*DiskGroupHistoryRequest)(nil),   // 47: holdfast.v1.DiskGroupHistoryRequest
-	(*DiskGroupHistoryResponse)(nil),  // 48: holdfast.v1.DiskGroupHistoryResponse
-	(*DiskGroupChange)(nil),           // 49: holdfast.v1.DiskGroupChange
-	(*VolumeInfo)(nil),                // 50: holdfast.v1.VolumeInfo
-	(*VolumeLimits)(nil),              // 51: holdfast.v1.VolumeLimits
-	(*PlexInfo)(nil),                  // 52: holdfast.v1.PlexInfo
-	(*ExportInfo)(nil),                // 53: holdfast.v1.ExportInfo
-	(*ListVolumesRequest)(nil),        // 54: holdfast.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),       // 55: holdfast.v1.ListVolumesResponse
-	(*ShowVolumeRequest)(nil),         // 56: holdfast.v1.ShowVolumeRequest
-	(*ShowVolumeResponse)(nil),        // 57: holdfast.v1.ShowVolumeResponse
-	(*CreateVolumeRequest)(nil),       // 58: holdfast.v1.CreateVolumeRequest
-	(*VolumeRules)(nil),               // 59: holdfast.v1.VolumeRules
-	(*CreateVolumeResponse)(nil),      // 60: holdfast.v1.CreateVolumeResponse
-	(*DeleteVolumeRequest)(nil),       // 61: holdfast.v1.DeleteVolumeRequest
-	(*DeleteVolumeResponse)(nil),      // 62: holdfast.v1.DeleteVolumeResponse
-	(*StartVolumeRequest)(nil),        // 63: holdfast.v1.StartVolumeRequest
-	(*StartVolumeResponse)(nil),       // 64: holdfast.v1.StartVolumeResponse
-	(*StopVolumeRequest)(nil),         // 65: holdfast.v1.StopVolumeRequest
-	(*StopVolumeResponse)(nil),        // 66: holdfast.v1.StopVolumeResponse
-	(*ResizeVolumeRequest)(nil),       // 67: holdfast.v1.ResizeVolumeRequest
-	(*ResizeVolumeResponse)(nil),      // 68: holdfast.v1.ResizeVolumeResponse
-	(*SetVolumeRequest)(nil),          // 69: holdfast.v1.SetVolumeRequest
-	(*SetVolumeResponse)(nil),         // 70: holdfast.v1.SetVolumeResponse
-	(*AddMirrorRequest)(nil),          // 71: holdfast.v1.AddMirrorRequest
-	(*AddMirrorResponse)(nil),         // 72: holdfast.v1.AddMirrorResponse
-	(*RemoveMirrorRequest)(nil),       // 73: holdfast.v1.RemoveMirrorRequest
-	(*RemoveMirrorResponse)(nil),      // 74: holdfast.v1.RemoveMirrorResponse
-	(*SetPlexRequest)(nil),            // 75: holdfast.v1.SetPlexRequest
-	(*SetPlexResponse)(nil),           // 76: holdfast.v1.SetPlexResponse
-	(*AttachVolumeRequest)(nil),       // 77: holdfast.v1.AttachVolumeRequest
-	(*AttachVolumeResponse)(nil),      // 78: holdfast.v1.AttachVolumeResponse
-	(*DetachVolumeRequest)(nil),       // 79: holdfast.v1.DetachVolumeRequest
-	(*DetachVolumeResponse)(nil),      // 80: holdfast.v1.DetachVolumeResponse
-	(*SetVolumeUserRequest)(nil),      // 81: holdfast.v1.SetVolumeUserRequest
-	(*SetVolumeUserResponse)(nil),     // 82: holdfast.v1.SetVolumeUserResponse
-	(*ScrubVolumeRequest)(nil),        // 83: holdfast.v1.ScrubVolumeRequest
-	(*ScrubVolumeResponse)(nil),       // 84: holdfast.v1.ScrubVolumeResponse
-	(*LargestVolumeRequest)(nil),      // 85: holdfast.v1.LargestVolumeRequest
-	(*LargestVolumeResponse)(nil),     // 86: holdfast.v1.LargestVolumeResponse
-	(*ExportVolumeRequest)(nil),       // 87: holdfast.v1.ExportVolumeRequest
-	(*ExportVolumeResponse)(nil),      // 88: holdfast.v1.ExportVolumeResponse
-	(*UnexportVolumeRequest)(nil),     // 89: holdfast.v1.UnexportVolumeRequest
-	(*UnexportVolumeResponse)(nil),    // 90: holdfast.v1.UnexportVolumeResponse
-	(*VolumeSetInfo)(nil),             // 91: holdfast.v1.VolumeSetInfo
-	(*ListVolumeSetsRequest)(nil),     // 92: holdfast.v1.ListVolumeSetsRequest
-	(*ListVolumeSetsResponse)(nil),    // 93: holdfast.v1.ListVolumeSetsResponse
-	(*ChangeVolumeSetRequest)(nil),    // 94: holdfast.v1.ChangeVolumeSetRequest
-	(*ChangeVolumeSetResponse)(nil),   // 95: holdfast.v1.ChangeVolumeSetResponse
-	(*RunVolumeSetRequest)(nil),       // 96: holdfast.v1.RunVolumeSetRequest
-	(*RunVolumeSetResponse)(nil),      // 97: holdfast.v1.RunVolumeSetResponse
-	(*TaskInfo)(nil),                  // 98: holdfast.v1.TaskInfo
-	(*ListTasksRequest)(nil),          // 99: holdfast.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),         // 100: holdfast.v1.ListTasksResponse
-	(*WatchTasksRequest)(nil),         // 101: holdfast.v1.WatchTasksRequest
-	(*SetTaskRequest)(nil),            // 102: holdfast.v1.SetTaskRequest
-	(*SetTaskResponse)(nil),           // 103: holdfast.v1.SetTaskResponse
-	nil,                               // 104: holdfast.v1.VolumeInfo.TagsEntry
-	nil,                               // 105: holdfast.v1.CreateVolumeRequest.TagsEntry
-	nil,                               // 106: holdfast.v1.SetVolumeRequest.TagsEntry
-	(*timestamppb.Timestamp)(nil),     // 107: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 108: google.protobuf.Duration
+	(*VolumeTree)(nil),                // 18: holdfast.v1.VolumeTree
+	(*PlexTree)(nil),                  // 19: holdfast.v1.PlexTree
+	(*PlexPiece)(nil),                 // 20: holdfast.v1.PlexPiece
+	(*DiskMap)(nil),                   // 21: holdfast.v1.DiskMap
+	(*DiskUse)(nil),                   // 22: holdfast.v1.DiskUse
+	(*CreateDiskGroupRequest)(nil),    // 23: holdfast.v1.CreateDiskGroupRequest
+	(*CreateDiskGroupResponse)(nil),   // 24: holdfast.v1.CreateDiskGroupResponse
+	(*ImportDiskGroupRequest)(nil),    // 25: holdfast.v1.ImportDiskGroupRequest
+	(*ImportDiskGroupResponse)(nil),   // 26: holdfast.v1.ImportDiskGroupResponse
+	(*DeportDiskGroupRequest)(nil),    // 27: holdfast.v1.DeportDiskGroupRequest
+	(*DeportDiskGroupResponse)(nil),   // 28: holdfast.v1.DeportDiskGroupResponse
+	(*DestroyDiskGroupRequest)(nil),   // 29: holdfast.v1.DestroyDiskGroupRequest
+	(*DestroyDiskGroupResponse)(nil),  // 30: holdfast.v1.DestroyDiskGroupResponse
+	(*RenameDiskGroupRequest)(nil),    // 31: holdfast.v1.RenameDiskGroupRequest
+	(*RenameDiskGroupResponse)(nil),   // 32: holdfast.v1.RenameDiskGroupResponse
+	(*AddDiskRequest)(nil),            // 33: holdfast.v1.AddDiskRequest
+	(*AddDiskResponse)(nil),           // 34: holdfast.v1.AddDiskResponse
+	(*RemoveDiskRequest)(nil),         // 35: holdfast.v1.RemoveDiskRequest
+	(*RemoveDiskResponse)(nil),        // 36: holdfast.v1.RemoveDiskResponse
+	(*ReplaceDiskRequest)(nil),        // 37: holdfast.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),       // 38: holdfast.v1.ReplaceDiskResponse
+	(*SetDiskRequest)(nil),            // 39: holdfast.v1.SetDiskRequest
+	(*SetDiskResponse)(nil),           // 40: holdfast.v1.SetDiskResponse
+	(*SetDiskGroupRequest)(nil),       // 41: holdfast.v1.SetDiskGroupRequest
+	(*SetDiskGroupResponse)(nil),      // 42: holdfast.v1.SetDiskGroupResponse
+	(*SetMasterRequest)(nil),          // 43: holdfast.v1.SetMasterRequest
+	(*SetMasterResponse)(nil),         // 44: holdfast.v1.SetMasterResponse
+	(*ShowVolumeClusterRequest)(nil),  // 45: holdfast.v1.ShowVolumeClusterRequest
+	(*ShowVolumeClusterResponse)(nil), // 46: holdfast.v1.ShowVolumeClusterResponse
+	(*SharedGroup)(nil),               // 47: holdfast.v1.SharedGroup
+	(*SharedVolume)(nil),              // 48: holdfast.v1.SharedVolume
+	(*VolumeUser)(nil),                // 49: holdfast.v1.VolumeUser
+	(*DiskGroupHistoryRequest)(nil),   // 50: holdfast.v1.DiskGroupHistoryRequest
+	(*DiskGroupHistoryResponse)(nil),  // 51: holdfast.v1.DiskGroupHistoryResponse
+	(*DiskGroupChange)(nil),           // 52: holdfast.v1.DiskGroupChange
+	(*VolumeInfo)(nil),                // 53: holdfast.v1.VolumeInfo
+	(*VolumeLimits)(nil),              // 54: holdfast.v1.VolumeLimits
+	(*PlexInfo)(nil),                  // 55: holdfast.v1.PlexInfo
+	(*ExportInfo)(nil),                // 56: holdfast.v1.ExportInfo
+	(*ListVolumesRequest)(nil),        // 57: holdfast.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),       // 58: holdfast.v1.ListVolumesResponse
+	(*ShowVolumeRequest)(nil),         // 59: holdfast.v1.ShowVolumeRequest
+	(*ShowVolumeResponse)(nil),        // 60: holdfast.v1.ShowVolumeResponse
+	(*CreateVolumeRequest)(nil),       // 61: holdfast.v1.CreateVolumeRequest
+	(*VolumeRules)(nil),               // 62: holdfast.v1.VolumeRules
+	(*CreateVolumeResponse)(nil),      // 63: holdfast.v1.CreateVolumeResponse
+	(*DeleteVolumeRequest)(nil),       // 64: holdfast.v1.DeleteVolumeRequest
+	(*DeleteVolumeResponse)(nil),      // 65: holdfast.v1.DeleteVolumeResponse
+	(*StartVolumeRequest)(nil),        // 66: holdfast.v1.StartVolumeRequest
+	(*StartVolumeResponse)(nil),       // 67: holdfast.v1.StartVolumeResponse
+	(*StopVolumeRequest)(nil),         // 68: holdfast.v1.StopVolumeRequest
+	(*StopVolumeResponse)(nil),        // 69: holdfast.v1.StopVolumeResponse
+	(*ResizeVolumeRequest)(nil),       // 70: holdfast.v1.ResizeVolumeRequest
+	(*ResizeVolumeResponse)(nil),      // 71: holdfast.v1.ResizeVolumeResponse
+	(*SetVolumeRequest)(nil),          // 72: holdfast.v1.SetVolumeRequest
+	(*SetVolumeResponse)(nil),         // 73: holdfast.v1.SetVolumeResponse
+	(*AddMirrorRequest)(nil),          // 74: holdfast.v1.AddMirrorRequest
+	(*AddMirrorResponse)(nil),         // 75: holdfast.v1.AddMirrorResponse
+	(*RemoveMirrorRequest)(nil),       // 76: holdfast.v1.RemoveMirrorRequest
+	(*RemoveMirrorResponse)(nil),      // 77: holdfast.v1.RemoveMirrorResponse
+	(*SetPlexRequest)(nil),            // 78: holdfast.v1.SetPlexRequest
+	(*SetPlexResponse)(nil),           // 79: holdfast.v1.SetPlexResponse
+	(*AttachVolumeRequest)(nil),       // 80: holdfast.v1.AttachVolumeRequest
+	(*AttachVolumeResponse)(nil),      // 81: holdfast.v1.AttachVolumeResponse
+	(*DetachVolumeRequest)(nil),       // 82: holdfast.v1.DetachVolumeRequest
+	(*DetachVolumeResponse)(nil),      // 83: holdfast.v1.DetachVolumeResponse
+	(*SetVolumeUserRequest)(nil),      // 84: holdfast.v1.SetVolumeUserRequest
+	(*SetVolumeUserResponse)(nil),     // 85: holdfast.v1.SetVolumeUserResponse
+	(*ScrubVolumeRequest)(nil),        // 86: holdfast.v1.ScrubVolumeRequest
+	(*ScrubVolumeResponse)(nil),       // 87: holdfast.v1.ScrubVolumeResponse
+	(*LargestVolumeRequest)(nil),      // 88: holdfast.v1.LargestVolumeRequest
+	(*LargestVolumeResponse)(nil),     // 89: holdfast.v1.LargestVolumeResponse
+	(*ExportVolumeRequest)(nil),       // 90: holdfast.v1.ExportVolumeRequest
+	(*ExportVolumeResponse)(nil),      // 91: holdfast.v1.ExportVolumeResponse
+	(*UnexportVolumeRequest)(nil),     // 92: holdfast.v1.UnexportVolumeRequest
+	(*UnexportVolumeResponse)(nil),    // 93: holdfast.v1.UnexportVolumeResponse
+	(*VolumeSetInfo)(nil),             // 94: holdfast.v1.VolumeSetInfo
+	(*ListVolumeSetsRequest)(nil),     // 95: holdfast.v1.ListVolumeSetsRequest
+	(*ListVolumeSetsResponse)(nil),    // 96: holdfast.v1.ListVolumeSetsResponse
+	(*ChangeVolumeSetRequest)(nil),    // 97: holdfast.v1.ChangeVolumeSetRequest
+	(*ChangeVolumeSetResponse)(nil),   // 98: holdfast.v1.ChangeVolumeSetResponse
+	(*RunVolumeSetRequest)(nil),       // 99: holdfast.v1.RunVolumeSetRequest
+	(*RunVolumeSetResponse)(nil),      // 100: holdfast.v1.RunVolumeSetResponse
+	(*TaskInfo)(nil),                  // 101: holdfast.v1.TaskInfo
+	(*ListTasksRequest)(nil),          // 102: holdfast.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),         // 103: holdfast.v1.ListTasksResponse
+	(*WatchTasksRequest)(nil),         // 104: holdfast.v1.WatchTasksRequest
+	(*SetTaskRequest)(nil),            // 105: holdfast.v1.SetTaskRequest
+	(*SetTaskResponse)(nil),           // 106: holdfast.v1.SetTaskResponse
+	nil,                               // 107: holdfast.v1.VolumeInfo.TagsEntry
+	nil,                               // 108: holdfast.v1.CreateVolumeRequest.TagsEntry
+	nil,                               // 109: holdfast.v1.SetVolumeRequest.TagsEntry
+	(*timestamppb.Timestamp)(nil),     // 110: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 111: google.protobuf.Duration
 }
 var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	6,   // 0: holdfast.v1.ListDisksResponse.disks:type_name -> holdfast.v1.DiskInfo
@@ -6772,142 +7038,147 @@ var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	13,  // 4: holdfast.v1.ListDiskGroupsResponse.groups:type_name -> holdfast.v1.DiskGroupInfo
 	13,  // 5: holdfast.v1.ShowDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
 	6,   // 6: holdfast.v1.ShowDiskGroupResponse.disks:type_name -> holdfast.v1.DiskInfo
-	50,  // 7: holdfast.v1.ShowDiskGroupResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	18,  // 8: holdfast.v1.ShowDiskGroupResponse.maps:type_name -> holdfast.v1.DiskMap
-	19,  // 9: holdfast.v1.DiskMap.uses:type_name -> holdfast.v1.DiskUse
-	13,  // 10: holdfast.v1.CreateDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	13,  // 11: holdfast.v1.ImportDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	6,   // 12: holdfast.v1.AddDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
-	6,   // 13: holdfast.v1.ReplaceDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	6,   // 14: holdfast.v1.SetDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	13,  // 15: holdfast.v1.SetDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	44,  // 16: holdfast.v1.ShowVolumeClusterResponse.groups:type_name -> holdfast.v1.SharedGroup
-	45,  // 17: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
-	46,  // 18: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
-	49,  // 19: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
-	107, // 20: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
-	1,   // 21: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
-	52,  // 22: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
-	104, // 23: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
-	53,  // 24: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
-	46,  // 25: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
-	51,  // 26: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
-	108, // 27: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
-	50,  // 28: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	50,  // 29: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	59,  // 30: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	105, // 31: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
-	50,  // 32: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	50,  // 33: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	50,  // 34: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	106, // 35: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
-	108, // 36: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
-	50,  // 37: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	50,  // 38: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	50,  // 39: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	50,  // 40: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	46,  // 41: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
-	59,  // 42: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	53,  // 43: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
-	91,  // 44: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
-	91,  // 45: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
-	50,  // 46: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	107, // 47: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
-	108, // 48: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
-	98,  // 49: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
-	4,   // 50: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
-	7,   // 51: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
-	9,   // 52: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
-	11,  // 53: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
-	2,   // 54: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
-	14,  // 55: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
-	16,  // 56: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
-	20,  // 57: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
-	22,  // 58: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
-	24,  // 59: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
-	26,  // 60: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
-	28,  // 61: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
-	30,  // 62: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
-	32,  // 63: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
-	34,  // 64: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
-	36,  // 65: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
-	38,  // 66: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
-	40,  // 67: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
-	42,  // 68: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
-	47,  // 69: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
-	54,  // 70: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
-	56,  // 71: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
-	58,  // 72: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
-	61,  // 73: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
-	63,  // 74: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
-	65,  // 75: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
-	67,  // 76: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
-	69,  // 77: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
-	71,  // 78: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
-	73,  // 79: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
-	75,  // 80: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
-	77,  // 81: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
-	81,  // 82: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
-	79,  // 83: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
-	83,  // 84: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
-	85,  // 85: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
-	87,  // 86: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
-	89,  // 87: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
-	92,  // 88: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
-	94,  // 89: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
-	96,  // 90: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
-	99,  // 91: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
-	101, // 92: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
-	102, // 93: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
-	5,   // 94: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
-	8,   // 95: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
-	10,  // 96: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
-	12,  // 97: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
-	3,   // 98: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
-	15,  // 99: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
-	17,  // 100: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
-	21,  // 101: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
-	23,  // 102: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
-	25,  // 103: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
-	27,  // 104: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
-	29,  // 105: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
-	31,  // 106: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
-	33,  // 107: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
-	35,  // 108: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
-	37,  // 109: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
-	39,  // 110: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
-	41,  // 111: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
-	43,  // 112: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
-	48,  // 113: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
-	55,  // 114: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
-	57,  // 115: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
-	60,  // 116: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
-	62,  // 117: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
-	64,  // 118: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
-	66,  // 119: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
-	68,  // 120: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
-	70,  // 121: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
-	72,  // 122: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
-	74,  // 123: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
-	76,  // 124: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
-	78,  // 125: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
-	82,  // 126: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
-	80,  // 127: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
-	84,  // 128: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
-	86,  // 129: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
-	88,  // 130: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
-	90,  // 131: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
-	93,  // 132: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
-	95,  // 133: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
-	97,  // 134: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
-	100, // 135: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
-	100, // 136: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
-	103, // 137: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
-	94,  // [94:138] is the sub-list for method output_type
-	50,  // [50:94] is the sub-list for method input_type
-	50,  // [50:50] is the sub-list for extension type_name
-	50,  // [50:50] is the sub-list for extension extendee
-	0,   // [0:50] is the sub-list for field type_name
+	53,  // 7: holdfast.v1.ShowDiskGroupResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	21,  // 8: holdfast.v1.ShowDiskGroupResponse.maps:type_name -> holdfast.v1.DiskMap
+	18,  // 9: holdfast.v1.ShowDiskGroupResponse.trees:type_name -> holdfast.v1.VolumeTree
+	62,  // 10: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
+	19,  // 11: holdfast.v1.VolumeTree.plexes:type_name -> holdfast.v1.PlexTree
+	20,  // 12: holdfast.v1.PlexTree.pieces:type_name -> holdfast.v1.PlexPiece
+	18,  // 13: holdfast.v1.PlexPiece.volume:type_name -> holdfast.v1.VolumeTree
+	22,  // 14: holdfast.v1.DiskMap.uses:type_name -> holdfast.v1.DiskUse
+	13,  // 15: holdfast.v1.CreateDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	13,  // 16: holdfast.v1.ImportDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	6,   // 17: holdfast.v1.AddDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
+	6,   // 18: holdfast.v1.ReplaceDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
+	6,   // 19: holdfast.v1.SetDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
+	13,  // 20: holdfast.v1.SetDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	47,  // 21: holdfast.v1.ShowVolumeClusterResponse.groups:type_name -> holdfast.v1.SharedGroup
+	48,  // 22: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
+	49,  // 23: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
+	52,  // 24: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
+	110, // 25: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
+	1,   // 26: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
+	55,  // 27: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
+	107, // 28: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
+	56,  // 29: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
+	49,  // 30: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
+	54,  // 31: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
+	111, // 32: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
+	53,  // 33: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	53,  // 34: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	62,  // 35: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	108, // 36: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
+	53,  // 37: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 38: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 39: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	109, // 40: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
+	111, // 41: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
+	53,  // 42: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 43: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 44: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 45: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	49,  // 46: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
+	62,  // 47: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	56,  // 48: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
+	94,  // 49: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
+	94,  // 50: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
+	53,  // 51: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	110, // 52: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
+	111, // 53: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
+	101, // 54: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
+	4,   // 55: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
+	7,   // 56: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
+	9,   // 57: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
+	11,  // 58: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
+	2,   // 59: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
+	14,  // 60: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
+	16,  // 61: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
+	23,  // 62: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
+	25,  // 63: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
+	27,  // 64: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
+	29,  // 65: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
+	31,  // 66: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
+	33,  // 67: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
+	35,  // 68: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
+	37,  // 69: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
+	39,  // 70: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
+	41,  // 71: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
+	43,  // 72: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
+	45,  // 73: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
+	50,  // 74: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
+	57,  // 75: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
+	59,  // 76: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
+	61,  // 77: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
+	64,  // 78: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
+	66,  // 79: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
+	68,  // 80: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
+	70,  // 81: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
+	72,  // 82: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
+	74,  // 83: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
+	76,  // 84: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
+	78,  // 85: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
+	80,  // 86: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
+	84,  // 87: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
+	82,  // 88: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
+	86,  // 89: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
+	88,  // 90: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
+	90,  // 91: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
+	92,  // 92: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
+	95,  // 93: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
+	97,  // 94: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
+	99,  // 95: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
+	102, // 96: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
+	104, // 97: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
+	105, // 98: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
+	5,   // 99: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
+	8,   // 100: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
+	10,  // 101: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
+	12,  // 102: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
+	3,   // 103: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
+	15,  // 104: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
+	17,  // 105: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
+	24,  // 106: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
+	26,  // 107: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
+	28,  // 108: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
+	30,  // 109: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
+	32,  // 110: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
+	34,  // 111: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
+	36,  // 112: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
+	38,  // 113: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
+	40,  // 114: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
+	42,  // 115: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
+	44,  // 116: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
+	46,  // 117: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
+	51,  // 118: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
+	58,  // 119: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
+	60,  // 120: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
+	63,  // 121: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
+	65,  // 122: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
+	67,  // 123: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
+	69,  // 124: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
+	71,  // 125: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
+	73,  // 126: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
+	75,  // 127: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
+	77,  // 128: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
+	79,  // 129: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
+	81,  // 130: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
+	85,  // 131: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
+	83,  // 132: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
+	87,  // 133: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
+	89,  // 134: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
+	91,  // 135: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
+	93,  // 136: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
+	96,  // 137: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
+	98,  // 138: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
+	100, // 139: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
+	103, // 140: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
+	103, // 141: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
+	106, // 142: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
+	99,  // [99:143] is the sub-list for method output_type
+	55,  // [55:99] is the sub-list for method input_type
+	55,  // [55:55] is the sub-list for extension type_name
+	55,  // [55:55] is the sub-list for extension extendee
+	0,   // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_volumes_proto_init() }
@@ -6915,17 +7186,17 @@ func file_api_holdfast_v1_volumes_proto_init() {
 	if File_api_holdfast_v1_volumes_proto != nil {
 		return
 	}
-	file_api_holdfast_v1_volumes_proto_msgTypes[34].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[36].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[67].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[100].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[37].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[39].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[70].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[103].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_volumes_proto_rawDesc), len(file_api_holdfast_v1_volumes_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   105,
+			NumMessages:   108,
 			NumExtensions: 0,
 			NumServices:   4,
 		},
