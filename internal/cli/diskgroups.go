@@ -42,6 +42,7 @@ func (a *app) diskGroupCommand() *cobra.Command {
 	return grouped(&cobra.Command{Use: "dg", Aliases: []string{"diskgroup"},
 		Short: "Create, import and repair disk groups"},
 		a.dgList(), a.dgShow(), a.dgDraw(), a.dgCreate(), a.dgImport(), a.dgDeport(), a.dgDestroy(), a.dgRename(),
+		a.dgUpgrade(),
 		a.dgMaster(), a.dgSet(), a.dgHistory(), a.dgAddDisk(), a.dgRemoveDisk(), a.dgReplaceDisk(), a.dgSetDisk())
 }
 
@@ -137,6 +138,7 @@ func (a *app) dgShow() *cobra.Command {
 			return a.show("dg/1", m, func(w io.Writer) {
 				g := m.GetGroup()
 				pairs(w, [2]string{"Group", g.GetName()}, [2]string{"Identity", g.GetId()}, [2]string{"Free", fmt.Sprintf("%s of %s", size(g.GetFree()), size(g.GetSize()))},
+					[2]string{"Level", strconv.Itoa(int(max(g.GetLevel(), 1)))},
 					[2]string{"Changes", strconv.FormatUint(g.GetGeneration(), 10)}, [2]string{"Conditions", strings.Join(g.GetConditions(), "\n\t")})
 				fmt.Fprintln(w)
 				writeDisks(w, m.GetDisks())
@@ -177,6 +179,7 @@ func (a *app) dgDraw() *cobra.Command {
 
 func (a *app) dgCreate() *cobra.Command {
 	var init, shared bool
+	var level uint32
 	c := a.withOutput(&cobra.Command{
 		Use: "create GROUP [NAME=]PATH...", Short: "Make a disk group of prepared disks", Args: args(2, 1000),
 		Example: "  holdfast dg create data --shared /dev/sdb n2:/dev/sdb\n  holdfast dg create data --init /dev/sdb /dev/sdc\n  holdfast dg create data left=/dev/sdb right=/dev/sdc",
@@ -185,13 +188,15 @@ func (a *app) dgCreate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, err := call(ctx, v.client, v.groups.Create, &v1.CreateDiskGroupRequest{Name: args[0], Disks: disks, Init: init, Shared: shared}); err != nil {
+			q := &v1.CreateDiskGroupRequest{Name: args[0], Disks: disks, Init: init, Shared: shared, Level: level}
+			if _, err := call(ctx, v.client, v.groups.Create, q); err != nil {
 				return err
 			}
 			return a.did(args[0], fmt.Sprintf("disk group %s has %s; next: holdfast volume create %s/NAME --size SIZE", args[0], count(len(disks), "disk"), args[0]))
 		}),
 	})
 	c.Flags().BoolVar(&init, "init", false, "initialize new disks first; refuses a disk that holds data")
+	c.Flags().Uint32Var(&level, "level", 0, "1 lets older releases import it (default: the highest that all nodes know)")
 	c.Flags().BoolVar(&shared, "shared", false,
 		"let any node import it; NODE:PATH names another node's disk (holdfast disk share)")
 	return c

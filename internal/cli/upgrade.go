@@ -259,7 +259,7 @@ func (u *upgradeRun) checkWayBack(ctx context.Context) error {
 	if err := u.record.MayGoBack(protocol); err != nil {
 		return &failure{code: errcode.Conflict, message: "there is no way back: " + err.Error()}
 	}
-	return nil
+	return u.checkLevels(ctx)
 }
 
 func (u *upgradeRun) isMember(ctx context.Context) bool {
@@ -374,7 +374,11 @@ func (u *upgradeRun) keepPrevious(ctx context.Context, old []string) error {
 	} else if isNode() { // only clusterd can say which protocol its program speaks
 		return u.record.Save()
 	}
-	if err := u.record.Keep(daemonProgram(daemon), u.installed, version, protocol); err != nil {
+	var level uint32
+	if slices.Contains(old, "vold") {
+		level = u.runningLevel(ctx)
+	}
+	if err := u.record.Keep(daemonProgram(daemon), u.installed, version, protocol, level); err != nil {
 		return err
 	}
 	return u.record.Save()

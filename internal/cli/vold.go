@@ -18,6 +18,8 @@ import (
 // volumes has a client of each service of vold.
 type volumes struct {
 	*client
+	snapshots v1.SnapshotServiceClient
+
 	disks   v1.DiskServiceClient
 	groups  v1.DiskGroupServiceClient
 	volumes v1.VolumeServiceClient
@@ -44,6 +46,8 @@ func (a *app) dialVolumes() (*volumes, error) {
 		return nil, err
 	}
 	return &volumes{
+		snapshots: v1.NewSnapshotServiceClient(h, base),
+
 		client:  &client{address: address, start: "volumes need holdfast volumed on their machine; in a cluster a resource of type VolumeDaemon starts it"},
 		disks:   v1.NewDiskServiceClient(h, base),
 		groups:  v1.NewDiskGroupServiceClient(h, base),

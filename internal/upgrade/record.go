@@ -23,6 +23,8 @@ type Record struct {
 	// Version of the previous program, and the highest protocol that it speaks. Empty: none is kept.
 	Version  string `json:"version,omitempty"`
 	Protocol uint32 `json:"protocol,omitempty"`
+	// Level is the highest level of disk groups that it imports; 0 stands for 1.
+	Level uint32 `json:"level,omitempty"`
 	// Unfinished is set from before the node stops until all is as before.
 	Unfinished *Before `json:"unfinished,omitempty"`
 
@@ -55,7 +57,7 @@ func (r *Record) Save() error {
 
 // Keep copies the running program, whose file the installation has removed. Installing the same program once more
 // keeps the way back that there is.
-func (r *Record) Keep(running, installed, version string, protocol uint32) error {
+func (r *Record) Keep(running, installed, version string, protocol, level uint32) error {
 	old, err := os.ReadFile(running)
 	if err != nil {
 		return err
@@ -71,7 +73,7 @@ func (r *Record) Keep(running, installed, version string, protocol uint32) error
 	if err := atomicfile.Write(filepath.Join(r.dir, previousName), old, 0o700); err != nil {
 		return err
 	}
-	r.Version, r.Protocol = version, protocol
+	r.Version, r.Protocol, r.Level = version, protocol, level
 	return r.Save()
 }
 
@@ -82,6 +84,14 @@ func (r *Record) MayGoBack(protocol uint32) error {
 		return errors.New("this machine has no previous program: holdfast upgrade keeps one")
 	case protocol > r.Protocol:
 		return fmt.Errorf("the cluster uses protocol %d, and the previous program knows only %d", protocol, r.Protocol)
+	}
+	return nil
+}
+
+// MayImport says why the previous program can't have a disk group.
+func (r *Record) MayImport(group string, level uint32) error {
+	if known := max(r.Level, 1); level > known {
+		return fmt.Errorf("disk group %s has level %d, and the previous program knows only %d", group, level, known)
 	}
 	return nil
 }

@@ -120,8 +120,12 @@ func TestRecord(t *testing.T) {
 		t.Error("there is a way back before any upgrade")
 	}
 	r.Unfinished = well().Note()
-	must(r.Keep(old, installed, "1.0", 1))
-	must(r.Keep(installed, installed, "2.0", 2)) // a reinstallation
+	must(r.Keep(old, installed, "1.0", 1, 0))
+	must(r.Keep(installed, installed, "2.0", 2, 2)) // a reinstallation
+	must(r.MayImport("old", 1))
+	if r.MayImport("new", 2) == nil {
+		t.Error("a program that knows level 1 may have a group of level 2")
+	}
 	const golden = `{"format":1,"version":"1.0","protocol":1,"unfinished":{"online":{"db":["n1"]},"well":true}}` + "\n"
 	if raw, _ := os.ReadFile(file); string(raw) != golden {
 		t.Errorf("the record is %s", raw)

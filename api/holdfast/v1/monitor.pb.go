@@ -291,7 +291,9 @@ type ClusterView struct {
 	// Another number after each write of a record.
 	Records uint64 `protobuf:"varint,6,opt,name=records,proto3" json:"records,omitempty"`
 	// This node's lease is over, and what runs here is being stopped: others may have it already.
-	Stopping      bool `protobuf:"varint,7,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	Stopping bool `protobuf:"varint,7,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	// Version of the protocol that all nodes speak.
+	Protocol      uint32 `protobuf:"varint,8,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -373,6 +375,13 @@ func (x *ClusterView) GetStopping() bool {
 		return x.Stopping
 	}
 	return false
+}
+
+func (x *ClusterView) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
 }
 
 type ClusterMember struct {
@@ -695,7 +704,7 @@ const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\x0eanswers_within\x18\x01 \x01(\rR\ranswersWithin\")\n" +
 	"\x11AnswerViewRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\"\x14\n" +
-	"\x12AnswerViewResponse\"\xd3\x01\n" +
+	"\x12AnswerViewResponse\"\xef\x01\n" +
 	"\vClusterView\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x12\n" +
@@ -703,7 +712,8 @@ const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\amembers\x18\x04 \x03(\v2\x1a.holdfast.v1.ClusterMemberR\amembers\x12\x14\n" +
 	"\x05lease\x18\x05 \x01(\bR\x05lease\x12\x18\n" +
 	"\arecords\x18\x06 \x01(\x04R\arecords\x12\x1a\n" +
-	"\bstopping\x18\a \x01(\bR\bstopping\"A\n" +
+	"\bstopping\x18\a \x01(\bR\bstopping\x12\x1a\n" +
+	"\bprotocol\x18\b \x01(\rR\bprotocol\"A\n" +
 	"\rClusterMember\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x14\n" +

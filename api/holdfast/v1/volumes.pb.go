@@ -796,7 +796,9 @@ type DiskGroupInfo struct {
 	// The cluster has it: any node can take it over.
 	Shared bool `protobuf:"varint,13,opt,name=shared,proto3" json:"shared,omitempty"`
 	// Why users of its block devices get errors, or have got some in the last minute; empty: they do not.
-	Outage        string `protobuf:"bytes,14,opt,name=outage,proto3" json:"outage,omitempty"`
+	Outage string `protobuf:"bytes,14,opt,name=outage,proto3" json:"outage,omitempty"`
+	// What a release must know to import it: 2 has snapshots and relayout.
+	Level         uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -929,6 +931,13 @@ func (x *DiskGroupInfo) GetOutage() string {
 	return ""
 }
 
+func (x *DiskGroupInfo) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
+}
+
 type ListDiskGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only those that are imported here: no disk is asked.
@@ -975,8 +984,10 @@ func (x *ListDiskGroupsRequest) GetImported() bool {
 }
 
 type ListDiskGroupsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Groups        []*DiskGroupInfo       `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Groups []*DiskGroupInfo       `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	// The highest level that this vold imports. Not set in answers to `imported`.
+	MaxLevel      uint32 `protobuf:"varint,50,opt,name=max_level,json=maxLevel,proto3" json:"max_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1016,6 +1027,13 @@ func (x *ListDiskGroupsResponse) GetGroups() []*DiskGroupInfo {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *ListDiskGroupsResponse) GetMaxLevel() uint32 {
+	if x != nil {
+		return x.MaxLevel
+	}
+	return 0
 }
 
 type ShowDiskGroupRequest struct {
@@ -1511,7 +1529,9 @@ type CreateDiskGroupRequest struct {
 	// Prepare devices that are not.
 	Init bool `protobuf:"varint,3,opt,name=init,proto3" json:"init,omitempty"`
 	// For the cluster of this machine. Disks of other nodes are named NODE:PATH.
-	Shared        bool `protobuf:"varint,4,opt,name=shared,proto3" json:"shared,omitempty"`
+	Shared bool `protobuf:"varint,4,opt,name=shared,proto3" json:"shared,omitempty"`
+	// 0: the highest that all nodes know.
+	Level         uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1572,6 +1592,13 @@ func (x *CreateDiskGroupRequest) GetShared() bool {
 		return x.Shared
 	}
 	return false
+}
+
+func (x *CreateDiskGroupRequest) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
 }
 
 type CreateDiskGroupResponse struct {
@@ -2589,7 +2616,9 @@ type SetDiskGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Do not import it by itself when the machine starts.
-	NoAutoimport  *bool `protobuf:"varint,2,opt,name=no_autoimport,json=noAutoimport,proto3,oneof" json:"no_autoimport,omitempty"`
+	NoAutoimport *bool `protobuf:"varint,2,opt,name=no_autoimport,json=noAutoimport,proto3,oneof" json:"no_autoimport,omitempty"`
+	// Raise the level to this; 0: leave it.
+	Level         uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2636,6 +2665,13 @@ func (x *SetDiskGroupRequest) GetNoAutoimport() bool {
 		return *x.NoAutoimport
 	}
 	return false
+}
+
+func (x *SetDiskGroupRequest) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
 }
 
 type SetDiskGroupResponse struct {
@@ -3280,6 +3316,8 @@ type VolumeInfo struct {
 	// Where clients reach it: paths and addresses.
 	Exports  []*ExportInfo `protobuf:"bytes,13,rep,name=exports,proto3" json:"exports,omitempty"`
 	ReadOnly bool          `protobuf:"varint,14,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// "snapshot"; "cache" or "log", which serve snapshots and can't be attached; empty: an ordinary volume.
+	Role string `protobuf:"bytes,50,opt,name=role,proto3" json:"role,omitempty"`
 	// Blocks that checksums have found wrong since the data path started: mended, and not.
 	Healed int64 `protobuf:"varint,15,opt,name=healed,proto3" json:"healed,omitempty"`
 	Lost   int64 `protobuf:"varint,16,opt,name=lost,proto3" json:"lost,omitempty"`
@@ -3416,6 +3454,13 @@ func (x *VolumeInfo) GetReadOnly() bool {
 		return x.ReadOnly
 	}
 	return false
+}
+
+func (x *VolumeInfo) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
 }
 
 func (x *VolumeInfo) GetHealed() int64 {
@@ -6422,7 +6467,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x13IdentifyDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\"A\n" +
 	"\x14IdentifyDiskResponse\x12)\n" +
-	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\x82\x03\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\x98\x03\n" +
 	"\rDiskGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -6443,11 +6488,13 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"conditions\x12#\n" +
 	"\rno_autoimport\x18\f \x01(\bR\fnoAutoimport\x12\x16\n" +
 	"\x06shared\x18\r \x01(\bR\x06shared\x12\x16\n" +
-	"\x06outage\x18\x0e \x01(\tR\x06outage\"3\n" +
+	"\x06outage\x18\x0e \x01(\tR\x06outage\x12\x14\n" +
+	"\x05level\x182 \x01(\rR\x05level\"3\n" +
 	"\x15ListDiskGroupsRequest\x12\x1a\n" +
-	"\bimported\x18\x01 \x01(\bR\bimported\"L\n" +
+	"\bimported\x18\x01 \x01(\bR\bimported\"i\n" +
 	"\x16ListDiskGroupsResponse\x122\n" +
-	"\x06groups\x18\x01 \x03(\v2\x1a.holdfast.v1.DiskGroupInfoR\x06groups\"@\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1a.holdfast.v1.DiskGroupInfoR\x06groups\x12\x1b\n" +
+	"\tmax_level\x182 \x01(\rR\bmaxLevel\"@\n" +
 	"\x14ShowDiskGroupRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05trees\x18d \x01(\bR\x05trees\"\x82\x02\n" +
@@ -6485,12 +6532,13 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06length\x18\x02 \x01(\x03R\x06length\x12\x16\n" +
 	"\x06volume\x18\x03 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04plex\x18\x04 \x01(\rR\x04plex\x12\x12\n" +
-	"\x04kind\x18\x05 \x01(\tR\x04kind\"n\n" +
+	"\x04kind\x18\x05 \x01(\tR\x04kind\"\x84\x01\n" +
 	"\x16CreateDiskGroupRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05disks\x18\x02 \x03(\tR\x05disks\x12\x12\n" +
 	"\x04init\x18\x03 \x01(\bR\x04init\x12\x16\n" +
-	"\x06shared\x18\x04 \x01(\bR\x06shared\"K\n" +
+	"\x06shared\x18\x04 \x01(\bR\x06shared\x12\x14\n" +
+	"\x05level\x182 \x01(\rR\x05level\"K\n" +
 	"\x17CreateDiskGroupResponse\x120\n" +
 	"\x05group\x18\x01 \x01(\v2\x1a.holdfast.v1.DiskGroupInfoR\x05group\"\xa9\x02\n" +
 	"\x16ImportDiskGroupRequest\x12\x14\n" +
@@ -6562,10 +6610,11 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\b_failingB\v\n" +
 	"\t_new_name\"<\n" +
 	"\x0fSetDiskResponse\x12)\n" +
-	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"e\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"{\n" +
 	"\x13SetDiskGroupRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
-	"\rno_autoimport\x18\x02 \x01(\bH\x00R\fnoAutoimport\x88\x01\x01B\x10\n" +
+	"\rno_autoimport\x18\x02 \x01(\bH\x00R\fnoAutoimport\x88\x01\x01\x12\x14\n" +
+	"\x05level\x182 \x01(\rR\x05levelB\x10\n" +
 	"\x0e_no_autoimport\"H\n" +
 	"\x14SetDiskGroupResponse\x120\n" +
 	"\x05group\x18\x01 \x01(\v2\x1a.holdfast.v1.DiskGroupInfoR\x05group\"<\n" +
@@ -6607,7 +6656,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\x98\x05\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xac\x05\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -6627,7 +6676,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\acomment\x18\v \x01(\tR\acomment\x125\n" +
 	"\x04tags\x18\f \x03(\v2!.holdfast.v1.VolumeInfo.TagsEntryR\x04tags\x121\n" +
 	"\aexports\x18\r \x03(\v2\x17.holdfast.v1.ExportInfoR\aexports\x12\x1b\n" +
-	"\tread_only\x18\x0e \x01(\bR\breadOnly\x12\x16\n" +
+	"\tread_only\x18\x0e \x01(\bR\breadOnly\x12\x12\n" +
+	"\x04role\x182 \x01(\tR\x04role\x12\x16\n" +
 	"\x06healed\x18\x0f \x01(\x03R\x06healed\x12\x12\n" +
 	"\x04lost\x18\x10 \x01(\x03R\x04lost\x12-\n" +
 	"\x05users\x18\x11 \x03(\v2\x17.holdfast.v1.VolumeUserR\x05users\x121\n" +

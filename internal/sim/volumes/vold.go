@@ -135,7 +135,8 @@ func (v *vold) hear() {
 		return
 	}
 	view := &v1.ClusterView{
-		Epoch: s.GetView().GetEpoch(), Cluster: clusterID.String(), Node: v.name, Lease: v.w.m.Lease(v.i),
+		Protocol: manager.LevelProtocol,
+		Epoch:    s.GetView().GetEpoch(), Cluster: clusterID.String(), Node: v.name, Lease: v.w.m.Lease(v.i),
 		Records: s.GetDiskGroups()[v.w.group.String()].GetVersion(),
 	}
 	view.Stopping = !view.Lease && v.iod != nil && v.iod.follow != nil

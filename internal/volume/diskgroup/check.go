@@ -10,7 +10,7 @@ import (
 )
 
 // MaxLevel of the format that this release knows. docs/formats/volume-disk.md lists the levels.
-const MaxLevel = 1
+const MaxLevel = 2
 
 const maxAction = 500
 

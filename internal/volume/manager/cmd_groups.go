@@ -18,7 +18,7 @@ func (s groupService) List(ctx context.Context, q *v1.ListDiskGroupsRequest) (*v
 	if q.Imported {
 		return s.listImported(ctx)
 	}
-	m := &v1.ListDiskGroupsResponse{}
+	m := &v1.ListDiskGroupsResponse{MaxLevel: diskgroup.MaxLevel}
 	for _, f := range s.set.Scan(ctx).Groups {
 		if g, err := s.group(f.Group.String()); err == nil {
 			m.Groups = append(m.Groups, g.info())
@@ -116,6 +116,10 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 	if _, err := s.group(q.Name); err == nil {
 		return nil, refused("there is a disk group %s already", q.Name)
 	}
+	config := &recordpb.Group{Name: q.Name}
+	if err := s.setLevel(config, q.Level); err != nil {
+		return nil, err
+	}
 	members, err := s.members(ctx, q.Name, nil, q.Disks, q.Init)
 	if err != nil {
 		return nil, err
@@ -125,8 +129,8 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 			return nil, err
 		}
 	}
-	made, err := s.set.Create(ctx, &recordpb.Group{Name: q.Name, Disks: members}, q.Shared,
-		s.record(byCaller(ctx, "dg create "+q.Name)))
+	config.Disks = members
+	made, err := s.set.Create(ctx, config, q.Shared, s.record(byCaller(ctx, "dg create "+q.Name)))
 	if err != nil {
 		return nil, refused("%v", err)
 	}
@@ -177,6 +181,9 @@ func (s groupService) Set(ctx context.Context, q *v1.SetDiskGroupRequest) (*v1.S
 	err = g.edit(ctx, byCaller(ctx, "dg set"), false, func(next *recordpb.Group) error {
 		if q.NoAutoimport != nil {
 			next.NoAutoimport = *q.NoAutoimport
+		}
+		if q.Level != 0 {
+			return s.setLevel(next, q.Level)
 		}
 		return nil
 	})

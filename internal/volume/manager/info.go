@@ -263,7 +263,7 @@ func usersOf(v *recordpb.Volume) (list []*v1.VolumeUser) {
 func groupInfo(g *recordpb.Group) *v1.DiskGroupInfo {
 	m := &v1.DiskGroupInfo{
 		Name: g.Name, Id: ondisk.IDOf(g.Id).String(), Disks: int32(len(g.Disks)), Volumes: int32(len(g.Volumes)),
-		Generation: g.Generation, NoAutoimport: g.NoAutoimport,
+		Generation: g.Generation, NoAutoimport: g.NoAutoimport, Level: g.Level,
 	}
 	for _, d := range g.Disks {
 		m.Size += d.PublicLength

@@ -28,6 +28,116 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type SnapshotKind int32
+
+const (
+	SnapshotKind_SNAPSHOT_KIND_UNSPECIFIED SnapshotKind = 0
+	// Has no plexes: it reads the source and the source's cache.
+	SnapshotKind_SNAPSHOT_KIND_SPACE_OPTIMISED SnapshotKind = 1
+	SnapshotKind_SNAPSHOT_KIND_FULL            SnapshotKind = 2
+	// Has no plexes: it borrows one of the source.
+	SnapshotKind_SNAPSHOT_KIND_MIRROR SnapshotKind = 3
+)
+
+// Enum value maps for SnapshotKind.
+var (
+	SnapshotKind_name = map[int32]string{
+		0: "SNAPSHOT_KIND_UNSPECIFIED",
+		1: "SNAPSHOT_KIND_SPACE_OPTIMISED",
+		2: "SNAPSHOT_KIND_FULL",
+		3: "SNAPSHOT_KIND_MIRROR",
+	}
+	SnapshotKind_value = map[string]int32{
+		"SNAPSHOT_KIND_UNSPECIFIED":     0,
+		"SNAPSHOT_KIND_SPACE_OPTIMISED": 1,
+		"SNAPSHOT_KIND_FULL":            2,
+		"SNAPSHOT_KIND_MIRROR":          3,
+	}
+)
+
+func (x SnapshotKind) Enum() *SnapshotKind {
+	p := new(SnapshotKind)
+	*p = x
+	return p
+}
+
+func (x SnapshotKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SnapshotKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_internal_volume_recordpb_record_proto_enumTypes[0].Descriptor()
+}
+
+func (SnapshotKind) Type() protoreflect.EnumType {
+	return &file_internal_volume_recordpb_record_proto_enumTypes[0]
+}
+
+func (x SnapshotKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SnapshotKind.Descriptor instead.
+func (SnapshotKind) EnumDescriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{0}
+}
+
+// SnapshotPhase says why users can't have a snapshot.
+type SnapshotPhase int32
+
+const (
+	// They can.
+	SnapshotPhase_SNAPSHOT_PHASE_UNSPECIFIED SnapshotPhase = 0
+	// A mirror that is not known to have left the source at its moment. It is not served.
+	SnapshotPhase_SNAPSHOT_PHASE_BREAKING_OFF SnapshotPhase = 1
+	SnapshotPhase_SNAPSHOT_PHASE_REATTACHING  SnapshotPhase = 2
+	// Only its own snapshots still need it.
+	SnapshotPhase_SNAPSHOT_PHASE_DELETED SnapshotPhase = 3
+)
+
+// Enum value maps for SnapshotPhase.
+var (
+	SnapshotPhase_name = map[int32]string{
+		0: "SNAPSHOT_PHASE_UNSPECIFIED",
+		1: "SNAPSHOT_PHASE_BREAKING_OFF",
+		2: "SNAPSHOT_PHASE_REATTACHING",
+		3: "SNAPSHOT_PHASE_DELETED",
+	}
+	SnapshotPhase_value = map[string]int32{
+		"SNAPSHOT_PHASE_UNSPECIFIED":  0,
+		"SNAPSHOT_PHASE_BREAKING_OFF": 1,
+		"SNAPSHOT_PHASE_REATTACHING":  2,
+		"SNAPSHOT_PHASE_DELETED":      3,
+	}
+)
+
+func (x SnapshotPhase) Enum() *SnapshotPhase {
+	p := new(SnapshotPhase)
+	*p = x
+	return p
+}
+
+func (x SnapshotPhase) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SnapshotPhase) Descriptor() protoreflect.EnumDescriptor {
+	return file_internal_volume_recordpb_record_proto_enumTypes[1].Descriptor()
+}
+
+func (SnapshotPhase) Type() protoreflect.EnumType {
+	return &file_internal_volume_recordpb_record_proto_enumTypes[1]
+}
+
+func (x SnapshotPhase) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SnapshotPhase.Descriptor instead.
+func (SnapshotPhase) EnumDescriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+}
+
 // PlexState has the field's names.
 type PlexState int32
 
@@ -80,11 +190,11 @@ func (x PlexState) String() string {
 }
 
 func (PlexState) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_recordpb_record_proto_enumTypes[0].Descriptor()
+	return file_internal_volume_recordpb_record_proto_enumTypes[2].Descriptor()
 }
 
 func (PlexState) Type() protoreflect.EnumType {
-	return &file_internal_volume_recordpb_record_proto_enumTypes[0]
+	return &file_internal_volume_recordpb_record_proto_enumTypes[2]
 }
 
 func (x PlexState) Number() protoreflect.EnumNumber {
@@ -93,7 +203,7 @@ func (x PlexState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PlexState.Descriptor instead.
 func (PlexState) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{0}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
 }
 
 // Group is the unit of import, ownership, configuration and failure.
@@ -125,6 +235,8 @@ type Group struct {
 	VolumeSets []*VolumeSet `protobuf:"bytes,12,rep,name=volume_sets,json=volumeSets,proto3" json:"volume_sets,omitempty"`
 	// Sorted by volume.
 	Tasks []*Task `protobuf:"bytes,13,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	// Sorted by name. Level 2.
+	Schedules []*Schedule `protobuf:"bytes,50,rep,name=schedules,proto3" json:"schedules,omitempty"`
 	// The transaction that made this configuration, for the history.
 	Cause *Cause `protobuf:"bytes,15,opt,name=cause,proto3" json:"cause,omitempty"`
 	// Copies that decide about the next configuration by majority, sorted by identity. Their number is odd: the importing
@@ -259,6 +371,13 @@ func (x *Group) GetVolumeSets() []*VolumeSet {
 func (x *Group) GetTasks() []*Task {
 	if x != nil {
 		return x.Tasks
+	}
+	return nil
+}
+
+func (x *Group) GetSchedules() []*Schedule {
+	if x != nil {
+		return x.Schedules
 	}
 	return nil
 }
@@ -755,6 +874,12 @@ type Volume struct {
 	// Has a block device wherever its group is imported.
 	Attached   bool `protobuf:"varint,16,opt,name=attached,proto3" json:"attached,omitempty"`
 	CopyPaused bool `protobuf:"varint,17,opt,name=copy_paused,json=copyPaused,proto3" json:"copy_paused,omitempty"`
+	// Level 2. At most one of these three is set: it is a snapshot, a cache, or the log of another volume's tracking.
+	Snapshot *Snapshot `protobuf:"bytes,50,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Cache    *Cache    `protobuf:"bytes,51,opt,name=cache,proto3" json:"cache,omitempty"`
+	Log      bool      `protobuf:"varint,52,opt,name=log,proto3" json:"log,omitempty"`
+	// Level 2. Its changes are tracked: it has snapshots, or is one with disks of its own.
+	Tracking *Tracking `protobuf:"bytes,53,opt,name=tracking,proto3" json:"tracking,omitempty"`
 	// Unit of requests in bytes, 512 or 4096, for as long as the volume lives: file systems rely on it. 0, in old records: the
 	// greatest of its disks.
 	BlockSize uint32 `protobuf:"varint,18,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
@@ -904,6 +1029,34 @@ func (x *Volume) GetCopyPaused() bool {
 	return false
 }
 
+func (x *Volume) GetSnapshot() *Snapshot {
+	if x != nil {
+		return x.Snapshot
+	}
+	return nil
+}
+
+func (x *Volume) GetCache() *Cache {
+	if x != nil {
+		return x.Cache
+	}
+	return nil
+}
+
+func (x *Volume) GetLog() bool {
+	if x != nil {
+		return x.Log
+	}
+	return false
+}
+
+func (x *Volume) GetTracking() *Tracking {
+	if x != nil {
+		return x.Tracking
+	}
+	return nil
+}
+
 func (x *Volume) GetBlockSize() uint32 {
 	if x != nil {
 		return x.BlockSize
@@ -1002,6 +1155,475 @@ func (x *Limits) GetBurst() int64 {
 	return 0
 }
 
+// Snapshot says whose image a volume is. The moments in tables follow from these records.
+type Snapshot struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identity of the source.
+	Source []byte       `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Kind   SnapshotKind `protobuf:"varint,2,opt,name=kind,proto3,enum=holdfast.record.v1.SnapshotKind" json:"kind,omitempty"`
+	// The source's moment.
+	Moment uint64 `protobuf:"fixed64,3,opt,name=moment,proto3" json:"moment,omitempty"`
+	// Its own moment, since which users have written to it. 0: it is space-optimised.
+	Own   uint64                 `protobuf:"fixed64,4,opt,name=own,proto3" json:"own,omitempty"`
+	Taken *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=taken,proto3" json:"taken,omitempty"`
+	// Of the configuration that took it: it orders snapshots, whatever the clocks say.
+	Generation uint64 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Name of the schedule that will delete it.
+	Schedule string `protobuf:"bytes,7,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// Why its content is lost, once that has been reported.
+	Broken string `protobuf:"bytes,8,opt,name=broken,proto3" json:"broken,omitempty"`
+	// Of a mirror: the number of the source's plex, which stays OFFLINE there.
+	Plex          uint32        `protobuf:"varint,9,opt,name=plex,proto3" json:"plex,omitempty"`
+	Phase         SnapshotPhase `protobuf:"varint,10,opt,name=phase,proto3,enum=holdfast.record.v1.SnapshotPhase" json:"phase,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Snapshot) Reset() {
+	*x = Snapshot{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Snapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Snapshot) ProtoMessage() {}
+
+func (x *Snapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
+func (*Snapshot) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Snapshot) GetSource() []byte {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *Snapshot) GetKind() SnapshotKind {
+	if x != nil {
+		return x.Kind
+	}
+	return SnapshotKind_SNAPSHOT_KIND_UNSPECIFIED
+}
+
+func (x *Snapshot) GetMoment() uint64 {
+	if x != nil {
+		return x.Moment
+	}
+	return 0
+}
+
+func (x *Snapshot) GetOwn() uint64 {
+	if x != nil {
+		return x.Own
+	}
+	return 0
+}
+
+func (x *Snapshot) GetTaken() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Taken
+	}
+	return nil
+}
+
+func (x *Snapshot) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Snapshot) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *Snapshot) GetBroken() string {
+	if x != nil {
+		return x.Broken
+	}
+	return ""
+}
+
+func (x *Snapshot) GetPlex() uint32 {
+	if x != nil {
+		return x.Plex
+	}
+	return 0
+}
+
+func (x *Snapshot) GetPhase() SnapshotPhase {
+	if x != nil {
+		return x.Phase
+	}
+	return SnapshotPhase_SNAPSHOT_PHASE_UNSPECIFIED
+}
+
+// Tracking of a volume's changes.
+type Tracking struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identities of volumes. Without a cache no moment is saved.
+	Log           []byte `protobuf:"bytes,1,opt,name=log,proto3" json:"log,omitempty"`
+	Cache         []byte `protobuf:"bytes,2,opt,name=cache,proto3" json:"cache,omitempty"`
+	Fill          *Fill  `protobuf:"bytes,3,opt,name=fill,proto3" json:"fill,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tracking) Reset() {
+	*x = Tracking{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tracking) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tracking) ProtoMessage() {}
+
+func (x *Tracking) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tracking.ProtoReflect.Descriptor instead.
+func (*Tracking) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Tracking) GetLog() []byte {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
+func (x *Tracking) GetCache() []byte {
+	if x != nil {
+		return x.Cache
+	}
+	return nil
+}
+
+func (x *Tracking) GetFill() *Fill {
+	if x != nil {
+		return x.Fill
+	}
+	return nil
+}
+
+// Fill is an unfinished copy into a volume, as in its table.
+type Fill struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	From  *Point                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	Since []*Point               `protobuf:"bytes,3,rep,name=since,proto3" json:"since,omitempty"`
+	// Of a restore: the moment of the state before. 0: none.
+	Undo          uint64 `protobuf:"fixed64,4,opt,name=undo,proto3" json:"undo,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fill) Reset() {
+	*x = Fill{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fill) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fill) ProtoMessage() {}
+
+func (x *Fill) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fill.ProtoReflect.Descriptor instead.
+func (*Fill) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Fill) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Fill) GetFrom() *Point {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *Fill) GetSince() []*Point {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *Fill) GetUndo() uint64 {
+	if x != nil {
+		return x.Undo
+	}
+	return 0
+}
+
+// Point is a volume at one of its moments, as in tables.
+type Point struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        []byte                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Moment        uint64                 `protobuf:"fixed64,2,opt,name=moment,proto3" json:"moment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Point) Reset() {
+	*x = Point{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Point) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Point) ProtoMessage() {}
+
+func (x *Point) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Point.ProtoReflect.Descriptor instead.
+func (*Point) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Point) GetVolume() []byte {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *Point) GetMoment() uint64 {
+	if x != nil {
+		return x.Moment
+	}
+	return 0
+}
+
+// Cache stores the blocks that snapshots need and their sources have overwritten.
+type Cache struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes up to which it grows. 0: twice the length of its sources.
+	Limit int64 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// It goes with its last snapshot.
+	Automatic bool `protobuf:"varint,2,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	// It should have grown, and could not.
+	Stuck         bool `protobuf:"varint,3,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cache) Reset() {
+	*x = Cache{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cache) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cache) ProtoMessage() {}
+
+func (x *Cache) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cache.ProtoReflect.Descriptor instead.
+func (*Cache) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Cache) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *Cache) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
+}
+
+func (x *Cache) GetStuck() bool {
+	if x != nil {
+		return x.Stuck
+	}
+	return false
+}
+
+// Schedule of snapshots.
+type Schedule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Identities of volumes, or the name of a volume set. Neither: all volumes.
+	Volumes   [][]byte `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	VolumeSet string   `protobuf:"bytes,3,opt,name=volume_set,json=volumeSet,proto3" json:"volume_set,omitempty"`
+	// Seconds.
+	Every int64  `protobuf:"varint,4,opt,name=every,proto3" json:"every,omitempty"`
+	Keep  uint32 `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"`
+	// Identity of the cache. Empty: any.
+	Cache         []byte                 `protobuf:"bytes,6,opt,name=cache,proto3" json:"cache,omitempty"`
+	Last          *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Schedule) Reset() {
+	*x = Schedule{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Schedule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Schedule) ProtoMessage() {}
+
+func (x *Schedule) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
+func (*Schedule) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Schedule) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Schedule) GetVolumes() [][]byte {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *Schedule) GetVolumeSet() string {
+	if x != nil {
+		return x.VolumeSet
+	}
+	return ""
+}
+
+func (x *Schedule) GetEvery() int64 {
+	if x != nil {
+		return x.Every
+	}
+	return 0
+}
+
+func (x *Schedule) GetKeep() uint32 {
+	if x != nil {
+		return x.Keep
+	}
+	return 0
+}
+
+func (x *Schedule) GetCache() []byte {
+	if x != nil {
+		return x.Cache
+	}
+	return nil
+}
+
+func (x *Schedule) GetLast() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
 // User of a volume: a node that reaches it through the one that has the group.
 type User struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1015,7 +1637,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1649,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1662,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *User) GetNode() string {
@@ -1080,7 +1702,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1714,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1727,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Listener) GetAddress() string {
@@ -1161,7 +1783,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1795,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1808,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Rules) GetLayout() string {
@@ -1261,7 +1883,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1895,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1908,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -1383,7 +2005,7 @@ type Area struct {
 
 func (x *Area) Reset() {
 	*x = Area{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +2017,7 @@ func (x *Area) String() string {
 func (*Area) ProtoMessage() {}
 
 func (x *Area) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +2030,7 @@ func (x *Area) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Area.ProtoReflect.Descriptor instead.
 func (*Area) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Area) GetSubdisks() []*Subdisk {
@@ -1427,7 +2049,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1439,7 +2061,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1452,7 +2074,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Column) GetPieces() []*Piece {
@@ -1476,7 +2098,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +2110,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +2123,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Piece) GetKind() isPiece_Kind {
@@ -1558,7 +2180,7 @@ type Subdisk struct {
 
 func (x *Subdisk) Reset() {
 	*x = Subdisk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1570,7 +2192,7 @@ func (x *Subdisk) String() string {
 func (*Subdisk) ProtoMessage() {}
 
 func (x *Subdisk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1583,7 +2205,7 @@ func (x *Subdisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subdisk.ProtoReflect.Descriptor instead.
 func (*Subdisk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Subdisk) GetDisk() []byte {
@@ -1620,7 +2242,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1632,7 +2254,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,7 +2267,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -1685,7 +2307,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +2319,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +2332,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Task) GetKind() string {
@@ -1752,7 +2374,7 @@ var File_internal_volume_recordpb_record_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
-	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe8\x05\n" +
+	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa4\x06\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1770,7 +2392,8 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\avolumes\x18\v \x03(\v2\x1a.holdfast.record.v1.VolumeR\avolumes\x12>\n" +
 	"\vvolume_sets\x18\f \x03(\v2\x1d.holdfast.record.v1.VolumeSetR\n" +
 	"volumeSets\x12.\n" +
-	"\x05tasks\x18\r \x03(\v2\x18.holdfast.record.v1.TaskR\x05tasks\x12/\n" +
+	"\x05tasks\x18\r \x03(\v2\x18.holdfast.record.v1.TaskR\x05tasks\x12:\n" +
+	"\tschedules\x182 \x03(\v2\x1c.holdfast.record.v1.ScheduleR\tschedules\x12/\n" +
 	"\x05cause\x18\x0f \x01(\v2\x19.holdfast.record.v1.CauseR\x05cause\x120\n" +
 	"\x06copies\x18\x10 \x03(\v2\x18.holdfast.record.v1.CopyR\x06copies\x120\n" +
 	"\x06before\x18\x11 \x03(\v2\x18.holdfast.record.v1.CopyR\x06before\x12\x1f\n" +
@@ -1816,7 +2439,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aremoved\x18\r \x01(\bR\aremoved\x12\x18\n" +
 	"\adomains\x18\x0e \x03(\tR\adomains\x12\x1a\n" +
 	"\brotating\x18\x0f \x01(\bR\brotating\x12\x18\n" +
-	"\aleaving\x18\x10 \x01(\bR\aleaving\"\x8f\x06\n" +
+	"\aleaving\x18\x10 \x01(\bR\aleaving\"\xc6\a\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -1835,7 +2458,11 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\tcopy_rate\x18\x0e \x01(\x03R\bcopyRate\x12\x1a\n" +
 	"\battached\x18\x10 \x01(\bR\battached\x12\x1f\n" +
 	"\vcopy_paused\x18\x11 \x01(\bR\n" +
-	"copyPaused\x12\x1d\n" +
+	"copyPaused\x128\n" +
+	"\bsnapshot\x182 \x01(\v2\x1c.holdfast.record.v1.SnapshotR\bsnapshot\x12/\n" +
+	"\x05cache\x183 \x01(\v2\x19.holdfast.record.v1.CacheR\x05cache\x12\x10\n" +
+	"\x03log\x184 \x01(\bR\x03log\x128\n" +
+	"\btracking\x185 \x01(\v2\x1c.holdfast.record.v1.TrackingR\btracking\x12\x1d\n" +
 	"\n" +
 	"block_size\x18\x12 \x01(\rR\tblockSize\x12,\n" +
 	"\x12attached_read_only\x18\x13 \x01(\bR\x10attachedReadOnly\x12:\n" +
@@ -1848,7 +2475,46 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06Limits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12\x14\n" +
-	"\x05burst\x18\x03 \x01(\x03R\x05burst\"O\n" +
+	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\xd5\x02\n" +
+	"\bSnapshot\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\fR\x06source\x124\n" +
+	"\x04kind\x18\x02 \x01(\x0e2 .holdfast.record.v1.SnapshotKindR\x04kind\x12\x16\n" +
+	"\x06moment\x18\x03 \x01(\x06R\x06moment\x12\x10\n" +
+	"\x03own\x18\x04 \x01(\x06R\x03own\x120\n" +
+	"\x05taken\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x06 \x01(\x04R\n" +
+	"generation\x12\x1a\n" +
+	"\bschedule\x18\a \x01(\tR\bschedule\x12\x16\n" +
+	"\x06broken\x18\b \x01(\tR\x06broken\x12\x12\n" +
+	"\x04plex\x18\t \x01(\rR\x04plex\x127\n" +
+	"\x05phase\x18\n" +
+	" \x01(\x0e2!.holdfast.record.v1.SnapshotPhaseR\x05phase\"`\n" +
+	"\bTracking\x12\x10\n" +
+	"\x03log\x18\x01 \x01(\fR\x03log\x12\x14\n" +
+	"\x05cache\x18\x02 \x01(\fR\x05cache\x12,\n" +
+	"\x04fill\x18\x03 \x01(\v2\x18.holdfast.record.v1.FillR\x04fill\"\x8a\x01\n" +
+	"\x04Fill\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12-\n" +
+	"\x04from\x18\x02 \x01(\v2\x19.holdfast.record.v1.PointR\x04from\x12/\n" +
+	"\x05since\x18\x03 \x03(\v2\x19.holdfast.record.v1.PointR\x05since\x12\x12\n" +
+	"\x04undo\x18\x04 \x01(\x06R\x04undo\"7\n" +
+	"\x05Point\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x16\n" +
+	"\x06moment\x18\x02 \x01(\x06R\x06moment\"Q\n" +
+	"\x05Cache\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12\x1c\n" +
+	"\tautomatic\x18\x02 \x01(\bR\tautomatic\x12\x14\n" +
+	"\x05stuck\x18\x03 \x01(\bR\x05stuck\"\xc7\x01\n" +
+	"\bSchedule\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\avolumes\x18\x02 \x03(\fR\avolumes\x12\x1d\n" +
+	"\n" +
+	"volume_set\x18\x03 \x01(\tR\tvolumeSet\x12\x14\n" +
+	"\x05every\x18\x04 \x01(\x03R\x05every\x12\x12\n" +
+	"\x04keep\x18\x05 \x01(\rR\x04keep\x12\x14\n" +
+	"\x05cache\x18\x06 \x01(\fR\x05cache\x12.\n" +
+	"\x04last\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"O\n" +
 	"\x04User\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06shared\x18\x02 \x01(\bR\x06shared\x12\x1b\n" +
@@ -1907,7 +2573,17 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06paused\x18\x06 \x01(\bR\x06paused\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\t \x01(\x03R\n" +
-	"checkpointJ\x04\b\x01\x10\x02J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\b\x10\t*\xb2\x01\n" +
+	"checkpointJ\x04\b\x01\x10\x02J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\b\x10\t*\x82\x01\n" +
+	"\fSnapshotKind\x12\x1d\n" +
+	"\x19SNAPSHOT_KIND_UNSPECIFIED\x10\x00\x12!\n" +
+	"\x1dSNAPSHOT_KIND_SPACE_OPTIMISED\x10\x01\x12\x16\n" +
+	"\x12SNAPSHOT_KIND_FULL\x10\x02\x12\x18\n" +
+	"\x14SNAPSHOT_KIND_MIRROR\x10\x03*\x8c\x01\n" +
+	"\rSnapshotPhase\x12\x1e\n" +
+	"\x1aSNAPSHOT_PHASE_UNSPECIFIED\x10\x00\x12\x1f\n" +
+	"\x1bSNAPSHOT_PHASE_BREAKING_OFF\x10\x01\x12\x1e\n" +
+	"\x1aSNAPSHOT_PHASE_REATTACHING\x10\x02\x12\x1a\n" +
+	"\x16SNAPSHOT_PHASE_DELETED\x10\x03*\xb2\x01\n" +
 	"\tPlexState\x12\x1a\n" +
 	"\x16PLEX_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11PLEX_STATE_ACTIVE\x10\x01\x12\x15\n" +
@@ -1929,63 +2605,82 @@ func file_internal_volume_recordpb_record_proto_rawDescGZIP() []byte {
 	return file_internal_volume_recordpb_record_proto_rawDescData
 }
 
-var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_internal_volume_recordpb_record_proto_goTypes = []any{
-	(PlexState)(0),                // 0: holdfast.record.v1.PlexState
-	(*Group)(nil),                 // 1: holdfast.record.v1.Group
-	(*Past)(nil),                  // 2: holdfast.record.v1.Past
-	(*Ancestor)(nil),              // 3: holdfast.record.v1.Ancestor
-	(*Copy)(nil),                  // 4: holdfast.record.v1.Copy
-	(*Cause)(nil),                 // 5: holdfast.record.v1.Cause
-	(*Disk)(nil),                  // 6: holdfast.record.v1.Disk
-	(*Volume)(nil),                // 7: holdfast.record.v1.Volume
-	(*Limits)(nil),                // 8: holdfast.record.v1.Limits
-	(*User)(nil),                  // 9: holdfast.record.v1.User
-	(*Listener)(nil),              // 10: holdfast.record.v1.Listener
-	(*Rules)(nil),                 // 11: holdfast.record.v1.Rules
-	(*Plex)(nil),                  // 12: holdfast.record.v1.Plex
-	(*Area)(nil),                  // 13: holdfast.record.v1.Area
-	(*Column)(nil),                // 14: holdfast.record.v1.Column
-	(*Piece)(nil),                 // 15: holdfast.record.v1.Piece
-	(*Subdisk)(nil),               // 16: holdfast.record.v1.Subdisk
-	(*VolumeSet)(nil),             // 17: holdfast.record.v1.VolumeSet
-	(*Task)(nil),                  // 18: holdfast.record.v1.Task
-	nil,                           // 19: holdfast.record.v1.Volume.TagsEntry
-	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(SnapshotKind)(0),             // 0: holdfast.record.v1.SnapshotKind
+	(SnapshotPhase)(0),            // 1: holdfast.record.v1.SnapshotPhase
+	(PlexState)(0),                // 2: holdfast.record.v1.PlexState
+	(*Group)(nil),                 // 3: holdfast.record.v1.Group
+	(*Past)(nil),                  // 4: holdfast.record.v1.Past
+	(*Ancestor)(nil),              // 5: holdfast.record.v1.Ancestor
+	(*Copy)(nil),                  // 6: holdfast.record.v1.Copy
+	(*Cause)(nil),                 // 7: holdfast.record.v1.Cause
+	(*Disk)(nil),                  // 8: holdfast.record.v1.Disk
+	(*Volume)(nil),                // 9: holdfast.record.v1.Volume
+	(*Limits)(nil),                // 10: holdfast.record.v1.Limits
+	(*Snapshot)(nil),              // 11: holdfast.record.v1.Snapshot
+	(*Tracking)(nil),              // 12: holdfast.record.v1.Tracking
+	(*Fill)(nil),                  // 13: holdfast.record.v1.Fill
+	(*Point)(nil),                 // 14: holdfast.record.v1.Point
+	(*Cache)(nil),                 // 15: holdfast.record.v1.Cache
+	(*Schedule)(nil),              // 16: holdfast.record.v1.Schedule
+	(*User)(nil),                  // 17: holdfast.record.v1.User
+	(*Listener)(nil),              // 18: holdfast.record.v1.Listener
+	(*Rules)(nil),                 // 19: holdfast.record.v1.Rules
+	(*Plex)(nil),                  // 20: holdfast.record.v1.Plex
+	(*Area)(nil),                  // 21: holdfast.record.v1.Area
+	(*Column)(nil),                // 22: holdfast.record.v1.Column
+	(*Piece)(nil),                 // 23: holdfast.record.v1.Piece
+	(*Subdisk)(nil),               // 24: holdfast.record.v1.Subdisk
+	(*VolumeSet)(nil),             // 25: holdfast.record.v1.VolumeSet
+	(*Task)(nil),                  // 26: holdfast.record.v1.Task
+	nil,                           // 27: holdfast.record.v1.Volume.TagsEntry
+	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
 }
 var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
-	3,  // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
-	6,  // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
-	7,  // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
-	17, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
-	18, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
-	5,  // 5: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
-	4,  // 6: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
-	4,  // 7: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
-	2,  // 8: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
-	5,  // 9: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
-	20, // 10: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
-	12, // 11: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
-	19, // 12: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
-	11, // 13: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
-	10, // 14: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
-	9,  // 15: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
-	8,  // 16: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
-	0,  // 17: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
-	14, // 18: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
-	13, // 19: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
-	13, // 20: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	16, // 21: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	15, // 22: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	16, // 23: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	7,  // 24: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	20, // 25: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	5,  // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
+	8,  // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
+	9,  // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
+	25, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
+	26, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
+	16, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
+	7,  // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
+	6,  // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
+	6,  // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
+	4,  // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
+	7,  // 10: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
+	28, // 11: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
+	20, // 12: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
+	27, // 13: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
+	19, // 14: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
+	11, // 15: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
+	15, // 16: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
+	12, // 17: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
+	18, // 18: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
+	17, // 19: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
+	10, // 20: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
+	0,  // 21: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
+	28, // 22: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
+	1,  // 23: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
+	13, // 24: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
+	14, // 25: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
+	14, // 26: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
+	28, // 27: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	2,  // 28: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
+	22, // 29: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
+	21, // 30: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
+	21, // 31: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
+	24, // 32: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	23, // 33: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	24, // 34: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	9,  // 35: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	28, // 36: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }
@@ -1993,7 +2688,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 	if File_internal_volume_recordpb_record_proto != nil {
 		return
 	}
-	file_internal_volume_recordpb_record_proto_msgTypes[14].OneofWrappers = []any{
+	file_internal_volume_recordpb_record_proto_msgTypes[20].OneofWrappers = []any{
 		(*Piece_Subdisk)(nil),
 		(*Piece_Volume)(nil),
 	}
@@ -2002,8 +2697,8 @@ func file_internal_volume_recordpb_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_recordpb_record_proto_rawDesc), len(file_internal_volume_recordpb_record_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   19,
+			NumEnums:      3,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

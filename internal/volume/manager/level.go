@@ -1,0 +1,44 @@
+package manager
+
+import (
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// LevelProtocol is the cluster's protocol from which on all nodes can import disk groups of level 2.
+const LevelProtocol = 2
+
+// highestLevel that a group may get now. Any node may have to import it, also one that is not upgraded yet.
+func (m *Manager) highestLevel() uint32 {
+	if (m.InCluster || m.cluster.view != nil) && m.cluster.view.GetProtocol() < LevelProtocol {
+		return 1
+	}
+	return diskgroup.MaxLevel
+}
+
+// setLevel raises the level of a group; 0 stands for the highest that it may get.
+func (m *Manager) setLevel(next *recordpb.Group, level uint32) error {
+	switch {
+	case level == 0:
+		level = max(next.Level, m.highestLevel())
+	case level > diskgroup.MaxLevel:
+		return invalid("there is no level %d: this release knows 1 to %d", level, diskgroup.MaxLevel)
+	case level < next.Level:
+		return refused("disk group %s has level %d, and a level is never lowered", next.Name, next.Level)
+	case level > max(next.Level, m.highestLevel()):
+		return refused("not all nodes are known to read level %d: upgrade and start them first; "+
+			"holdfast cluster security shows their versions", level)
+	}
+	next.Level = level
+	return nil
+}
+
+// needLevel refuses a feature that the group's level does not have. An edit calls it before it records anything that
+// an older release would misread.
+func needLevel(g *recordpb.Group, level uint32, feature string) error {
+	if g.Level >= level {
+		return nil
+	}
+	return refused("%s needs level %d, and disk group %s has level %d: holdfast dg upgrade %[3]s raises it; "+
+		"older releases can't import the group after that", feature, level, g.Name, g.Level)
+}
