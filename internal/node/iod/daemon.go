@@ -97,8 +97,9 @@ func newDaemon(loop *ring.Loop, devices *attach.Manager, memory budget, log *slo
 		Target: func(id target.ID) target.Config {
 			return target.Config{Sums: d.sums, Epoch: time.Duration(time.Now().UnixNano()) - loop.Now(), Event: func(e target.Event) { d.tell(datapath.EventOf(id, e)) }}
 		},
-		Begun: func(v *datapath.Volume) { d.volumes[v] = &volume{Volume: v, presenting: newTurn()} },
-		Ended: func(v *datapath.Volume) { delete(d.volumes, v) },
+		Memory: memory.requests,
+		Begun:  func(v *datapath.Volume) { d.volumes[v] = &volume{Volume: v, presenting: newTurn()} },
+		Ended:  func(v *datapath.Volume) { delete(d.volumes, v) },
 	})
 	return d
 }

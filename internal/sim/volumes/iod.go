@@ -92,6 +92,7 @@ func (h *host) killIod(power bool) {
 		return
 	}
 	d.over, d.lost, h.iod = true, power, nil
+	d.path.Kill()
 	if d.cancel != nil {
 		d.cancel()
 	}

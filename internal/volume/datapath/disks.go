@@ -141,7 +141,7 @@ func common(disk Disk) bool {
 // Common says whether the volume ends with the node's lease.
 func (p *Path) Common(v *Volume) bool {
 	for id, disk := range p.Disks {
-		if common(disk) && uses(v.Table.GetRoot(), id) {
+		if common(disk) && p.restsOn(v, id) {
 			return true
 		}
 	}

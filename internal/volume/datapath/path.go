@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
@@ -27,6 +28,8 @@ type Config struct {
 	Returned func(*remote.Gate)
 	// Begun and Ended are told of each volume that is made and forgotten; nil: nobody.
 	Begun, Ended func(*Volume)
+	// Memory that the loop has for requests, in bytes. 0: as on a large machine.
+	Memory int
 	// Note is for the log: what people should look at.
 	Note func(text string, args ...any)
 }
@@ -40,11 +43,14 @@ type Path struct {
 	shared   []target.ID
 	turns    map[target.ID]*turn // of disks that are being opened or closed
 	volumes  map[target.ID]*Volume
+	layers   *snapshot.Set
 }
 
 // New path of a node, with nothing on it.
 func New(c Config) *Path {
-	return &Path{Config: c, Disks: map[target.ID]Disk{}, turns: map[target.ID]*turn{}, volumes: map[target.ID]*Volume{}}
+	p := &Path{Config: c, Disks: map[target.ID]Disk{}, turns: map[target.ID]*turn{}, volumes: map[target.ID]*Volume{}}
+	p.layers = snapshot.NewSet(snapshot.Config{Loop: c.Loop, Memory: c.Memory, Changed: p.snapshotsChanged})
+	return p
 }
 
 // Volume that is served, or will be.
@@ -59,6 +65,8 @@ type Volume struct {
 	next    *tablepb.Table // being prepared, or prepared
 	batch   *batch
 	leaving bool // it is being removed
+	layer   *snapshot.Volume
+	quiet   bool // its layer has stopped
 }
 
 // Name of the volume, for people.
@@ -113,6 +121,7 @@ func (p *Path) begin(id target.ID) *Volume {
 	c := p.Target(id)
 	c.Loop, c.Disk = p.Loop, p.device
 	v.Volume = target.New(c)
+	v.layer = p.layers.Add(id, v.Volume)
 	p.volumes[id] = v
 	if p.Begun != nil {
 		p.Begun(v)
@@ -122,6 +131,7 @@ func (p *Path) begin(id target.ID) *Volume {
 
 func (p *Path) end(v *Volume) {
 	delete(p.volumes, v.ID)
+	v.layer.Close(block.ErrGone)
 	if p.Ended != nil {
 		p.Ended(v)
 	}
@@ -157,7 +167,7 @@ func (p *Path) Halt(v *Volume, done func(error)) {
 	}
 	limit.Fire = func() { tell(errors.New("its disks do not answer")) }
 	p.Loop.Set(limit, p.Loop.Now()+stopPatience)
-	v.Stop(tell)
+	p.stopInOrder(v, tell)
 }
 
 // Forget a volume: what still waits in it fails.
@@ -251,7 +261,7 @@ func (p *Path) Revoke(ids []target.ID, withdraw Withdraw, done func()) {
 	}
 	var gone []*Volume
 	for _, v := range p.All() {
-		if !slices.ContainsFunc(ids, func(id target.ID) bool { return uses(v.Table.GetRoot(), id) || uses(v.next.GetRoot(), id) }) {
+		if !slices.ContainsFunc(ids, func(id target.ID) bool { return p.restsOn(v, id) }) {
 			continue
 		}
 		for _, disk := range p.replaced {
@@ -263,6 +273,8 @@ func (p *Path) Revoke(ids []target.ID, withdraw Withdraw, done func()) {
 			v.Lent.Gate.Keep(func(string) bool { return false })
 		}
 		v.Refuse(block.ErrGone)
+		v.layer.Close(block.ErrGone)
+		v.quiet = true
 		gone = append(gone, v)
 	}
 	gone = p.Part(gone, true)

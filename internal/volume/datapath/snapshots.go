@@ -1,12 +1,117 @@
 package datapath
 
-import "github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
+	"github.com/holdfast-ha/holdfast/internal/volume/target"
+)
+
+// takeMoments checks the batch's tables for their layers, takes the moments that are asked for, and calls then. The
+// moments come before the tables get ready, because that holds the logs and caches, too.
+func (b *batch) takeMoments(q *iodpb.PrepareRequest, then func()) {
+	for _, v := range b.volumes {
+		if err := v.layer.Check(v.next); err != nil {
+			b.end(fmt.Errorf("table of volume %s: %w", v.Name(), err))
+			return
+		}
+	}
+	if len(q.Moments) == 0 && !slices.ContainsFunc(q.Tables, b.p.layers.BeginsFill) {
+		then()
+		return
+	}
+	b.taking = b.p.layers.Take(q.Tables, q.Moments, func(err error) {
+		if err != nil {
+			b.end(err)
+		} else {
+			then()
+		}
+	})
+}
+
+func (p *Path) snapshotsChanged(id snapshot.ID) {
+	if v := p.volumes[id]; v != nil && v.Event != nil {
+		v.Event(target.LayerChanged{})
+	}
+}
+
+// needed are a volume and all that its layer uses, directly or not.
+func (p *Path) needed(v *Volume) []*Volume {
+	all := []*Volume{v}
+	for i := 0; i < len(all); i++ {
+		for _, id := range snapshot.Needs(all[i].Table) {
+			if other, _ := p.Find(id); other != nil && !slices.Contains(all, other) {
+				all = append(all, other)
+			}
+		}
+	}
+	return all
+}
+
+// restsOn reports whether a volume needs a disk, itself or through its layer.
+func (p *Path) restsOn(v *Volume, disk target.ID) bool {
+	return slices.ContainsFunc(p.needed(v), func(v *Volume) bool {
+		return uses(v.Table.GetRoot(), disk) || uses(v.next.GetRoot(), disk)
+	})
+}
+
+// stopInOrder stops a volume's layer, and its targets when no other volume that is leaving needs them.
+func (p *Path) stopInOrder(v *Volume, done func(error)) {
+	v.layer.Stop(func(lost error) {
+		v.quiet = true
+		again := &block.Timer{}
+		again.Fire = func() {
+			for _, other := range p.volumes {
+				if other.leaving && !other.quiet && slices.Contains(p.needed(other), v) {
+					p.Loop.Set(again, p.Loop.Now()+time.Millisecond)
+					return
+				}
+			}
+			if p.volumes[v.ID] != v { // it has been forgotten meanwhile, and its disks may be closed
+				done(lost)
+				return
+			}
+			v.Stop(func(err error) { done(cmp.Or(lost, err)) })
+		}
+		again.Fire()
+	})
+}
+
+// Kill ends the background work of a simulated process.
+func (p *Path) Kill() { p.layers.Kill() }
+
+// Bitmaps names the snapshots since which Changed knows the changes.
+func (v *Volume) Bitmaps() []string { return v.layer.Bitmaps() }
+
+// Changed returns how many bytes from an offset on have all changed since a snapshot, or all not.
+func (v *Volume) Changed(name string, offset, length int64) (run int64, changed bool) {
+	return v.layer.Changed(name, offset, length)
+}
 
 // Changes of a volume since one of its moments.
 func (p *Path) Changes(q *iodpb.ChangesRequest, done func(*iodpb.ChangesResponse, error)) {
 	v, err := p.Find(q.Volume)
 	if err == nil {
-		err = refuse(Impossible, "volume %s has no change map", v.Name())
+		err = v.Served()
 	}
-	done(nil, err)
+	if err != nil {
+		done(nil, err)
+		return
+	}
+	v.layer.Changes(q.Since, q.Until, q.Offset, func(c snapshot.Changes, err error) {
+		if err != nil {
+			done(nil, refuse(Impossible, "changes of volume %s: %w", v.Name(), err))
+			return
+		}
+		changes := &iodpb.ChangesResponse{Next: c.Next, Region: c.Region}
+		for _, r := range c.Ranges {
+			changes.Ranges = append(changes.Ranges, &iodpb.Range{Offset: r.Offset, Length: r.Length})
+		}
+		done(changes, nil)
+	})
 }

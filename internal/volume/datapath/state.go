@@ -44,6 +44,7 @@ func countersOf(c block.Counters) *iodpb.Counters {
 func (v *Volume) state() *iodpb.VolumeState {
 	s := v.State()
 	p := &iodpb.VolumeState{Table: v.Table, Counters: countersOf(s.Counters)}
+	p.Snapshots, p.Cache = v.layer.State(), v.layer.CacheState()
 	if s.Held > 0 {
 		p.Held = max(1, s.Held.Milliseconds())
 	}
@@ -118,6 +119,8 @@ func EventOf(volume target.ID, e target.Event) *iodpb.Event {
 			slow.Disk = e.Disk[:]
 		}
 		p.Kind = &iodpb.Event_PlexSlow{PlexSlow: slow}
+	case target.LayerChanged:
+		p.Kind = &iodpb.Event_SnapshotsChanged{SnapshotsChanged: &iodpb.SnapshotsChanged{}}
 	case target.DiskFailed:
 		p.Kind = &iodpb.Event_DiskFailed{DiskFailed: &iodpb.DiskFailed{Disk: e.Disk[:], Error: e.Err.Error()}}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
@@ -31,6 +32,7 @@ type batch struct {
 	limit   block.Timer
 	done    func(error) // nil: told
 	asker   int         // process
+	taking  *snapshot.Taking
 }
 
 // Prepare new tables. It fails at once if they can't be meant; done is told when all are ready, or why one is not. A process that asks is to decide: see
@@ -81,9 +83,11 @@ func (p *Path) Prepare(q *iodpb.PrepareRequest, asker int, done func(error)) err
 		b.volumes = append(b.volumes, v)
 	}
 	b.waiting = slices.Clone(b.volumes)
-	for range atOnce {
-		b.ready()
-	}
+	b.takeMoments(q, func() {
+		for range atOnce {
+			b.ready()
+		}
+	})
 	return nil
 }
 
@@ -141,6 +145,9 @@ func (b *batch) release(v *Volume) {
 	b.volumes = slices.DeleteFunc(b.volumes, func(x *Volume) bool { return x == v })
 	if len(b.volumes) == 0 {
 		b.p.Loop.Stop(&b.limit)
+		if b.taking != nil {
+			b.taking.Release()
+		}
 		b.tell(errors.New("the tables were given up"))
 	}
 }
@@ -188,9 +195,12 @@ func (p *Path) Resume(q *iodpb.ResumeRequest) (resumed []Resumed, err error) {
 
 // resume with the prepared table.
 func (v *Volume) resume() {
-	next := v.next
+	v.Table = v.next
+	v.SetLayer(nil)
+	if v.layer.Apply(v.Table) {
+		v.SetLayer(v.layer)
+	}
 	v.batch.release(v)
-	v.Table = next
 	v.Volume.Resume(false)
 }
 

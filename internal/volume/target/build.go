@@ -100,6 +100,12 @@ func (b *builder) target(t *tablepb.Target, depth int) (block.Device, error) {
 	case *tablepb.Target_Zero:
 		info.ReadOnly = true
 		return &zero{core: &b.volume.core, info: info}, nil
+	case *tablepb.Target_View:
+		if depth > 0 {
+			return nil, errors.New("a view is a whole volume, not a part of one")
+		}
+		info.FastZero = false
+		return &zero{core: &b.volume.core, info: info}, nil // the layer serves it; only the last flush comes here
 	case *tablepb.Target_Missing:
 		reason := kind.Missing.GetReason()
 		if reason == "" {

@@ -110,6 +110,9 @@ type Volume struct {
 	counters  block.Counters
 	trace     trace
 	told      map[ID]bool // disks whose failure was told
+
+	layer     Layer
+	bypassing int // requests of users that have gone straight to the root
 }
 
 // op is one request of an exporter.
@@ -120,6 +123,8 @@ type op struct {
 	begun  time.Duration
 	covers uint64 // changes before it
 	next   *op
+	// above: it has gone to the layer. below: it comes from a layer. uncounted: from the volume's own.
+	above, below, uncounted bool
 }
 
 // line of ops, in order.
@@ -164,7 +169,9 @@ func New(config Config) *Volume {
 func (v *Volume) Info() block.Info { return v.info }
 
 // Submit implements [block.Device].
-func (v *Volume) Submit(r *block.Request) {
+func (v *Volume) Submit(r *block.Request) { v.submit(r, false) }
+
+func (v *Volume) submit(r *block.Request, below bool) {
 	o := v.ops
 	if o == nil {
 		o = &op{volume: v}
@@ -175,8 +182,10 @@ func (v *Volume) Submit(r *block.Request) {
 	o.next = nil
 	o.user, o.begun = r, v.Loop.Now()
 	o.Op, o.Flags, o.Offset, o.Length, o.Data, o.Extents = r.Op, r.Flags, r.Offset, r.Length, r.Data, r.Extents
-	v.counters.InFlight++
-	if limited(o.Op) {
+	if o.above, o.below, o.uncounted = false, below, below && v.layer != nil; !o.uncounted {
+		v.counters.InFlight++
+	}
+	if limited(o.Op) && !below {
 		v.waiting.push(o)
 	} else {
 		v.flushes.push(o)
@@ -202,21 +211,30 @@ func (v *Volume) admit() {
 }
 
 func (v *Volume) begin(o *op) {
-	if o.Op != block.Status {
+	if o.Op != block.Status && !o.below {
 		v.limits.use(&o.Request, v.Loop.Now())
 	}
 	v.start(o)
 }
 
 func (v *Volume) start(o *op) {
-	v.busy++
-	v.serving++
-	o.covers = v.changes
 	err := v.refusal
 	if err == nil {
 		// Whoever presents the volume has checked it when it began to arrive: the volume may have shrunk since, or be
 		// read-only.
-		err = v.info.Check(&o.Request)
+		info := v.info
+		info.ReadOnly = info.ReadOnly && !o.below // that is for users
+		err = info.Check(&o.Request)
+	}
+	if err == nil && v.layer != nil && !o.below {
+		o.above = true
+		v.layer.Submit(&o.Request)
+		return
+	}
+	v.busy++
+	v.serving++
+	if o.covers = v.changes; !o.below {
+		v.bypassing++
 	}
 	if err != nil {
 		v.Loop.Complete(&o.Request, err)
@@ -228,6 +246,13 @@ func (v *Volume) start(o *op) {
 // Completed implements [block.Owner].
 func (o *op) Completed(*block.Request) {
 	v, r, err := o.volume, o.user, o.Err
+	if o.above {
+		o.answer(err)
+		return
+	}
+	if !o.below {
+		v.bypassing--
+	}
 	if r.Op == block.Flush {
 		if v.flushed = max(v.flushed, o.covers); err == nil {
 			err, v.lapse = v.lapse, nil
@@ -235,23 +260,30 @@ func (o *op) Completed(*block.Request) {
 			v.lapsed(err) // others have written since this flush began
 		}
 	}
-	took := v.Loop.Now() - o.begun
-	v.counters.InFlight--
-	v.counters.Count(r, took, err)
-	v.trace.add(Record{At: o.begun, Took: took, Op: r.Op, Offset: r.Offset, Length: r.Length, Err: err})
 	if err != nil {
 		v.failed(r, err)
 	} else if r.Op == block.Write || r.Op == block.Zero {
 		v.changes++
+	}
+	o.answer(err)
+	v.release()
+	v.serving--
+	v.part()
+}
+
+func (o *op) answer(err error) {
+	v, r := o.volume, o.user
+	if !o.uncounted {
+		took := v.Loop.Now() - o.begun
+		v.counters.InFlight--
+		v.counters.Count(r, took, err)
+		v.trace.add(Record{At: o.begun, Took: took, Op: r.Op, Offset: r.Offset, Length: r.Length, Err: err})
 	}
 	r.Extents = o.Extents
 	o.user, o.Data, o.Extents, o.Err = nil, nil, nil, nil
 	o.next = v.ops
 	v.ops = o
 	v.Loop.Complete(r, err)
-	v.release()
-	v.serving--
-	v.part()
 }
 
 // failed tells once of each disk that nothing stands in for.

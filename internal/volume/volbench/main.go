@@ -105,6 +105,11 @@ func run(ctx context.Context, o options) error {
 			return fmt.Errorf("%s: %w", g.name, err)
 		}
 	}
+	if o.groups.MatchString("snapshots") {
+		if err := snapshots(ctx, o); err != nil {
+			return err
+		}
+	}
 	if o.groups.MatchString("copies") {
 		if err := copies(ctx, o); err != nil {
 			return err

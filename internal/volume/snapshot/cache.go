@@ -1,0 +1,305 @@
+package snapshot
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+var errUnloaded = fmt.Errorf("%w: the snapshot cache has failed", block.ErrGone)
+
+// cache is a volume that stores blocks for moments and views.
+type cache struct {
+	*Set
+	volume  *Volume
+	loaded  bool
+	trouble error
+	review  bool // some rows may be nobody's
+
+	header cacheHeader
+	rows   []row
+	space  space
+	twins  twins
+
+	committing fiber.Lock
+	commits    int
+	readers    [2]int // by the parity of commits when they began
+	// swept is where the sweep goes on, kept the last entry before it that stays.
+	swept, kept key
+	cramped     int   // fibers that wait for room
+	level       int64 // twentieths that are used
+}
+
+func newCache(v *Volume) *cache {
+	c := &cache{Set: v.set, volume: v}
+	c.twins = twins{envelope{Magic: cacheMagic, Volume: v.id}, v.set, v.home, 2 * page, cacheHeaderPages * page}
+	c.spawn(c.tend)
+	return c
+}
+
+// tend loads the cache, and frees what nobody needs.
+func (c *cache) tend() {
+	for {
+		c.until(func() bool { return c.volume.closed != nil || !c.loaded || c.review || c.header.Sweeping })
+		var err error
+		switch {
+		case c.volume.closed != nil:
+			return
+		case !c.loaded:
+			err = c.load()
+		case c.review:
+			err = c.commit(c.dropUnwanted)
+		default:
+			err = c.sweep()
+		}
+		if (err == nil) != (c.trouble == nil) {
+			c.Changed(c.volume.id)
+		}
+		if c.trouble = err; err != nil {
+			c.sleep(retry)
+		}
+	}
+}
+
+func (c *cache) load() error {
+	defer c.fibers.Lock(&c.committing)()
+	c.until(func() bool { return c.readers == [2]int{} })
+	body, err := c.twins.read()
+	if err != nil {
+		return err
+	}
+	if body == nil {
+		body = pack(cacheHeader{})
+	}
+	var sides []byte
+	if c.header, c.rows, sides, err = decodeCache(body); err != nil {
+		return err
+	}
+	// The other copy may name pages that are free in this one.
+	if err := cmp.Or(c.twins.write(body), c.loadSpace(sides)); err != nil {
+		return err
+	}
+	c.loaded, c.review, c.swept, c.kept = true, true, key{}, key{}
+	c.commits++
+	c.tellSources()
+	c.measure()
+	return nil
+}
+
+func (c *cache) tellSources() {
+	for _, s := range c.sources {
+		s.review = s.review || s.cache() == c
+	}
+}
+
+// room is the free pages.
+func (c *cache) room() int64 {
+	slots := c.volume.length() / page
+	return slots - overhead(slots) - c.space.used
+}
+
+func (c *cache) usedBytes() int64 { return c.volume.length() - max(c.room()-reserve, 0)*page }
+
+// measure reports each twentieth from the half on.
+func (c *cache) measure() {
+	level := 20 * c.usedBytes() / c.volume.length()
+	if level != c.level && level >= 10 {
+		c.Changed(c.volume.id)
+	}
+	c.level = level
+}
+
+// awaitRoom for a while.
+func (c *cache) awaitRoom() {
+	room, busy := c.room(), c.review || c.header.Sweeping
+	if c.cramped++; !busy {
+		c.Changed(c.volume.id)
+	}
+	c.within(retry, func() bool { return c.room() > room || busy && !c.review && !c.header.Sweeping })
+	c.cramped--
+}
+
+func rowIndex(rows []row, id uint64) int {
+	return slices.IndexFunc(rows, func(r row) bool { return r.ID == id })
+}
+
+// rowOf a moment, or why the cache can't serve it.
+func (c *cache) rowOf(m *moment) (row, reason) {
+	switch i := rowIndex(c.rows, m.ID); {
+	case i < 0:
+		return row{}, cacheDropped
+	case c.rows[i].Serial < m.Serial:
+		return row{}, cacheLost
+	default:
+		return c.rows[i], 0
+	}
+}
+
+func (c *cache) register(rows []row) error {
+	return c.commit(func(t *commit) error {
+		if t.rows = append(t.rows, rows...); len(t.rows) > maxRows {
+			return fmt.Errorf("a cache has at most %d snapshots: delete one", maxRows)
+		}
+		slices.SortStableFunc(t.rows, func(a, b row) int { return cmp.Compare(a.Number, b.Number) })
+		return nil
+	})
+}
+
+// save those old blocks of a source that its moments lack. Moments that the cache has lost break.
+func (c *cache) save(s *source, moments []*moment, items []item) error {
+	err := c.commit(func(t *commit) error {
+		var newest row
+		for _, m := range moments {
+			if r, why := c.rowOf(m); why != 0 {
+				s.breakOne(m, why)
+			} else if m.whole() {
+				newest = r
+				t.rows[rowIndex(t.rows, m.ID)].Serial++
+			}
+		}
+		if newest.ID == 0 {
+			return nil
+		}
+		entries, lacking := make([]entry, len(items)), make([]item, 0, len(items))
+		for i, it := range items {
+			entries[i].key = keyOf(newest.Family, it.block, newest.Number)
+		}
+		if err := c.lookup(entries); err != nil {
+			return err
+		}
+		for i, e := range entries {
+			if !e.present {
+				lacking = append(lacking, items[i])
+			}
+		}
+		return t.put(newest.Family, newest.Number, lacking)
+	})
+	for _, m := range moments {
+		if r, _ := c.rowOf(m); err == nil && m.whole() {
+			m.Serial = r.Serial
+			s.edits++
+		}
+	}
+	return err
+}
+
+// holder of a moment; nil: its source is not served, or has forgotten it.
+func (s *Set) holder(id uint64) (*source, *moment) {
+	for _, source := range s.sources {
+		if m := source.moment(id); m != nil {
+			return source, m
+		}
+	}
+	return nil, nil
+}
+
+// sacrifice one moment for the others. It fails with errFull if none may be broken.
+func (c *cache) sacrifice() error {
+	return c.commit(func(t *commit) error {
+		if t.header.Sweeping { // somebody else has just done it
+			return nil
+		}
+		for _, kept := range c.volume.table.Cache.Kept {
+			if i := rowIndex(t.rows, kept.Moment); i >= 0 && !kept.Pinned {
+				if s, m := c.holder(kept.Moment); m != nil {
+					s.breakOne(m, cacheFull)
+				}
+				t.drop(i)
+				return nil
+			}
+		}
+		return errFull
+	})
+}
+
+// dropUnwanted rows. A source that is served knows best; the table speaks for the others.
+func (c *cache) dropUnwanted(t *commit) error {
+	c.review = false
+	for i, r := range slices.Backward(c.rows) {
+		wanted := slices.ContainsFunc(c.volume.table.Cache.Kept, func(k *tablepb.Kept) bool { return k.Moment == r.ID })
+		if _, m := c.holder(r.ID); m != nil {
+			wanted = m.needed()
+		}
+		if !wanted {
+			t.drop(i)
+		}
+	}
+	return nil
+}
+
+// sweep some leaves. A saved block stays if a moment reads it: one that is newer than the block's entry before.
+func (c *cache) sweep() error {
+	var swept, kept key
+	err := c.commit(func(t *commit) error {
+		swept, kept, t.spare = c.swept, c.kept, 0
+		n, err := c.scan(swept)
+		if err != nil {
+			return err
+		}
+		t.header.Sweeping = n.len() > 0
+		var gone []entry
+		for i := range n.len() {
+			k := n.key(i)
+			if r := t.ownerOf(k); r == nil || k.sameBlock(kept) && r.Number <= kept.number() {
+				gone = append(gone, entry{key: k})
+			} else {
+				kept = k
+			}
+			swept = k.next()
+		}
+		return t.change(gone)
+	})
+	if err == nil {
+		c.swept, c.kept = swept, kept
+	}
+	return err
+}
+
+// reading keeps the pages of the present state from being used again, until done is called.
+func (c *cache) reading() (done func()) {
+	readers := &c.readers[c.commits%2]
+	*readers++
+	return func() { *readers-- }
+}
+
+// readBlocks reads those blocks that the cache has into b, which begins with block first. It returns the others.
+func (c *cache) readBlocks(owner uint64, number uint32, blocks []int64, b []byte, first int64) ([]int64, error) {
+	if !c.loaded {
+		return nil, errUnloaded
+	}
+	defer c.reading()()
+	entries := make([]entry, len(blocks))
+	for i, n := range blocks {
+		entries[i].key = keyOf(owner, n, number)
+	}
+	if err := c.lookup(entries); err != nil {
+		return nil, err
+	}
+	var t transfer
+	var others []int64
+	for _, e := range entries {
+		switch p := pageOf(b, e.block()-first); {
+		case !e.present:
+			others = append(others, e.block())
+		case e.Slot == slotZero:
+			clear(p)
+		case e.Slot == slotUnreadable:
+			return nil, fmt.Errorf("%w: the source could not read byte %d to save it", block.ErrIO, e.block()*page)
+		default:
+			t.read(p, int64(e.Slot)*page)
+		}
+	}
+	if err := c.run(c.volume.home, &t); err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if e.hasData() && sum(pageOf(b, e.block()-first)) != e.Sum {
+			return nil, fmt.Errorf("snapshot cache: %w", errDamaged)
+		}
+	}
+	return others, nil
+}

@@ -1,0 +1,191 @@
+package snapshot
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// maxRanges of one answer.
+const maxRanges = 8192
+
+// Range of bytes.
+type Range struct{ Offset, Length int64 }
+
+// join appends a range, or makes the last one longer, up to a limit.
+func join(ranges []Range, from, to, limit int64) []Range {
+	if n := len(ranges) - 1; n >= 0 && ranges[n].Offset+ranges[n].Length == from && to-ranges[n].Offset <= limit {
+		ranges[n].Length += to - from
+		return ranges
+	}
+	return append(ranges, Range{from, to - from})
+}
+
+// changedRun is how many bytes from an offset on have all changed since a moment, or all not. What the map does not
+// know has changed.
+func (s *source) changedRun(m *moment, at, most int64) (run int64, changed bool) {
+	if m == nil || !s.loaded {
+		return most, true
+	}
+	c := &s.changes
+	known := min(m.Length, int64(len(c.values))<<c.shift)
+	if at >= known {
+		return most, true
+	}
+	end := min(at+most, known)
+	r, last := c.span(at, end)
+	changed = c.get(r) >= m.Number
+	for r < last && (c.get(r) >= m.Number) == changed {
+		r++
+	}
+	return min(r<<c.shift, end) - at, changed
+}
+
+// changes yields in order what has changed between two offsets since a moment, or was written to a view (0).
+func (v *Volume) changes(since uint64, at, end int64, yield func(from, to int64) bool) error {
+	if since == 0 && v.view != nil {
+		return v.written(at, end, yield)
+	}
+	for m := v.source.moment(since); at < end; {
+		run, changed := v.source.changedRun(m, at, end-at)
+		if changed && !yield(at, at+run) {
+			break
+		}
+		at += run
+	}
+	return nil
+}
+
+func (v *Volume) written(at, end int64, yield func(from, to int64) bool) error {
+	w := v.view
+	if s := v.source; s != nil { // its log and its plan have writes that the cache lacks
+		head := s.log.head
+		if s.fill.active() || !s.within(patience, func() bool { return s.log.start >= head }) {
+			yield(at, end)
+			return nil
+		}
+	}
+	for from := keyOf(w.Moment, at/page, 0); ; {
+		o, err := w.origin()
+		if err != nil {
+			return err
+		}
+		done := o.cache.reading()
+		n, err := o.cache.scan(from)
+		if done(); err != nil || n.len() == 0 {
+			return err
+		}
+		for i := range n.len() {
+			k := n.key(i)
+			offset := k.block() * page
+			if k.owner() != w.Moment || offset >= end || k.number() == 0 && !yield(offset, offset+page) {
+				return nil
+			}
+			from = k.next()
+		}
+	}
+}
+
+// Changes is a part of what has changed in a volume.
+type Changes struct {
+	Ranges []Range
+	// Next is the offset to ask for; 0: these are the last. Region is the bytes that are told apart.
+	Next, Region int64
+}
+
+// Changes since a moment, from an offset on; since 0 means what was written to a view. A moment until limits the
+// length.
+func (v *Volume) Changes(since, until uint64, offset int64, done func(Changes, error)) {
+	v.set.spawn(func() { done(v.listChanges(since, until, offset)) })
+}
+
+func (v *Volume) listChanges(since, until uint64, offset int64) (c Changes, err error) {
+	if _, err := v.await(v.id[:]); err != nil {
+		return c, err
+	}
+	s, end := v.source, v.length()
+	switch {
+	case offset < 0 || offset > end:
+		return c, errors.New("the offset is outside of the volume")
+	case s != nil && !s.within(patience, s.fill.planned):
+		return c, errors.New("its restore has not begun yet: try again")
+	case since == 0 && v.view != nil:
+		c.Region = page
+	case named(v.table.Snapshots, since) == nil:
+		return c, errors.New("it has no such moment")
+	default:
+		c.Region = 1 << max(s.changes.shift, s.finest)
+	}
+	if m := s.moment(until); m != nil {
+		end = m.Length
+	}
+	err = v.changes(since, offset, end, func(from, to int64) bool {
+		if len(c.Ranges) == maxRanges {
+			c.Next = from
+			return false
+		}
+		c.Ranges = join(c.Ranges, from, to, math.MaxInt64)
+		return true
+	})
+	return c, err
+}
+
+// parent is the source that a view shows; nil: there is none.
+func (v *Volume) parent() *source {
+	if v.view == nil || v.set.served(v.view.Volume) == nil {
+		return nil
+	}
+	return v.set.served(v.view.Volume).source
+}
+
+// inherited are the named moments of a view's source, up to the view's own.
+func (v *Volume) inherited() (moments []*tablepb.Moment) {
+	p := v.parent()
+	if p == nil {
+		return nil
+	}
+	own := p.moment(v.view.Moment)
+	for _, wanted := range p.wanted.Moments {
+		if m := p.moment(wanted.Id); own != nil && m != nil && m.Number < own.Number {
+			moments = append(moments, wanted)
+		}
+	}
+	return moments
+}
+
+// Bitmaps names the moments since which Changed knows the changes: the volume's own, and for a view the older ones of
+// its source.
+func (v *Volume) Bitmaps() (names []string) {
+	for _, m := range slices.Concat(v.table.GetSnapshots().GetMoments(), v.inherited()) {
+		if m.Name != "" {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// Changed returns how many bytes from an offset on have all changed since a moment, or all not.
+func (v *Volume) Changed(name string, offset, length int64) (run int64, changed bool) {
+	for _, m := range v.table.GetSnapshots().GetMoments() {
+		if m.Name == name && v.source.fill.planned() {
+			return v.source.changedRun(v.source.moment(m.Id), offset, length)
+		}
+	}
+	for _, m := range v.inherited() {
+		if p := v.parent(); m.Name == name && v.pristine(p) {
+			return p.changedRun(p.moment(m.Id), offset, length)
+		}
+	}
+	return length, true
+}
+
+// pristine: nothing was written to this view of p, so p's change map speaks for it.
+func (v *Volume) pristine(p *source) bool {
+	if s := v.source; p.cache() == nil || s != nil && (!s.loaded || !s.log.empty() || s.wanted.Fill != nil) {
+		return false
+	}
+	r, why := p.cache().rowOf(p.moment(v.view.Moment))
+	return why == 0 && !r.Touched
+}

@@ -1,0 +1,170 @@
+package snapshot
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+var errFull = fmt.Errorf("%w: the snapshot cache is full", block.ErrNoSpace)
+
+// commit is one atomic change of a cache. It writes to free pages only, flushes, and then writes the header.
+type commit struct {
+	cache  *cache
+	header cacheHeader
+	rows   []row
+	spare  int64 // pages that it leaves free
+
+	taken, freed []uint32
+	writes       transfer
+	buffer       []byte // for nodes and bitmaps
+	buffered     int
+	scratch      map[uint8]node // by level
+	owner        *row           // of the last entry that was counted
+	counted      key
+}
+
+// item is a block on its way into a cache.
+type item struct {
+	block int64
+	data  []byte // nil: it could not be read
+}
+
+// commit what edit does, if anything.
+func (c *cache) commit(edit func(*commit) error) error {
+	defer c.fibers.Lock(&c.committing)()
+	// Those who read the state before the last one may be at pages that are free now (S8).
+	if c.until(func() bool { return c.readers[(c.commits+1)%2] == 0 }); !c.loaded {
+		return errUnloaded
+	}
+	t := &commit{cache: c, header: c.header, rows: slices.Clone(c.rows), spare: reserve, scratch: map[uint8]node{}}
+	t.buffer = c.Loop.Alloc(min(longest, c.Memory/16))
+	defer c.Loop.Free(t.buffer)
+	if err := edit(t); err != nil {
+		c.space.release(t.taken)
+		return err
+	}
+	if t.header == c.header && slices.Equal(t.rows, c.rows) {
+		return nil
+	}
+	if err := t.write(); err != nil {
+		c.loaded = false // only the disks know which state counts
+		return err
+	}
+	if len(t.rows) < len(c.rows) {
+		c.swept, c.kept = key{}, key{}
+		c.tellSources()
+	}
+	c.header, c.rows = t.header, t.rows
+	c.commits++
+	c.measure()
+	return nil
+}
+
+func (t *commit) write() error {
+	c := t.cache
+	if c.space.release(t.freed); len(t.rows) == 0 { // nothing is left to sweep for, or to be damaged
+		t.header, c.space, c.nodes.young, c.nodes.old = cacheHeader{}, space{}, nil, nil
+	}
+	var sides []byte
+	t.header.Bitmaps = 0
+	for i, g := range c.space.groups {
+		if g.dirty {
+			p, err := t.page()
+			if err != nil {
+				return err
+			}
+			copy(p, g.bits)
+			g.side, g.sum, g.dirty = g.side^1, sum(p), false
+			t.writes.write(p, g.offset(i), 0)
+		}
+		sides, t.header.Bitmaps = append(sides, g.side), t.header.Bitmaps*31+g.sum
+	}
+	if err := c.run(c.volume.home, &t.writes); err != nil {
+		return err
+	}
+	if err := c.flush(c.volume.home); err != nil {
+		return err
+	}
+	t.header.Groups, t.header.Rows = uint16(len(sides)), uint16(len(t.rows))
+	return c.twins.write(pack(t.header, t.rows, sides))
+}
+
+// page returns memory for one write.
+func (t *commit) page() (p []byte, err error) {
+	if t.buffered == len(t.buffer)/page {
+		err = t.cache.run(t.cache.volume.home, &t.writes)
+		t.writes, t.buffered = transfer{}, 0
+	}
+	t.buffered++
+	return pageOf(t.buffer, t.buffered-1), err
+}
+
+// place a page in a free slot.
+func (t *commit) place(p []byte) (ref, error) {
+	c := t.cache
+	if c.room() <= t.spare {
+		return ref{}, errFull
+	}
+	slot := c.space.take(c.volume.length() / page)
+	t.taken = append(t.taken, slot)
+	t.writes.write(p, int64(slot)*page, 0)
+	return ref{slot, sum(p)}, nil
+}
+
+func (t *commit) free(r ref) {
+	if r.hasData() {
+		t.freed = append(t.freed, r.Slot)
+	}
+}
+
+// put items, which are sorted by block.
+func (t *commit) put(owner uint64, number uint32, items []item) (err error) {
+	entries := make([]entry, len(items))
+	for i, it := range items {
+		e := entry{key: keyOf(owner, it.block, number), present: true}
+		if it.data == nil {
+			e.Slot = slotUnreadable
+		} else if !isZero(it.data) {
+			if e.ref, err = t.place(it.data); err != nil {
+				return err
+			}
+		}
+		entries[i] = e
+	}
+	return t.change(entries)
+}
+
+// ownerOf an entry: its view, or the newest moment that may read it. Rows of one family are in the order of their
+// numbers.
+func (t *commit) ownerOf(k key) *row {
+	if k = keyOf(k.owner(), 0, k.number()); k != t.counted {
+		t.counted, t.owner = k, nil
+		for i, r := range t.rows {
+			if k.number() == 0 && r.ID == k.owner() || r.Family == k.owner() && r.Number <= k.number() {
+				t.owner = &t.rows[i]
+			}
+		}
+	}
+	return t.owner
+}
+
+func (t *commit) account(k key, r ref, blocks int) {
+	switch owner := t.ownerOf(k); {
+	case owner == nil || !r.hasData():
+	case k.number() == 0:
+		owner.Written += uint32(blocks)
+	default:
+		owner.Saved += uint32(blocks)
+	}
+}
+
+// drop a row. Its blocks are the next older moment's, until the sweep finds that it does not need them.
+func (t *commit) drop(i int) {
+	r := t.rows[i]
+	t.rows, t.counted, t.header.Sweeping = slices.Delete(t.rows, i, i+1), key{}, true
+	if heir := t.ownerOf(keyOf(r.Family, 0, r.Number)); heir != nil {
+		heir.Saved += r.Saved
+	}
+}

@@ -1,0 +1,381 @@
+package snapshot
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+const (
+	// pending is the value of a region in the plan that is not copied yet.
+	pending = 1
+	// copiers work on one step of a fill.
+	copiers = 4
+)
+
+// fill copies the regions of its plan from another volume. Until then users read there, and their writes wait (S9).
+type fill struct {
+	source  *source
+	id      uint64 // of the durable plan
+	plan    regions
+	left    int64 // regions
+	cursor  int64
+	waiting []*op
+	err     error
+	failed  uint64 // the fill that err is of
+}
+
+// planned: the plan is that of the table's fill, if there is one.
+func (f *fill) planned() bool {
+	wanted := f.source.wanted.Fill
+	return wanted == nil || wanted.Id == f.id
+}
+
+func (f *fill) active() bool { return f.left > 0 && f.source.wanted.Fill.GetId() == f.id }
+
+func (f *fill) failure() error {
+	if f.failed != f.source.wanted.Fill.GetId() {
+		return nil
+	}
+	return f.err
+}
+
+func (f *fill) load() error {
+	h := &f.source.header
+	if h.Fill == 0 || h.Fill != f.source.wanted.Fill.GetId() {
+		return nil
+	}
+	// Neither guess is safe for a damaged plan: one loses the restore, the other what users have written since.
+	if err := f.plan.read(f.plan.count(h.FillLength), pending); err != nil {
+		return err
+	}
+	f.id, f.left = h.Fill, f.count()
+	return nil
+}
+
+func (f *fill) count() (n int64) {
+	for _, value := range f.plan.values {
+		n += int64(value & pending)
+	}
+	return n
+}
+
+// work for as long as the source lives.
+func (f *fill) work() {
+	s := f.source
+	urgent := func() bool { return s.over() || !f.planned() || len(f.waiting) > 0 }
+	for next := time.Duration(0); ; {
+		s.until(func() bool { return urgent() || f.active() && !s.wanted.Fill.Paused })
+		if wanted := s.wanted; next > s.Loop.Now() {
+			s.within(next-s.Loop.Now(), func() bool { return urgent() || wanted != s.wanted })
+		}
+		wanted, begun, left := s.wanted.Fill, s.Loop.Now(), f.left
+		var err error
+		switch {
+		case s.over():
+			f.release(len(f.waiting), cmp.Or(s.closed, block.ErrGone))
+			return
+		case !f.planned():
+			f.release(len(f.waiting), nil)
+			err = f.makePlan(wanted)
+		case !f.active():
+			f.release(len(f.waiting), nil)
+		case len(f.waiting) > 0:
+			n := len(f.waiting)
+			err = f.copy(wanted.From, f.demanded())
+			f.release(n, err)
+		case !wanted.Paused:
+			if err = f.copy(wanted.From, f.upcoming(wanted.Rate)); wanted.Rate > 0 {
+				next = begun + time.Duration(float64((left-f.left)<<f.plan.shift)/float64(wanted.Rate)*1e9)
+			}
+		}
+		if (err == nil) != (f.err == nil) || err == nil && f.left == 0 {
+			s.review = true
+			s.Changed(s.volume.id)
+		}
+		f.err, f.failed = err, wanted.GetId()
+		if s.admit(); err != nil {
+			s.within(retry, s.over)
+		}
+	}
+}
+
+// release the first n writes that wait.
+func (f *fill) release(n int, err error) {
+	for _, o := range f.waiting[:n] {
+		if err != nil {
+			o.end(err)
+		} else {
+			o.begin()
+		}
+	}
+	f.waiting = slices.Delete(f.waiting, 0, n)
+}
+
+// makePlan while users are held. A crash before the header names it has it made again.
+func (f *fill) makePlan(wanted *tablepb.Fill) error {
+	s, h := f.source, &f.source.header
+	s.awaitBypassed()
+	s.until(func() bool { return s.active == 0 })
+	f.id, f.left, f.cursor = 0, 0, 0
+	for _, m := range s.moments {
+		m.Spared = false
+	}
+	if h.Fill != wanted.Id { // else only the header is still to be written
+		// An earlier write that went home unsaved would change what a restore has yet to read.
+		if err := s.sendHome(); err != nil {
+			return err
+		}
+		length, err := f.measure(wanted.From)
+		if err != nil {
+			return err
+		}
+		f.plan.reset(length)
+		f.plan.extend(length)
+		if err := cmp.Or(f.differences(wanted.Since, length), s.cover()); err != nil {
+			return err
+		}
+		for r := range int64(len(f.plan.values)) {
+			if f.plan.get(r) == pending && s.tracking {
+				s.changes.raise(r<<f.plan.shift, (r+1)<<f.plan.shift, h.Current)
+			}
+		}
+		if err := cmp.Or(f.plan.write(), s.changes.write()); err != nil {
+			return err
+		}
+		if named(s.wanted, wanted.Id) != nil {
+			if _, err := s.add(wanted.Id, false); err != nil {
+				return err
+			}
+		}
+		h.Fill, h.FillLength, h.FillShift = wanted.Id, length, f.plan.shift
+		h.FillTotal = min(f.count()<<f.plan.shift, length)
+		s.edits++
+	}
+	if err := s.note(); err != nil {
+		return err
+	}
+	return f.load()
+}
+
+// measure how much a fill covers, and make what it copies durable.
+func (f *fill) measure(from *tablepb.Point) (int64, error) {
+	s := f.source
+	if from == nil {
+		return 0, nil
+	}
+	v, err := s.volume.await(from.Volume)
+	switch {
+	case err != nil:
+		return 0, err
+	case from.Moment == 0:
+		return min(v.length()/page*page, s.volume.length()), s.flush(f.deviceOf(v))
+	case v.source.moment(from.Moment) == nil:
+		return 0, unknown.err()
+	}
+	return min(v.source.moment(from.Moment).Length, s.volume.length()), nil
+}
+
+func (f *fill) deviceOf(v *Volume) device {
+	if v == f.source.volume {
+		return f.source.inner
+	}
+	return v.submit
+}
+
+// differences puts into the plan what has changed since any of the points.
+func (f *fill) differences(since []*tablepb.Point, length int64) error {
+	if len(since) == 0 {
+		f.plan.raise(0, length, pending)
+	}
+	for _, p := range since {
+		v, err := f.source.volume.await(p.Volume)
+		if err != nil {
+			return err
+		}
+		add := func(from, to int64) bool { f.plan.raise(from, to, pending); return true }
+		if err := v.changes(p.Moment, 0, length, add); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unsettled appends the regions of a request that have not durably left the plan.
+func (f *fill) unsettled(regions []int64, r *block.Request) []int64 {
+	for i, end := f.plan.span(r.Offset, r.End()); i < end; i++ {
+		if f.plan.values[i] != 0 {
+			regions = append(regions, i)
+		}
+	}
+	return regions
+}
+
+func (f *fill) demanded() (regions []int64) {
+	for _, o := range f.waiting {
+		regions = f.unsettled(regions, o.user)
+	}
+	slices.Sort(regions)
+	return slices.Compact(regions)
+}
+
+// upcoming regions for one step. The cursor goes round, so that a bad block holds up no others.
+func (f *fill) upcoming(rate int64) (regions []int64) {
+	most := int64(f.source.Memory / 8)
+	if rate > 0 {
+		most = min(most, rate/10)
+	}
+	for range f.plan.values {
+		if f.plan.values[f.cursor] != 0 {
+			regions = append(regions, f.cursor)
+		}
+		if f.cursor = (f.cursor + 1) % int64(len(f.plan.values)); int64(len(regions))<<f.plan.shift >= max(most, 1) {
+			break
+		}
+	}
+	return regions
+}
+
+// copy regions, and take them out of the plan.
+func (f *fill) copy(from *tablepb.Point, regions []int64) error {
+	s := f.source
+	size := int64(min(longest, s.Memory/16)) / page * page
+	var pieces []Range
+	for _, r := range regions {
+		end := min((r+1)<<f.plan.shift, s.header.FillLength)
+		for at := r << f.plan.shift; at < end; at += size {
+			pieces = join(pieces, at, min(at+size, end), size)
+		}
+	}
+	copier := func(int) (err error) {
+		for err == nil && len(pieces) > 0 {
+			piece := pieces[0]
+			pieces = pieces[1:]
+			err = f.copyPiece(from, piece)
+		}
+		return err
+	}
+	err := s.durably(func() error { return s.together(copiers, copier) }, func() error { return s.flush(s.inner) })
+	if err != nil {
+		return err
+	}
+	if f.rewrites(from) { // the mirrors see only what goes home
+		if err := s.sendHome(); err != nil {
+			return err
+		}
+	}
+	// After an error earlier regions may be volatile, too: this write settles them all.
+	for _, r := range regions {
+		if f.plan.get(r) == pending {
+			f.plan.put(r, 0)
+		}
+	}
+	settled := int64(len(f.plan.changes))
+	if err := f.plan.write(); err != nil {
+		return err
+	}
+	f.left -= settled
+	return nil
+}
+
+// rewrites: the volume is filled from itself, so that its mirrors note the regions as written.
+func (f *fill) rewrites(from *tablepb.Point) bool {
+	return from.Moment == 0 && bytes.Equal(from.Volume, f.source.volume.id[:])
+}
+
+func (f *fill) copyPiece(from *tablepb.Point, piece Range) error {
+	s := f.source
+	both := s.Loop.Alloc(2 * int(piece.Length))
+	defer s.Loop.Free(both)
+	b, old := both[:piece.Length], both[piece.Length:]
+	if err := f.readFrom(from, b, piece.Offset); err != nil {
+		return err
+	}
+	// Writing a block that is right already would take space in the cache. A fill from the volume itself is meant to.
+	compare := (s.saving || s.volume.view != nil) && !f.rewrites(from) && s.read(s.inner, old, piece.Offset) == nil
+	empty := bytes.Count(b, []byte{0}) == len(b)
+	var t transfer
+	for i := range piece.Length / page {
+		switch at := piece.Offset + i*page; {
+		case compare && bytes.Equal(pageOf(b, i), pageOf(old, i)):
+		case empty:
+			t.add(part{block.Zero, block.Unmap, at, page, nil})
+		default:
+			t.write(pageOf(b, i), at, 0)
+		}
+	}
+	return s.run(s.inner, &t)
+}
+
+func (f *fill) readFrom(from *tablepb.Point, b []byte, at int64) error {
+	s := f.source
+	if from.Moment != 0 {
+		w := &view{Point: from, volume: s.volume, asTaken: true}
+		return cmp.Or(w.read(b, at), w.intact(s))
+	}
+	v, err := s.volume.await(from.Volume)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(s.read(f.deviceOf(v), b, at), v.view.intact(s))
+}
+
+// intercept a user's request, if the plan concerns it.
+func (f *fill) intercept(o *op) bool {
+	s, r := f.source, o.user
+	switch {
+	case r.Op == block.Flush:
+		return false
+	case errors.Is(f.failure(), ErrBroken):
+		o.end(f.err)
+	case f.unsettled(nil, r) == nil:
+		return false
+	case r.Op == block.Status:
+		o.allData()
+	case r.Op == block.Read:
+		from := s.wanted.Fill.From
+		s.spawn(func() { o.end(s.readPages(r, func(b []byte, at int64) error { return f.read(from, b, at) })) })
+	case r.Flags&block.Fast != 0:
+		o.end(block.ErrNotFast)
+	default:
+		f.waiting = append(f.waiting, o)
+		s.wake()
+	}
+	return true
+}
+
+// read pages for a user. What was read from the other volume counts only if it is still not copied.
+func (f *fill) read(from *tablepb.Point, b []byte, at int64) error {
+	s := f.source
+	for len(b) > 0 {
+		n, there := f.run(at, int64(len(b)))
+		var err error
+		if there {
+			err = f.readFrom(from, b[:n], at)
+			if still, there := f.run(at, n); !there || still < n {
+				continue
+			}
+		} else {
+			err = s.read(s.inner, b[:n], at)
+		}
+		if err != nil {
+			return err
+		}
+		b, at = b[n:], at+n
+	}
+	return nil
+}
+
+// run is how many bytes from an offset on are all pending, or all not.
+func (f *fill) run(at, most int64) (n int64, isPending bool) {
+	is := func(at int64) bool { return at < f.source.header.FillLength && f.plan.get(at>>f.plan.shift) == pending }
+	for n < most && is(at+n) == is(at) {
+		n += page
+	}
+	return n, is(at)
+}

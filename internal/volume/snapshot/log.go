@@ -1,0 +1,379 @@
+package snapshot
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+const allSectors = 0xff
+
+var errLapsed = fmt.Errorf("%w: an earlier flush has failed", block.ErrIO)
+
+// record is a write to one block.
+type record struct {
+	block   int64
+	at      int64 // position of its data
+	sum     uint32
+	sectors uint8 // that it writes, a bit each
+	kind    uint8
+	home    bool    // its place in the log may be another's
+	damaged bool    // and that has been reported
+	older   *record // of the same block, if this one leaves sectors out
+}
+
+// batch is one write to the log: a page that lists the records, and their data.
+type batch struct {
+	at, end       int64 // positions
+	run           uint32
+	previous, sum uint32
+	records       []record
+}
+
+func (b *batch) add(r record) {
+	if r.kind&kindZero == 0 {
+		r.at = b.end
+		b.end++
+	}
+	b.records = append(b.records, r)
+}
+
+// log is a circle of batches. A position counts pages, and never goes back. No batch wraps around.
+type log struct {
+	source       *source
+	salt         uint32
+	first, pages int64 // its place in its volume
+	start, head  int64
+	previous     uint32
+	batches      []*batch
+	records      int
+	index        map[int64]*record // the last of each block
+	// flushed: all before is durable. gap: a flush has failed, so a replay may end anywhere before.
+	flushed, gap int64
+	// doubtful: a batch has failed, and a replay may yet find it. All writes take the log until it is overwritten.
+	doubtful bool
+
+	// window is how many records the mover takes home in about a second: a moment waits for them.
+	window  int
+	hurry   int  // so many wait for the log to be empty
+	lenient bool // the cache is slow, so the whole log is used
+	full    bool // writes wait for room, since:
+	since   time.Duration
+
+	waiting []*op
+	timer   block.Timer
+	// One batch is written at a time, while the next one gathers. It has parts of the first few that wait.
+	request block.Request
+	writing *batch
+	buffer  []byte
+	taken   int
+}
+
+func (l *log) offset(position int64) int64 { return (l.first + position%l.pages) * page }
+
+func (l *log) empty() bool { return len(l.batches) == 0 && len(l.waiting) == 0 }
+
+// has the log a block of this request?
+func (l *log) has(r *block.Request) bool {
+	first, end := r.Offset/page, pages(r.End())
+	if end-first > int64(len(l.index)) {
+		return slices.ContainsFunc(l.batches, func(b *batch) bool {
+			return slices.ContainsFunc(b.records, func(r record) bool { return first <= r.block && r.block < end })
+		})
+	}
+	for b := first; b < end; b++ {
+		if l.index[b] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// kick has the next batch begin at the end of the loop's turn, with all that has come until then.
+func (l *log) kick() {
+	if loop := l.source.Loop; len(l.waiting) > 0 && l.writing == nil && l.timer.Index == 0 {
+		loop.Set(&l.timer, loop.Now())
+	}
+}
+
+// limit of the records in the log.
+func (l *log) limit() int {
+	switch {
+	case l.lenient:
+		return int(l.pages)
+	case l.hurry > 0:
+		return max(l.window/16, maxRecords)
+	}
+	return l.window
+}
+
+func (l *log) append() {
+	s := l.source
+	room := min(l.start+l.pages-l.head, l.pages-l.head%l.pages, l.pages/4)
+	if room == 0 || l.records >= l.limit() || s.closed != nil {
+		if err := cmp.Or(s.closed, s.trouble); err != nil { // the source's own disks fail
+			l.fail(len(l.waiting), err)
+		} else if !l.full {
+			l.full, l.since = true, s.Loop.Now()
+			s.wake()
+		}
+		return
+	}
+	l.full = false
+	var blocks int64
+	for _, o := range l.waiting {
+		blocks += pages(o.user.End()) - o.logged/page
+	}
+	blocks = min(blocks, maxRecords, room-1)
+	b := &batch{at: l.head, end: l.head + 1, run: s.header.Run, previous: l.previous}
+	b.records = make([]record, 0, blocks)
+	l.writing, l.buffer = b, s.Loop.Alloc(int(1+blocks)*page)
+	for l.taken = 0; len(b.records) < int(blocks); l.taken++ {
+		for o := l.waiting[l.taken]; o.logged < o.user.End() && len(b.records) < int(blocks); {
+			b.add(o.nextRecord(pageOf(l.buffer, b.end-b.at)))
+		}
+	}
+	b.encode(l.buffer[:page], l.salt)
+	n := (b.end - b.at) * page
+	l.request = block.Request{Op: block.Write, Offset: l.offset(b.at), Length: n, Data: l.buffer[:n], Owner: l}
+	wantsFUA := func(o *op) bool { return o.user.Flags&block.FUA != 0 }
+	if l.doubtful || !l.unflushed() && slices.ContainsFunc(l.waiting[:l.taken], wantsFUA) {
+		l.request.Flags = block.FUA
+	}
+	s.toLog(&l.request)
+}
+
+// nextRecord of a write, with its data in p.
+func (o *op) nextRecord(p []byte) record {
+	u, r := o.user, record{block: o.logged / page}
+	from, to := o.logged%page, min(u.End()-r.block*page, page)
+	r.sectors = uint8(uint(1)<<(to/sector) - uint(1)<<(from/sector))
+	if o.own {
+		r.kind = kindFilled
+	}
+	if r.sectors != allSectors {
+		clear(p)
+	}
+	if u.Op == block.Write {
+		copy(p[from:to], u.Data[o.logged-u.Offset:])
+	}
+	if u.Op == block.Write || r.sectors != allSectors {
+		r.sum = sum(p)
+	} else if r.kind |= kindZero; u.Flags&block.Unmap != 0 {
+		r.kind |= kindUnmap
+	}
+	o.logged += to - from
+	return r
+}
+
+// Completed implements [block.Owner].
+func (l *log) Completed(r *block.Request) {
+	s, b := l.source, l.writing
+	s.Loop.Free(l.buffer)
+	l.writing, l.buffer, l.doubtful = nil, nil, r.Err != nil
+	defer l.kick()
+	if r.Err != nil {
+		l.fail(max(l.taken, 1), r.Err)
+		return
+	}
+	if r.Flags&block.FUA != 0 && !l.unflushed() {
+		l.flushed = b.end
+	}
+	due := l.due()
+	if l.enter(b); len(l.batches) == 1 || l.due() != due {
+		s.wake()
+	}
+	var durable []*op
+	l.waiting = slices.DeleteFunc(l.waiting, func(o *op) bool {
+		switch {
+		case o.logged < o.user.End():
+			return false
+		case o.user.Flags&block.FUA != 0 && l.unflushed(): // a replay needs all batches before it, too
+			durable = append(durable, o)
+		default:
+			o.end(nil)
+		}
+		return true
+	})
+	if durable != nil {
+		l.endFlushed(durable)
+	}
+}
+
+func (l *log) endFlushed(ops []*op) {
+	l.source.spawn(func() {
+		err := l.flush()
+		for _, o := range ops {
+			o.end(err)
+		}
+	})
+}
+
+// fail the first n writes that wait.
+func (l *log) fail(n int, err error) {
+	for _, o := range l.waiting[:n] {
+		o.end(err)
+	}
+	l.waiting, l.full = slices.Delete(l.waiting, 0, n), false
+	l.source.wake()
+}
+
+// enter a batch that the disks have.
+func (l *log) enter(b *batch) {
+	l.batches, l.head, l.previous = append(l.batches, b), b.end, b.sum
+	l.records += len(b.records)
+	for i := range b.records {
+		r := &b.records[i]
+		if r.sectors != allSectors {
+			r.older = l.index[r.block]
+		}
+		l.index[r.block] = r
+	}
+}
+
+// retire the first n batches, which no replay will repeat.
+func (l *log) retire(n int) {
+	for _, b := range l.batches[:n] {
+		for i := range b.records {
+			r := &b.records[i]
+			if r.home, r.older = true, nil; l.index[r.block] == r {
+				delete(l.index, r.block)
+			}
+		}
+		l.start, l.records = b.end, l.records-len(b.records)
+	}
+	l.batches, l.full = slices.Delete(l.batches, 0, n), false
+	l.kick()
+}
+
+func (l *log) unflushed() bool { return max(l.flushed, l.start) < l.head }
+
+func (l *log) flush() error {
+	if !l.unflushed() {
+		return nil
+	}
+	s, head := l.source, l.head
+	if err := s.lapsed(s.flush(s.toLog)); err != nil {
+		if l.gap = l.head; l.writing != nil {
+			l.gap++
+		}
+		return err
+	}
+	if l.start < l.gap {
+		return errLapsed
+	}
+	l.flushed = max(l.flushed, head)
+	return nil
+}
+
+// visible calls f with each record that has the last word on some sectors of r's block, from r back.
+func (r *record) visible(f func(r *record, sectors uint8)) (all uint8) {
+	for ; r != nil && !r.home && all != allSectors; r = r.older {
+		if sectors := r.sectors &^ all; sectors != 0 {
+			f(r, sectors)
+			all |= sectors
+		}
+	}
+	return all
+}
+
+// lay sectors of a record over a block. It reports whether data is what the record had.
+func (r *record) lay(to, data []byte, sectors uint8) bool {
+	if r.kind&kindZero != 0 {
+		data = zeroPage[:]
+	} else if sum(data) != r.sum {
+		return false
+	}
+	for i := 0; i < page/sector && &to[0] != &data[0]; i++ {
+		if sectors>>i&1 != 0 {
+			copy(to[i*sector:(i+1)*sector], data[i*sector:])
+		}
+	}
+	return true
+}
+
+// readThrough reads pages of the source: from home, and over that what the log has.
+func (l *log) readThrough(b []byte, at int64) error {
+	type patch struct {
+		*record
+		sectors uint8
+	}
+	s, first := l.source, at/page
+	var patches []patch
+	var home, logged transfer
+	for i := range pages(int64(len(b))) {
+		add := func(r *record, sectors uint8) { patches = append(patches, patch{r, sectors}) }
+		if l.index[first+i].visible(add) != allSectors {
+			home.read(pageOf(b, i), at+i*page)
+		}
+	}
+	if err := s.run(s.volume.home, &home); err != nil {
+		return err
+	}
+	data := s.Loop.Alloc(min(len(patches)+1, maxRecords) * page)
+	defer s.Loop.Free(data)
+	for some := range slices.Chunk(patches, maxRecords) {
+		logged = transfer{}
+		for i, p := range some {
+			if p.kind&kindZero == 0 {
+				logged.read(pageOf(data, i), l.offset(p.at))
+			}
+		}
+		if err := s.run(s.toLog, &logged); err != nil {
+			return err
+		}
+		for i, p := range some {
+			if p.home {
+				return l.readThrough(b, at)
+			}
+			if !p.lay(pageOf(b, p.block-first), pageOf(data, i), p.sectors) {
+				return fmt.Errorf("snapshot log: %w", errDamaged)
+			}
+		}
+	}
+	return nil
+}
+
+// replay finds the longest run of whole batches in which each names the one before.
+func (l *log) replay(salt uint32, first, length int64) error {
+	s, h := l.source, &l.source.header
+	l.salt, l.first, l.pages, l.window = salt, first, length, int(min(length, 4096))
+	l.start, l.head, l.previous = h.Start, h.Start, h.Previous
+	l.batches, l.records, l.index = nil, 0, map[int64]*record{}
+	buffer := s.Loop.Alloc(int(min(length, 2*maxRecords)) * page)
+	defer s.Loop.Free(buffer)
+	var ahead []byte // what was read from the head on
+	for need := int64(1); ; {
+		left := min(l.start+l.pages-l.head, l.pages-l.head%l.pages)
+		if need > left {
+			return nil
+		}
+		if int64(len(ahead)) < need*page {
+			// Most logs are empty: read further ahead the more there has been.
+			ahead = buffer[:min(int64(len(buffer))/page, left, need+l.head-l.start)*page]
+			if err := s.read(s.toLog, ahead, l.offset(l.head)); err != nil {
+				return err
+			}
+		}
+		b := decodeBatch(ahead, salt)
+		if b == nil || b.at != l.head || b.previous != l.previous || b.at >= h.RunFrom && b.run != h.Run {
+			return nil
+		}
+		if need = b.end - b.at; int64(len(ahead)) < need*page {
+			continue
+		}
+		for _, r := range b.records {
+			if r.kind&kindZero == 0 && sum(pageOf(ahead, r.at-b.at)) != r.sum {
+				return nil
+			}
+			if r.kind&kindFilled == 0 {
+				s.changes.raise(r.block*page, (r.block+1)*page, h.Current)
+			}
+		}
+		l.enter(b)
+		ahead, need = ahead[need*page:], 1
+	}
+}

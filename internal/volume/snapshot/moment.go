@@ -1,0 +1,364 @@
+package snapshot
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// decision is how long a moment that no table names waits for one that does (S2).
+const decision = time.Minute
+
+// ErrBroken is what requests to a snapshot get whose content is lost.
+var ErrBroken = fmt.Errorf("%w: the snapshot is broken", block.ErrIO)
+
+// reason why a moment is broken. The numbers stand on disks.
+type reason uint8
+
+const (
+	cacheFull reason = iota + 1
+	cacheSilent
+	cacheLost
+	cacheDropped
+	unknown
+)
+
+func (r reason) Error() string {
+	switch r {
+	case cacheFull:
+		return "its cache was full"
+	case cacheSilent:
+		return "its cache failed or did not answer, and the source had to go on"
+	case cacheLost:
+		return "its cache is damaged, or older than the source"
+	case cacheDropped:
+		return "its cache was full or was replaced"
+	}
+	return "its source does not keep this moment"
+}
+
+func (r reason) err() error { return fmt.Errorf("%w: %w", ErrBroken, r) }
+
+type moment struct {
+	noted
+	taking bool // it may have no row yet
+	// It is kept although no table names it, until the time undecided or the table after during.
+	undecided time.Duration
+	during    *tablepb.Snapshots
+}
+
+func (m *moment) whole() bool { return m.Saved && m.Broken == 0 }
+
+// needed: somebody may read its blocks.
+func (m *moment) needed() bool { return m.whole() || m.Saved && m.Spared }
+
+func (s *source) keeps() bool { return slices.ContainsFunc(s.moments, (*moment).whole) }
+
+func (s *source) moment(id uint64) *moment {
+	for i := 0; s != nil && i < len(s.moments); i++ {
+		if s.moments[i].ID == id {
+			return s.moments[i]
+		}
+	}
+	return nil
+}
+
+// cache of the source, if that is ready.
+func (s *source) cache() *cache {
+	if v := s.served(s.wanted.Cache); v != nil && v.cache != nil && v.cache.loaded {
+		return v.cache
+	}
+	return nil
+}
+
+func (s *source) breakAll(moments []*moment, why reason) {
+	for _, m := range moments {
+		s.breakOne(m, why)
+	}
+}
+
+func (s *source) breakOne(m *moment, why reason) {
+	if m.whole() {
+		m.Broken, m.Spared, s.review = why, s.fill.active(), true
+		s.edits++
+	}
+}
+
+// tend keeps the moments in line with the table and the cache (S10).
+func (s *source) tend() {
+	for told := s.edits; ; told = s.edits {
+		if s.until(func() bool { return s.over() || s.review }); s.over() {
+			return
+		}
+		s.review = false
+		s.reconcile()
+		if s.note() != nil {
+			s.review = true
+			s.sleep(retry)
+		}
+		if c := s.cache(); c != nil {
+			c.review = true
+		}
+		if told != s.edits {
+			s.Changed(s.volume.id)
+		}
+	}
+}
+
+func (s *source) reconcile() {
+	c, now := s.cache(), s.Loop.Now()
+	s.moments = slices.DeleteFunc(s.moments, func(m *moment) (gone bool) {
+		was, wanted := m.noted, named(s.wanted, m.ID)
+		switch {
+		case m.taking:
+			return false
+		case wanted != nil:
+			m.Saved, m.undecided = m.Saved && wanted.Saved, 0
+		case now < m.undecided && m.during == s.wanted:
+			s.fibers.After(m.undecided-now, func() { s.review = true })
+		default:
+			m.Saved, gone = false, true
+		}
+		if m.Spared = m.Spared && s.fill.active(); c != nil {
+			if _, why := c.rowOf(m); why != 0 {
+				s.breakOne(m, why)
+			}
+		}
+		if gone || m.noted != was {
+			s.edits++
+		}
+		return gone
+	})
+}
+
+// A Taking is moments of several volumes at one instant.
+type Taking struct {
+	set      *Set
+	sources  []*source
+	moments  [][]*tablepb.Moment
+	holding  bool
+	released bool
+}
+
+var errReleased = errors.New("the snapshot was given up")
+
+// BeginsFill reports whether a table gives a volume that has a log another fill.
+func (s *Set) BeginsFill(t *tablepb.Table) bool {
+	v, next := s.served(t.Volume), t.Snapshots.GetFill()
+	return v != nil && v.source != nil && next.GetFrom() != nil && next.Id != v.source.wanted.Fill.GetId()
+}
+
+// checkFill empties the log first: that may yet break the snapshot, and a decided restore could not end then.
+func (s *Set) checkFill(t *tablepb.Table) error {
+	if !s.BeginsFill(t) {
+		return nil
+	}
+	v, from := s.served(t.Volume), t.Snapshots.Fill.From
+	if err := cmp.Or(v.source.sendHome(), (&view{Point: from, volume: v}).intact(nil)); err != nil {
+		return fmt.Errorf("volume %s keeps its content: %w", t.Name, err)
+	}
+	return nil
+}
+
+// Take those moments of the tables that ids names. When done is told of success, they are durable, and their volumes
+// are held until Release. After Release done is not called. It also fails for a fill from a snapshot that is broken.
+func (s *Set) Take(tables []*tablepb.Table, ids []uint64, done func(error)) *Taking {
+	t := &Taking{set: s}
+	s.spawn(func() {
+		err := t.find(tables, ids)
+		for i := 0; err == nil && i < len(tables); i++ {
+			err = s.checkFill(tables[i])
+		}
+		if err == nil {
+			err = t.take()
+		}
+		if !t.released {
+			done(err)
+		}
+	})
+	return t
+}
+
+// Release the volumes, whether the moments are decided or not.
+func (t *Taking) Release() {
+	for i := 0; t.holding && i < len(t.sources); i++ {
+		t.sources[i].holds--
+		t.sources[i].admit()
+	}
+	t.holding, t.released = false, true
+	t.set.wake()
+}
+
+func (t *Taking) find(tables []*tablepb.Table, ids []uint64) error {
+	for _, table := range tables {
+		next := table.Snapshots
+		moments := slices.DeleteFunc(slices.Clone(next.GetMoments()), func(m *tablepb.Moment) bool {
+			return !slices.Contains(ids, m.Id) || m.Id == next.Fill.GetId()
+		})
+		if len(moments) == 0 {
+			continue
+		}
+		v := t.set.served(table.Volume)
+		if v == nil || v.source == nil || !bytes.Equal(v.source.wanted.Log, next.Log) ||
+			anySaved(moments) && !bytes.Equal(v.source.wanted.Cache, next.Cache) {
+			return fmt.Errorf("volume %s is not served with its log and its cache yet", table.Name)
+		}
+		t.sources, t.moments = append(t.sources, v.source), append(t.moments, moments)
+	}
+	return nil
+}
+
+func anySaved(moments []*tablepb.Moment) bool {
+	return slices.ContainsFunc(moments, (*tablepb.Moment).GetSaved)
+}
+
+// take the moments: S1. Most of the work is done once before the hold, so that the hold is short.
+func (t *Taking) take() error {
+	for _, s := range t.sources {
+		s.log.hurry++
+		defer func() { s.log.hurry--; s.log.kick() }()
+	}
+	if err := t.each(t.approach); err != nil {
+		return err
+	}
+	t.holding = true
+	for _, s := range t.sources {
+		s.holds++
+	}
+	if err := t.each(t.drain); err != nil {
+		return err
+	}
+	return t.each(t.begin)
+}
+
+func (t *Taking) each(step func(*source, []*tablepb.Moment) error) error {
+	err := t.set.together(len(t.sources), func(i int) error {
+		if err := step(t.sources[i], t.moments[i]); err != nil {
+			return fmt.Errorf("no snapshot of volume %s: %w", t.sources[i].volume.table.Name, err)
+		}
+		return nil
+	})
+	if t.released {
+		return errReleased
+	}
+	return err
+}
+
+func (t *Taking) wait(s *source, holds func() bool) error {
+	if s.until(func() bool { return t.released || s.over() || s.trouble != nil || holds() }); t.released || s.over() {
+		return errReleased
+	}
+	return s.trouble
+}
+
+func (t *Taking) approach(s *source, moments []*tablepb.Moment) error {
+	if err := t.wait(s, func() bool { return s.loaded && (s.fill.planned() || s.fill.failure() != nil) }); err != nil {
+		return err
+	}
+	if s.fill.active() || !s.fill.planned() {
+		return errors.New("it is still being filled or restored: wait for that")
+	}
+	if anySaved(moments) {
+		if _, err := s.awaitCache(time.Second); err != nil {
+			return err
+		}
+	}
+	s.awaitBypassed()
+	head := s.log.head
+	if err := cmp.Or(s.volume.view.intact(nil), t.wait(s, func() bool { return s.log.start >= head })); err != nil {
+		return err
+	}
+	return s.flushHome()
+}
+
+func (t *Taking) drain(s *source, _ []*tablepb.Moment) error {
+	if err := t.wait(s, func() bool { return s.active == 0 && s.log.empty() }); err != nil {
+		return err
+	}
+	return cmp.Or(s.flushHome(), s.cover())
+}
+
+// begin saving and tracking. The log has the numbers before the cache does, so that none is used twice.
+func (t *Taking) begin(s *source, moments []*tablepb.Moment) error {
+	if t.released {
+		return errReleased
+	}
+	var rows []row
+	for _, wanted := range moments {
+		m, err := s.add(wanted.Id, wanted.Saved)
+		if err != nil {
+			return err
+		}
+		m.taking, m.undecided, m.during = true, s.Loop.Now()+decision, s.wanted
+		defer func() { m.taking, s.review = false, true }()
+		if m.Saved {
+			rows = append(rows, row{ID: m.ID, Family: s.header.Family, Number: m.Number})
+		}
+	}
+	if err := s.note(); err != nil || rows == nil {
+		return err
+	}
+	c, err := s.awaitCache(0)
+	if err != nil {
+		return err
+	}
+	return c.register(rows)
+}
+
+// awaitBypassed waits for requests that the layer has not seen.
+func (s *source) awaitBypassed() {
+	for s.volume.body.Bypassed() && !s.over() {
+		s.sleep(time.Millisecond)
+	}
+}
+
+func (s *source) awaitCache(limit time.Duration) (*cache, error) {
+	fault := func() error {
+		if v := s.served(s.wanted.Cache); v != nil && v.cache != nil {
+			return v.cache.trouble
+		}
+		return nil
+	}
+	if s.within(limit, func() bool { return s.closed != nil || s.cache() != nil || fault() != nil }); s.cache() == nil {
+		return nil, fmt.Errorf("the snapshot cache is not ready: %w", cmp.Or(fault(), absent(s.wanted.Cache)))
+	}
+	return s.cache(), nil
+}
+
+// cover the whole volume with the change map. A new map has room for four times the length.
+func (s *source) cover() error {
+	defer s.fibers.Lock(&s.covering)()
+	if !s.tracking {
+		s.changes.reset(4 * s.volume.length())
+	}
+	s.changes.extend(s.volume.length())
+	return s.changes.write()
+}
+
+// add a moment, now.
+func (s *source) add(id uint64, saved bool) (*moment, error) {
+	h := &s.header
+	switch {
+	case s.moment(id) != nil:
+		return nil, errors.New("this moment has been taken before")
+	case len(s.moments) == maxNoted:
+		return nil, errTooMany
+	case saved && !s.keeps(): // nothing that the cache may still have is of use
+		h.Family = id
+	}
+	if saved {
+		s.saving, s.saved = true, nil
+	}
+	h.Current++
+	h.Shift, h.Regions = s.changes.shift, uint32(len(s.changes.values))
+	m := &moment{noted: noted{ID: id, Length: s.volume.length(), Number: h.Current, Saved: saved}}
+	s.moments, s.tracking = append(s.moments, m), true
+	s.edits++
+	return m, nil
+}

@@ -1,0 +1,149 @@
+package snapshot
+
+import (
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+const (
+	// Each sector has its own checksum, so that pages can be written in place.
+	perSector = sector/4 - 1
+	perPage   = perSector * page / sector
+	// volatile marks a value in memory that the disks may lack.
+	volatile = 1 << 31
+)
+
+// regions is a durable number for each region of a volume: the change map, or the plan of a fill.
+type regions struct {
+	set       *Set
+	device    device
+	salt      uint32
+	at, pages int64 // its place in the log's volume
+	shift     uint8
+	values    []uint32
+	changes   []change // that are not durable
+	writing   fiber.Lock
+}
+
+type change struct{ region, value uint32 }
+
+func (m *regions) capacity() int64 { return m.pages * perPage }
+
+// count of the regions that so many bytes touch.
+func (m *regions) count(length int64) int64 { return (length + 1<<m.shift - 1) >> m.shift }
+
+// reset to no regions, of a size with which so many bytes fit.
+func (m *regions) reset(length int64) {
+	defer m.set.fibers.Lock(&m.writing)()
+	m.values, m.changes = nil, nil
+	for m.shift = m.set.finest; m.count(length) > m.capacity(); {
+		m.shift++
+	}
+}
+
+// extend with zeroes, as far as there is room.
+func (m *regions) extend(length int64) {
+	from, to := int64(len(m.values)), min(m.count(length), m.capacity())
+	m.values = append(m.values, make([]uint32, max(0, to-from))...)
+	for r := from; r < to; r = (r/perPage + 1) * perPage {
+		m.changes = append(m.changes, change{region: uint32(r)})
+	}
+}
+
+// span is the regions that a range touches and the map has.
+func (m *regions) span(from, to int64) (first, end int64) {
+	return from >> m.shift, min(m.count(to), int64(len(m.values)))
+}
+
+func (m *regions) get(r int64) uint32 { return m.values[r] &^ volatile }
+
+func (m *regions) put(r int64, value uint32) {
+	m.values[r] = value | volatile
+	m.changes = append(m.changes, change{uint32(r), value})
+}
+
+// raise the regions of a range to a value, and report whether that is durable.
+func (m *regions) raise(from, to int64, value uint32) (durable bool) {
+	durable = true
+	for r, end := m.span(from, to); r < end; r++ {
+		if m.get(r) < value {
+			m.put(r, value)
+		}
+		durable = durable && m.values[r]&volatile == 0
+	}
+	return durable
+}
+
+// write what has changed so far.
+func (m *regions) write() error {
+	defer m.set.fibers.Lock(&m.writing)()
+	changes := m.changes
+	if len(changes) == 0 {
+		return nil
+	}
+	dirty := make([]int64, len(changes))
+	for i, c := range changes {
+		dirty[i] = int64(c.region / perPage)
+	}
+	slices.Sort(dirty)
+	dirty = slices.Compact(dirty)
+	b := m.set.Loop.Alloc(len(dirty) * page)
+	defer m.set.Loop.Free(b)
+	var t transfer
+	for i, n := range dirty {
+		m.encode(pageOf(b, i), n)
+		t.write(pageOf(b, i), (m.at+n)*page, block.FUA)
+	}
+	if err := m.set.run(m.device, &t); err != nil {
+		return err
+	}
+	for _, c := range changes {
+		if m.get(int64(c.region)) == c.value {
+			m.values[c.region] = c.value
+		}
+	}
+	m.changes = slices.Clone(m.changes[len(changes):])
+	return nil
+}
+
+func (m *regions) encode(p []byte, n int64) {
+	clear(p)
+	first := n * perPage
+	for s := range slices.Chunk(p, sector) {
+		for r := first; r < min(first+perSector, int64(len(m.values))); r++ {
+			order.PutUint32(s[4+4*(r-first):], m.get(r))
+		}
+		order.PutUint32(s, m.sectorSum(s, first))
+		first += perSector
+	}
+}
+
+func (m *regions) sectorSum(s []byte, first int64) uint32 {
+	return saltedSum(m.salt+uint32(m.at*page/sector+first/perSector), s[4:sector])
+}
+
+// read n regions. Those that can't be read get the value doubtful, and the error says why.
+func (m *regions) read(n int64, doubtful uint32) error {
+	if m.values, m.changes = make([]uint32, n), nil; n == 0 {
+		return nil
+	}
+	b := m.set.Loop.Alloc(int(n+perPage-1) / perPage * page)
+	defer m.set.Loop.Free(b)
+	err := m.set.read(m.device, b, m.at*page)
+	readable := err == nil
+	for first := int64(0); first < n; first += perSector {
+		s := b[first/perSector*sector:]
+		good := readable && order.Uint32(s) == m.sectorSum(s, first)
+		if readable && !good {
+			err = errDamaged
+		}
+		for r := first; r < min(first+perSector, n); r++ {
+			if m.values[r] = order.Uint32(s[4+4*(r-first):]); !good {
+				m.put(r, doubtful)
+			}
+		}
+	}
+	return err
+}

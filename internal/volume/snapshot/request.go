@@ -1,0 +1,166 @@
+package snapshot
+
+import (
+	"cmp"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+// bulk is the length from which a write rather waits for the change map than being written twice.
+const bulk = 256 << 10
+
+// op is a request to a source.
+type op struct {
+	block.Request // as it goes home
+	source        *source
+	user          *block.Request
+	own           bool  // of the layer, not of a user
+	logged        int64 // offset up to which the log has taken it
+	next          *op
+}
+
+// submit a request of a user.
+func (s *source) submit(r *block.Request) {
+	switch {
+	case s.closed != nil:
+		s.Loop.Complete(r, s.closed)
+	case !s.loaded && s.trouble != nil:
+		s.Loop.Complete(r, s.trouble)
+	case !s.fill.planned() && s.fill.failure() != nil:
+		s.Loop.Complete(r, s.fill.failure())
+	case !s.loaded || s.holds > 0 || !s.fill.planned():
+		s.held = append(s.held, r)
+	default:
+		s.active++
+		if o := s.newOp(r, false); !s.fill.active() || !s.fill.intercept(o) {
+			o.begin()
+		}
+	}
+}
+
+// admit the requests that need not be held any more.
+func (s *source) admit() {
+	held := s.held
+	s.held = nil
+	for _, r := range held {
+		s.submit(r)
+	}
+}
+
+// inner submits a request of the layer itself, below the hold and the fill.
+func (s *source) inner(r *block.Request) { s.newOp(r, true).begin() }
+
+func (s *source) newOp(r *block.Request, own bool) *op {
+	o := s.ops
+	if o == nil {
+		o = &op{source: s}
+	}
+	s.ops, o.user, o.own = o.next, r, own
+	return o
+}
+
+func (o *op) begin() {
+	s, r := o.source, o.user
+	switch {
+	case r.Op == block.Write || r.Op == block.Zero:
+		o.write()
+	case r.Op == block.Flush && s.log.unflushed():
+		s.spawn(func() {
+			o.end(s.together(2, func(i int) error { return [...]func() error{s.log.flush, s.flushHome}[i]() }))
+		})
+	case r.Op == block.Read && s.log.has(r):
+		s.spawn(func() { o.end(s.readPages(r, s.log.readThrough)) })
+	case r.Op == block.Status && s.log.has(r):
+		o.allData()
+	default:
+		o.goHome()
+	}
+}
+
+// allData answers Status with what is never wrong.
+func (o *op) allData() {
+	o.user.Extents = append(o.user.Extents, block.Extent{Length: o.user.Length})
+	o.end(nil)
+}
+
+func (o *op) write() {
+	s, r := o.source, o.user
+	direct := !s.log.doubtful && !s.log.has(r) // S6
+	for b := r.Offset / page; direct && s.saving && b*page < r.End(); b++ {
+		direct = s.saved.has(b) // S3
+	}
+	if !direct && r.Flags&block.Fast != 0 { // so a discard is left out
+		o.end(block.ErrNotFast)
+		return
+	}
+	marked := o.own || !s.tracking || s.changes.raise(r.Offset, r.End(), s.header.Current) // S7
+	switch {
+	case direct && marked:
+		o.goHome()
+	case direct && (r.Op == block.Zero || r.Length >= bulk):
+		s.spawn(func() {
+			if err := s.changes.write(); err != nil {
+				o.end(err)
+			} else {
+				o.write()
+			}
+		})
+	default:
+		o.logged = r.Offset
+		s.log.waiting = append(s.log.waiting, o)
+		s.log.kick()
+	}
+}
+
+func (o *op) goHome() {
+	o.Request = *o.user
+	o.Owner = o
+	o.source.volume.home(&o.Request)
+}
+
+// Completed implements [block.Owner].
+func (o *op) Completed(*block.Request) {
+	if o.Op == block.Flush {
+		_ = o.source.lapsed(o.Err)
+	}
+	o.user.Extents, o.Data, o.Extents = o.Extents, nil, nil
+	o.end(o.Err)
+}
+
+func (o *op) end(err error) {
+	s, r := o.source, o.user
+	if !o.own {
+		if r.Op == block.Flush {
+			err, s.lapse = cmp.Or(err, s.lapse), nil
+		}
+		if s.active--; s.active == 0 && (s.holds > 0 || !s.fill.planned()) {
+			s.wake()
+		}
+	}
+	o.user, o.next, s.ops = nil, s.ops, o
+	s.Loop.Complete(r, err)
+}
+
+func (s *source) flushHome() error { return s.lapsed(s.flush(s.volume.home)) }
+
+// lapsed passes on the outcome of a flush. One that fails may lose the writes of anybody, and only one caller is told.
+func (s *source) lapsed(err error) error {
+	if err != nil {
+		s.lapses++
+		s.lapse = err
+	}
+	return err
+}
+
+// durably runs write, and flushes what it has written.
+func (s *source) durably(write, flush func() error) error {
+	lapses := s.lapses
+	err := write()
+	if err == nil {
+		err = flush()
+	}
+	if err == nil && lapses != s.lapses {
+		err = errLapsed
+	}
+	return err
+}

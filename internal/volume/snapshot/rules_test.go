@@ -1,0 +1,364 @@
+package snapshot
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+const mib = 1 << 20
+
+func (w *world) expectBroken(name string, id uint64, why reason) {
+	w.Helper()
+	if _, err := w.read(name, w.length-page, page); !errors.Is(err, ErrBroken) {
+		w.Fatalf("reading %s: %v, want it broken", name, err)
+	}
+	if got := w.state("v", id).Broken; got != why.Error() {
+		w.Fatalf("%s is broken because %q, want %q", name, got, why)
+	}
+}
+
+// S2.
+func TestMomentOutlivesAnAbort(t *testing.T) {
+	for _, late := range []time.Duration{time.Second, 2 * decision} {
+		w := newWorld(t, 1, mib, 2*mib)
+		then := w.content("v")
+		id, taking, decide, err := w.prepare("v", true)
+		w.must(err)
+		taking.Release()
+		w.write("v", 0, 8*page)
+		w.loop.RunFor(late)
+		decide()
+		w.crash(true)
+		if w.show("s", "v", id); late < decision {
+			w.expect("s", then)
+		} else {
+			w.expectBroken("s", id, unknown)
+		}
+	}
+}
+
+// S3.
+func TestUnreadableBlockIsSavedAsSuch(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	then := w.content("v")
+	w.snapshot("s", "v")
+	w.disks["v"].Fault = func(r *block.Request) error {
+		if r.Op == block.Read && r.Offset == 0 {
+			return block.ErrIO
+		}
+		return nil
+	}
+	now := w.write("v", 0, mib)
+	w.settle()
+	w.disks["v"].Fault = nil
+	w.expect("v", now)
+	if _, err := w.read("s", 0, page); !errors.Is(err, block.ErrIO) {
+		t.Errorf("the lost block: %v", err)
+	}
+	if rest, err := w.read("s", page, mib-page); err != nil || !slices.Equal(rest, then[page:]) {
+		t.Errorf("its neighbours are wrong: %v", err)
+	}
+}
+
+// S4.
+func TestSlowReadAtHome(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	then, d := w.content("v"), w.disks["v"]
+	w.snapshot("s", "v")
+	d.Latency = time.Minute
+	r := &block.Request{Op: block.Read, Length: page, Data: make([]byte, page), Owner: completion(func(*block.Request) {})}
+	w.volume("s").Submit(r)
+	w.loop.RunFor(time.Second)
+	d.Latency = time.Millisecond
+	w.write("v", 0, page)
+	if w.loop.RunFor(time.Minute); r.Err != nil || !slices.Equal(r.Data, then[:page]) {
+		t.Errorf("the snapshot shows a younger block: %v", r.Err)
+	}
+}
+
+// S5, R 5.10.
+func TestFullCacheBreaksOneForTheOthers(t *testing.T) {
+	w := newWorld(t, 1, mib, mib)
+	old := w.snapshot("old", "v")
+	w.write("v", 0, mib/2)
+	w.snapshot("new", "v")
+	if w.told[ID(idOf("cache"))] == 0 {
+		t.Error("no warning")
+	}
+	then, begun, told := w.content("v"), w.loop.Now(), w.told[ID(idOf("v"))]
+	w.write("v", 0, mib/2)
+	if took := w.loop.Now() - begun; took > slowCache {
+		t.Errorf("the source has waited for %v", took)
+	}
+	if w.audit(); w.told[ID(idOf("v"))] == told {
+		t.Error("no report")
+	}
+	w.crash(true)
+	w.expectBroken("old", old, cacheFull)
+	w.expect("new", then)
+}
+
+func TestCacheGrows(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	cache := w.tables["cache"]
+	cache.Root.Length, cache.Cache.Grows = minCache, true
+	w.crash(true)
+	then := w.content("v")
+	w.snapshot("s", "v")
+	w.write("v", 0, 70*page)
+	if w.loop.RunFor(time.Minute); !w.volume("cache").CacheState().Full {
+		t.Fatal("the cache does not ask for room")
+	}
+	cache.Root.Length = 2 * mib
+	w.apply()
+	w.audit()
+	w.expect("s", then)
+}
+
+// S5.
+func TestSourceOutlivesItsCache(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	id := w.snapshot("s", "v")
+	w.disks["cache"].Hung = true
+	begun := w.loop.Now()
+	now := w.write("v", 0, mib)
+	w.must(w.do("v", block.Request{Op: block.Flush}))
+	if took := w.loop.Now() - begun; took > patience+time.Second {
+		t.Errorf("the source has waited for %v", took)
+	}
+	w.crash(true) // the cache is back, and knows nothing
+	w.expect("v", now)
+	w.expectBroken("s", id, cacheSilent)
+}
+
+// S5.
+func TestOlderCacheIsFoundOut(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	id := w.snapshot("s", "v")
+	backup := w.disks["cache"].Save()
+	w.write("v", 0, page)
+	w.settle()
+	w.disks["cache"].PutBack(backup)
+	w.crash(true)
+	w.settle()
+	w.expectBroken("s", id, cacheLost)
+}
+
+// S6: the mover's flush takes the error that the user's would have got.
+func TestFailedFlushReachesTheUser(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	w.snapshot("s", "v")
+	now := w.content("v")
+	copy(now, w.write("v", 0, 4*page))
+	w.disks["v"].Fault = func(r *block.Request) error {
+		if r.Op != block.Flush {
+			return nil
+		}
+		w.disks["v"].Fault = nil
+		return block.ErrIO
+	}
+	if w.settle(); w.do("v", block.Request{Op: block.Flush}) == nil {
+		t.Error("nobody was told")
+	}
+	w.expect("v", now)
+}
+
+// S6.
+func TestFailedFlushOfTheLogKeepsWhatWasFlushed(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	w.snapshot("s", "v")
+	flush, now := block.Request{Op: block.Flush}, w.content("v")
+	copy(now, w.write("v", 0, page))
+	w.must(w.do("v", flush))
+	w.write("v", 0, page)
+	w.disks["v.log"].Fault = func(*block.Request) error { w.disks["v.log"].Fault = nil; return block.ErrIO }
+	if w.do("v", flush) == nil || w.do("v", flush) == nil {
+		t.Error("a flush succeeds although the log has a gap")
+	}
+	w.settle()
+	w.expect("v", now)
+}
+
+// S7, R 5.06.
+func TestChanges(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	first := w.take("v", false)
+	w.write("v", 0, sector)
+	second := w.snapshot("s", "v")
+	w.write("v", 8*page, 3*page)
+	w.tables["v"].Snapshots.Moments[0].Name = "monday"
+	w.crash(false)
+	expect := func(name string, since uint64, want ...Range) {
+		t.Helper()
+		if got := w.changes(name, since); !slices.Equal(got, want) {
+			t.Errorf("changes %v, want %v", got, want)
+		}
+	}
+	expect("v", first, Range{0, 2 * page}, Range{8 * page, 4 * page})
+	expect("v", second, Range{8 * page, 4 * page})
+	w.settle()
+	s := w.volume("s")
+	if run, changed := s.Changed(s.Bitmaps()[0], 2*page, mib/2); run != 6*page || changed {
+		t.Errorf("the snapshot's bitmap: %d bytes, changed: %v", run, changed)
+	}
+	w.must(w.do("s", block.Request{Op: block.Zero, Offset: 2 * page, Length: page}))
+	expect("s", 0, Range{2 * page, page})
+	if _, changed := s.Changed("monday", 2*page, page); !changed {
+		t.Error("the snapshot's bitmap lacks its own write")
+	}
+	w.disks["v.log"].Rot(2 * headerPages * page)
+	w.crash(true)
+	expect("v", second, Range{0, perSector * 2 * page})
+}
+
+// S8.
+func TestDiscardsSpareUnsavedBlocks(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	then := w.content("v")
+	w.snapshot("s", "v")
+	discard := block.Request{Op: block.Zero, Flags: block.Unmap | block.Fast, Length: page}
+	if err := w.do("v", discard); !errors.Is(err, block.ErrNotFast) {
+		t.Errorf("discard of an unsaved block: %v", err)
+	}
+	w.write("v", 0, page)
+	w.settle()
+	if w.must(w.do("v", discard)); !isZero(w.disks["v"].Bytes()[:page]) {
+		t.Error("the discard of a saved block has not reached the disk")
+	}
+	w.expect("s", then)
+}
+
+// S8, with an index of three levels.
+func TestDeletingFreesSpace(t *testing.T) {
+	w := newWorld(t, 1, 16*mib, 8*mib)
+	var ids []uint64
+	var then [][]byte
+	for i, name := range []string{"a", "b", "c", "d", "e", "f", "g"} {
+		w.must(w.do("v", block.Request{Op: block.Zero, Length: w.length}))
+		for j := range int64(100) {
+			w.write("v", (j*40+int64(i))*page, page)
+		}
+		if ids = append(ids, w.snapshot(name, "v")); name == "a" || name == "d" {
+			then = append(then, w.content("v"))
+		}
+	}
+	if height := w.volume("cache").cache.header.Height; height != 3 {
+		t.Fatalf("the index has %d levels", height)
+	}
+	for _, i := range []int{1, 2, 4, 5, 6} {
+		w.delete(string(rune('a'+i)), "v", ids[i])
+		w.loop.RunFor(5 * time.Millisecond)
+	}
+	w.audit()
+	if a, d := w.state("v", ids[0]).Saved, w.state("v", ids[3]).Saved; a != 100*page || d != 100*page {
+		t.Errorf("the others cost %d and %d bytes", a, d)
+	}
+	w.expect("a", then[0])
+	w.expect("d", then[1])
+	w.delete("a", "v", ids[0])
+	w.delete("d", "v", ids[3])
+	if w.audit(); w.volume("cache").cache.space.used != 0 || !w.volume("v").State().Idle {
+		t.Error("deleted snapshots still cost something")
+	}
+}
+
+func TestLaterWritesGoStraightHome(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	w.snapshot("s", "v")
+	b := w.write("v", 0, page)
+	w.settle()
+	before := w.writes
+	if w.write("v", 0, page); w.writes != before+1 || slices.Equal(w.disks["v"].Bytes()[:page], b) {
+		t.Errorf("a second write takes %d requests, or is not home", w.writes-before)
+	}
+}
+
+// S9.
+func TestRestoreEndsAlthoughTheCacheFills(t *testing.T) {
+	w := newWorld(t, 1, mib, 640<<10)
+	want := w.content("v")
+	id := w.snapshot("s", "v")
+	w.write("v", 0, mib/4)
+	w.tables["cache"].Cache.Kept[0].Pinned = true
+	w.fill("v", point("s", 0), point("v", id), point("s", 0))
+	w.tables["v"].Snapshots.Fill.Paused = true
+	w.apply()
+	copy(want[mib/2:], w.write("v", mib/2, mib/2))
+	w.crash(false)
+	w.expectBroken("s", id, cacheFull)
+	w.expect("v", want)
+	if _, _, _, err := w.prepare("v", false); err == nil {
+		t.Error("a moment is taken during a restore")
+	}
+	if f := w.volume("v").State().Fill; f.Total != mib/4 || f.Left != mib/4 {
+		t.Errorf("the plan: %v", f)
+	}
+	w.tables["v"].Snapshots.Fill.Paused = false
+	w.apply()
+	w.finishFill("v")
+	w.audit()
+	w.expect("v", want)
+}
+
+// S9.
+func TestRestoreIsRefusedIfTheLogBreaksItsSnapshot(t *testing.T) {
+	w := newWorld(t, 1, mib, minCache)
+	w.snapshot("s", "v")
+	w.write("v", 0, 56*page)
+	w.settle()
+	w.write("v", mib/2, 10*page)
+	next := proto.CloneOf(w.tables["v"])
+	next.Snapshots.Fill = &tablepb.Fill{Id: 1, From: point("s", 0)}
+	var err error
+	w.set.Take([]*tablepb.Table{next}, nil, func(e error) { err = e })
+	if w.loop.RunFor(time.Second); !errors.Is(err, ErrBroken) {
+		t.Errorf("the restore may begin: %v", err)
+	}
+}
+
+// TestRot in any page of a cache gives errors at worst; in one header or bitmap, not even those.
+func TestRot(t *testing.T) {
+	for slot := range int64(26) {
+		w := newWorld(t, 1, 64<<10, minCache)
+		then := w.content("v")
+		w.snapshot("s", "v")
+		w.write("v", 0, 4*page)
+		w.settle()
+		w.disks["cache"].Put([]byte("rot"), slot*page+42)
+		w.disks["v.log"].Put([]byte("rot"), slot%4*page+42)
+		w.crash(true)
+		now := w.write("v", 0, w.length)
+		w.settle()
+		w.expect("v", now)
+		if b, err := w.read("s", 0, w.length); err == nil && !slices.Equal(b, then) || err != nil && slot < overhead(1) {
+			t.Errorf("rot in page %d: wrong data, or %v", slot, err)
+		}
+	}
+}
+
+func TestRefusedTables(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	w.snapshot("s", "v")
+	for want, edit := range map[string]func(*tablepb.Table){
+		"still in use":     func(t *tablepb.Table) { t.Snapshots = nil },
+		"can't shrink":     func(t *tablepb.Table) { t.Root.Length -= page },
+		"multiple of 4":    func(t *tablepb.Table) { t.Root.Length += sector },
+		"in another cache": func(t *tablepb.Table) { t.Snapshots.Cache = idOf("other") },
+		"as their log":     func(t *tablepb.Table) { t.Snapshots.Log = t.Volume },
+		"of its own":       func(t *tablepb.Table) { t.Snapshots.Moments[0].Id = 0 },
+	} {
+		table := proto.CloneOf(w.tables["v"])
+		edit(table)
+		if err := w.volume("v").Check(table); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+const (
+	// page is the unit of logs and caches, sector the smallest write.
+	page   = 4096
+	sector = 512
+	// arrival is how long requests wait for a volume that they need: tables come in any order.
+	arrival = 30 * time.Second
+	// retry is the pause after background work has failed.
+	retry = 250 * time.Millisecond
+)
+
+// ID is the identity of a volume.
+type ID = [16]byte
+
+// Config of a set.
+type Config struct {
+	Loop block.Loop
+	// Changed is told that the state of a volume is worth a look. It must not call the set.
+	Changed func(ID)
+	// Memory that the loop has for requests, in bytes; buffers and the index take a part as large. 0: 64 MiB.
+	Memory int
+}
+
+// A Set is the volumes of one loop. Requests of users run as callbacks; all that has many steps runs in fibers.
+type Set struct {
+	Config
+	fibers  fiber.Scheduler
+	timer   block.Timer
+	woken   bool
+	volumes map[ID]*Volume
+	sources []*source
+	nodes   nodeCache
+	moving  int   // movers that have buffers
+	finest  uint8 // shift of the smallest region
+}
+
+// NewSet without volumes.
+func NewSet(c Config) *Set {
+	c.Memory = cmp.Or(c.Memory, 64<<20)
+	s := &Set{Config: c, volumes: map[ID]*Volume{}, finest: 16, nodes: nodeCache{most: c.Memory / 8 / page}}
+	s.fibers.Now = c.Loop.Now
+	s.timer.Fire = func() {
+		s.woken = true // Run looks again by itself
+		next := s.fibers.Run()
+		if s.woken = false; next != fiber.Never {
+			s.Loop.Set(&s.timer, next)
+		}
+	}
+	return s
+}
+
+// Kill ends all work where it is, as the death of the process would. It is for simulations.
+func (s *Set) Kill() { s.fibers.Kill() }
+
+// wake the fibers: something has happened that one of them may wait for.
+func (s *Set) wake() {
+	if !s.woken {
+		s.woken = true
+		s.Loop.Set(&s.timer, s.Loop.Now())
+	}
+}
+
+func (s *Set) spawn(run func()) {
+	s.fibers.Go(run)
+	s.wake()
+}
+
+func (s *Set) until(holds func() bool) { s.fibers.Until(context.Background(), holds) }
+
+func (s *Set) within(d time.Duration, holds func() bool) bool {
+	return holds() || s.fibers.Within(context.Background(), d, holds)
+}
+
+func (s *Set) sleep(d time.Duration) { s.fibers.Sleep(context.Background(), d) }
+
+// together runs f for 0 to n-1, each in a fiber, and returns the first error when all have ended.
+func (s *Set) together(n int, f func(i int) error) (first error) {
+	left := n
+	for i := range n {
+		s.spawn(func() {
+			err := f(i)
+			first, left = cmp.Or(first, err), left-1
+		})
+	}
+	s.until(func() bool { return left == 0 })
+	return first
+}
+
+// served is a volume that has a table; nil: none.
+func (s *Set) served(id []byte) *Volume {
+	if len(id) == len(ID{}) {
+		if v := s.volumes[ID(id)]; v != nil && v.table != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// await another volume, and its log if it has one.
+func (v *Volume) await(id []byte) (other *Volume, err error) {
+	s := v.set
+	ready := func() bool {
+		o := s.served(id)
+		return o != nil && (o.source == nil || o.source.loaded)
+	}
+	if s.within(arrival, func() bool { return v.closed != nil || ready() }); !ready() {
+		return nil, absent(id)
+	}
+	return s.served(id), nil
+}
+
+func absent(id []byte) error { return fmt.Errorf("%w: volume %x is not served", block.ErrGone, id) }
+
+func remove[T comparable](all []T, one T) []T {
+	return slices.DeleteFunc(all, func(x T) bool { return x == one })
+}

@@ -1,0 +1,237 @@
+package snapshot
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// headerPages of each copy of a log's header.
+const headerPages = 2
+
+// source is a volume that has a log.
+type source struct {
+	*Set
+	volume *Volume
+	wanted *tablepb.Snapshots
+
+	loaded  bool
+	stopped bool  // it begins no more work
+	closed  error // what requests get
+	trouble error // with loading or moving
+
+	header  logHeader
+	moments []*moment // oldest first
+	twins   twins
+	// edits of header and moments, and how many of them are durable.
+	edits, durable   int
+	noting, covering fiber.Lock
+	// saving and tracking: some moment needs old blocks, or changes. They end only when the header says so (S5).
+	saving, tracking bool
+	review           bool // the table or the cache has changed
+
+	log     log
+	changes regions // the number of the last moment before each region's last write
+	saved   savedBits
+	fill    fill
+
+	holds   int
+	held    []*block.Request
+	active  int // requests of users that have begun
+	passing int // requests at the log's volume
+	ops     *op // not in use
+	// lapses counts the flushes that have failed. lapse is what the next flush of a user is told.
+	lapses int
+	lapse  error
+}
+
+func newSource(v *Volume) *source {
+	s := &source{Set: v.set, volume: v}
+	s.log.source, s.fill.source = s, s
+	s.log.timer.Fire = s.log.append
+	s.sources = append(s.sources, s)
+	s.spawn(func() {
+		for !s.loaded && !s.over() {
+			s.report(s.load())
+		}
+		s.spawn(s.fill.work)
+		s.spawn(s.mover)
+		s.tend()
+	})
+	return s
+}
+
+func (s *source) apply(wanted *tablepb.Snapshots) {
+	s.wanted, s.review = wanted, true
+	s.admit()
+}
+
+func (s *source) over() bool { return s.stopped || s.closed != nil }
+
+func (s *source) close(err error) {
+	s.closed = err
+	s.sources = remove(s.sources, s)
+	s.admit()
+	s.log.kick()
+	s.wake()
+}
+
+// report the outcome of background work, and pause after a failure.
+func (s *source) report(err error) {
+	if (err == nil) != (s.trouble == nil) && !s.over() {
+		s.Changed(s.volume.id)
+	}
+	s.trouble = err
+	s.admit()
+	if s.log.kick(); err != nil {
+		s.within(retry, s.over)
+	}
+}
+
+// idle: nothing needs the log.
+func (s *source) idle() bool {
+	return s.loaded && !s.tracking && s.log.empty() && len(s.held) == 0 && s.fill.planned() && !s.fill.active()
+}
+
+// toLog submits a request to the log's volume.
+func (s *source) toLog(r *block.Request) {
+	v := s.served(s.wanted.Log)
+	if v == nil || s.over() {
+		s.Loop.Complete(r, cmp.Or(s.closed, absent(s.wanted.Log)))
+		return
+	}
+	v.writer = s
+	s.passing++
+	r.Owner = &passage{s, r.Owner}
+	v.home(r)
+}
+
+// passage counts a request at the log's volume, which may outlive its source.
+type passage struct {
+	source *source
+	owner  block.Owner
+}
+
+// Completed implements [block.Owner].
+func (p *passage) Completed(r *block.Request) {
+	if p.source.passing--; p.source.over() {
+		p.source.wake()
+	}
+	r.Owner = p.owner
+	r.Owner.Completed(r)
+}
+
+// load the header, the maps and the log's index.
+func (s *source) load() error {
+	free := func() bool {
+		v := s.served(s.wanted.Log)
+		return v != nil && (v.writer == nil || v.writer == s || v.writer.over() && v.writer.passing == 0)
+	}
+	err := absent(s.wanted.Log)
+	if s.within(arrival, func() bool { return s.over() || free() }); free() {
+		err = s.loadFrom(s.served(s.wanted.Log))
+	}
+	if err != nil {
+		return fmt.Errorf("the snapshot log can't be read: %w", err)
+	}
+	s.loaded = true
+	s.Changed(s.volume.id)
+	return nil
+}
+
+func (s *source) loadFrom(v *Volume) error {
+	s.twins = twins{envelope{Magic: logMagic, Volume: v.id}, s.Set, s.toLog, 0, headerPages * page}
+	body, err := s.twins.read()
+	h, moments := logHeader{Pages: v.length() / page}, []noted(nil)
+	if body != nil {
+		h, moments, err = decodeLog(body)
+	}
+	if err != nil {
+		return err
+	}
+	if h.Pages < minLog/page || h.Pages > v.length()/page {
+		return errors.New("its volume is too short")
+	}
+	s.header, s.moments = h, nil
+	for _, m := range moments {
+		s.moments = append(s.moments, &moment{noted: m})
+	}
+	salt, at := sum(v.id[:]), int64(2*headerPages)
+	area := func(pages int64, shift uint8) regions {
+		at += pages
+		return regions{set: s.Set, device: s.toLog, salt: salt, at: at - pages, pages: pages, shift: shift}
+	}
+	s.changes = area(min(h.Pages/16, 1024), h.Shift)
+	s.fill.plan = area(min(h.Pages/64, 256), h.FillShift)
+	if err := s.changes.read(int64(h.Regions), h.Current); err != nil && !errors.Is(err, block.ErrIO) { // S7
+		return err
+	}
+	if err := s.fill.load(); err != nil {
+		return err
+	}
+	if err := s.log.replay(salt, at, h.Pages-at); err != nil {
+		return err
+	}
+	s.header.Run, s.header.RunFrom = h.Run+1, s.log.head
+	s.edits++
+	return s.note()
+}
+
+// note the header and the moments durably, if they have changed.
+func (s *source) note() error {
+	defer s.fibers.Lock(&s.noting)()
+	for s.durable != s.edits {
+		edits := s.edits
+		s.header.Moments = uint16(len(s.moments))
+		body := pack(s.header)
+		for _, m := range s.moments {
+			body = append(body, pack(m.noted)...)
+		}
+		if err := s.twins.write(body); err != nil {
+			return err
+		}
+		s.durable = edits
+	}
+	if s.saving, s.tracking = s.keeps(), len(s.moments) > 0; !s.saving {
+		s.saved = nil
+	}
+	return nil
+}
+
+// savedBits remembers blocks that no moment needs any more. It is bounded, and forgets: a block that it does not know
+// takes the log, and the mover asks the cache.
+type savedBits []*savedChunk
+
+type savedChunk struct {
+	number int64
+	bits   [chunkBlocks / 64]uint64
+}
+
+const (
+	chunkBlocks = 1 << 14
+	// savedChunks cover 256 GiB with 9 MiB.
+	savedChunks = 4096
+)
+
+func (s savedBits) has(b int64) bool {
+	if s == nil {
+		return false
+	}
+	c := s[b/chunkBlocks%savedChunks]
+	return c != nil && c.number == b/chunkBlocks && c.bits[b%chunkBlocks/64]>>(b%64)&1 != 0
+}
+
+func (s *savedBits) add(b int64) {
+	if *s == nil {
+		*s = make(savedBits, savedChunks)
+	}
+	c := &(*s)[b/chunkBlocks%savedChunks]
+	if *c == nil || (*c).number != b/chunkBlocks {
+		*c = &savedChunk{number: b / chunkBlocks}
+	}
+	(*c).bits[b%chunkBlocks/64] |= 1 << (b % 64)
+}

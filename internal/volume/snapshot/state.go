@@ -1,0 +1,71 @@
+package snapshot
+
+import (
+	"errors"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+func text(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// State of a volume that has a log; nil: it has none.
+func (v *Volume) State() *iodpb.SnapshotsState {
+	s := v.source
+	if s == nil {
+		return nil
+	}
+	state := &iodpb.SnapshotsState{Ready: s.loaded, Error: text(s.trouble)}
+	if !s.loaded {
+		return state
+	}
+	state.Idle, state.Logged = s.idle(), int64(len(s.log.index))*page
+	for _, m := range s.wanted.Moments {
+		state.Moments = append(state.Moments, s.momentState(m))
+	}
+	if f, wanted := &s.fill, s.wanted.Fill; wanted != nil {
+		state.Fill = &iodpb.FillState{Id: wanted.Id, Left: v.length(), Total: v.length(), Error: text(f.failure())}
+		if total := s.header.FillTotal; f.planned() {
+			state.Fill.Left, state.Fill.Total, state.Fill.Done = min(f.left<<f.plan.shift, total), total, f.left == 0
+		}
+	}
+	return state
+}
+
+func (s *source) momentState(wanted *tablepb.Moment) *iodpb.MomentState {
+	state, m := &iodpb.MomentState{Id: wanted.Id}, s.moment(wanted.Id)
+	add := func(from, to int64) bool { state.Changed += to - from; return true }
+	_ = s.volume.changes(wanted.Id, 0, s.volume.length(), add) // the map is in memory
+	parent, _ := errors.AsType[reason](s.volume.view.intact(nil))
+	switch {
+	case !wanted.Saved:
+	case m == nil || !m.Saved:
+		state.Broken = unknown.Error()
+	case m.Broken != 0:
+		state.Broken = m.Broken.Error()
+	case parent != 0:
+		state.Broken = "the snapshot that it was taken of is broken: " + parent.Error()
+	case s.cache() != nil:
+		r, _ := s.cache().rowOf(m)
+		state.Saved, state.Written = int64(r.Saved)*page, int64(r.Written)*page
+	}
+	return state
+}
+
+// CacheState of a volume that is a cache; nil: it is none.
+func (v *Volume) CacheState() *iodpb.CacheState {
+	c := v.cache
+	if c == nil {
+		return nil
+	}
+	state := &iodpb.CacheState{Ready: c.loaded, Error: text(c.trouble)}
+	if c.loaded {
+		state.Size, state.Used, state.Full = v.length(), c.usedBytes(), c.cramped > 0
+	}
+	return state
+}

@@ -1,0 +1,65 @@
+package snapshot
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+// twins are the two copies of a header. Each change is written to both, one after the other, before anything relies on
+// it. So a crash tears one at most, and either is enough.
+type twins struct {
+	envelope
+	set      *Set
+	device   device
+	at, each int64 // bytes
+}
+
+// read the newer copy; nil: the volume is new.
+func (t *twins) read() (body []byte, err error) {
+	// A killed predecessor may have left writes that can be read and are not durable.
+	if err := t.set.flush(t.device); err != nil {
+		return nil, err
+	}
+	b := t.set.Loop.Alloc(int(t.each))
+	defer t.set.Loop.Free(b)
+	var fault error
+	for i := range int64(2) {
+		if err := t.set.read(t.device, b, t.at+i*t.each); err != nil {
+			fault = err
+			continue
+		}
+		switch found, sequence, err := t.open(b); {
+		case errors.Is(err, errVersion):
+			return nil, err
+		case errors.Is(err, errBlank):
+		case err != nil:
+			fault = cmp.Or(fault, err)
+		case body == nil || sequence > t.Sequence:
+			body, t.Sequence = slices.Clone(found), sequence
+		}
+	}
+	if body == nil {
+		return nil, fault
+	}
+	return body, nil
+}
+
+func (t *twins) write(body []byte) error {
+	b := t.set.Loop.Alloc(int(t.each))
+	defer t.set.Loop.Free(b)
+	for range 2 {
+		next := t.envelope // after an error the same copy is written again
+		next.Sequence++
+		clear(b)
+		n := pages(int64(copy(b, next.seal(body)))) * page
+		at := t.at + int64(next.Sequence%2)*t.each
+		if err := t.set.do(t.device, part{block.Write, block.FUA, at, n, b[:n]}); err != nil {
+			return err
+		}
+		t.envelope = next
+	}
+	return nil
+}

@@ -1,0 +1,225 @@
+package snapshot
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// Limits of the formats.
+const (
+	maxMoments = 128 // of a source
+	maxNoted   = 250 // with those that are undecided, or being replaced
+	maxRows    = 500 // moments in a cache
+	minLog     = 256 << 10
+	minCache   = 512 << 10
+	maxCache   = 1 << 40
+)
+
+// Body is what a volume's table makes of disks.
+type Body interface {
+	// SubmitBelow takes a request of the layer.
+	SubmitBelow(r *block.Request)
+	// Bypassed reports whether requests are under way that began before the volume had a layer.
+	Bypassed() bool
+}
+
+// A Volume of a set. Its table gives it any of three roles, or none.
+type Volume struct {
+	set    *Set
+	id     ID
+	body   Body
+	table  *tablepb.Table
+	source *source
+	view   *view
+	cache  *cache
+	writer *source // that uses it as its log
+	closed error
+}
+
+// Add a volume that has no table yet.
+func (s *Set) Add(id ID, body Body) *Volume {
+	s.volumes[id] = &Volume{set: s, id: id, body: body}
+	return s.volumes[id]
+}
+
+func (v *Volume) length() int64 { return v.table.GetRoot().GetLength() }
+
+// Needs lists the volumes that one with this table uses.
+func Needs(t *tablepb.Table) [][]byte {
+	s := t.GetSnapshots()
+	all := [][]byte{t.GetRoot().GetView().GetVolume(), s.GetLog(), s.GetCache(), s.GetFill().GetFrom().GetVolume()}
+	return slices.DeleteFunc(all, func(id []byte) bool { return len(id) == 0 || bytes.Equal(id, t.Volume) })
+}
+
+// Check whether a table may follow the one in force.
+func (v *Volume) Check(t *tablepb.Table) error {
+	if err := checkTable(t); err != nil {
+		return err
+	}
+	length := t.GetRoot().GetLength()
+	if v.cache != nil && (t.Cache == nil || length < v.length()) {
+		return errors.New("a cache stays one, and can't shrink")
+	}
+	if v.source == nil {
+		return nil
+	}
+	s, was, next := v.source, v.table.Snapshots, t.Snapshots
+	if !bytes.Equal(was.Log, next.GetLog()) && !s.idle() {
+		return errors.New("its log is still in use: try again")
+	}
+	if !proto.Equal(v.table.Root.GetView(), t.GetRoot().GetView()) && !s.idle() {
+		return errors.New("it has snapshots of its own: delete them first")
+	}
+	if length < v.length() && !s.idle() {
+		return errors.New("it can't shrink while it has snapshots: delete them first")
+	}
+	for _, m := range next.GetMoments() {
+		if m.Saved && named(was, m.Id) != nil && !bytes.Equal(was.Cache, next.Cache) {
+			return errors.New("its snapshots are in another cache: delete them first")
+		}
+	}
+	return nil
+}
+
+func checkTable(t *tablepb.Table) error {
+	s, view, length := t.Snapshots, t.GetRoot().GetView(), t.GetRoot().GetLength()
+	another := func(id []byte) bool { return len(id) == len(ID{}) && !bytes.Equal(id, t.Volume) }
+	switch {
+	case t.Cache != nil && (s != nil || view != nil):
+		return errors.New("a cache can't have snapshots, or be one")
+	case t.Cache != nil && (length < minCache || length > maxCache):
+		return fmt.Errorf("a cache has %d KiB to %d TiB", minCache>>10, maxCache>>40)
+	case (s != nil || view != nil) && length%page != 0:
+		return errors.New("snapshots need a length that is a multiple of 4 KiB: grow the volume")
+	case view != nil && (!another(view.Volume) || view.Moment == 0):
+		return errors.New("a view names another volume and a moment")
+	case s != nil && !another(s.Log):
+		return errors.New("snapshots need another volume as their log")
+	case len(s.GetMoments()) > maxMoments:
+		return errTooMany
+	case s.GetFill() != nil && s.Fill.Id == 0:
+		return errors.New("a fill needs an identity")
+	}
+	for _, m := range s.GetMoments() {
+		if m.Id == 0 || named(s, m.Id) != m || m.Saved && !another(s.Cache) {
+			return errors.New("each moment needs an identity of its own, and a saved one a cache")
+		}
+	}
+	return nil
+}
+
+var errTooMany = fmt.Errorf("a volume has at most %d snapshots: delete one", maxMoments)
+
+func named(s *tablepb.Snapshots, id uint64) *tablepb.Moment {
+	for _, m := range s.GetMoments() {
+		if m.Id == id {
+			return m
+		}
+	}
+	return nil
+}
+
+// Apply a table that was checked and is decided. It reports whether users' requests are to go to Submit.
+func (v *Volume) Apply(t *tablepb.Table) (layered bool) {
+	if v.source != nil && !bytes.Equal(v.source.wanted.Log, t.Snapshots.GetLog()) {
+		v.source.close(block.ErrGone)
+		v.source = nil
+	}
+	v.table = t
+	if point := t.Root.GetView(); point == nil {
+		v.view = nil
+	} else if v.view == nil || !proto.Equal(v.view.Point, point) {
+		v.view = &view{Point: point, volume: v}
+	}
+	if t.Cache != nil && v.cache == nil {
+		v.cache = newCache(v)
+	}
+	if t.Snapshots != nil {
+		if v.source == nil {
+			v.source = newSource(v)
+		}
+		v.source.apply(t.Snapshots)
+	}
+	if v.cache != nil {
+		v.cache.review = true
+	}
+	if len(v.set.sources) > 0 || v.cache != nil {
+		v.set.wake()
+	}
+	return v.source != nil || v.view != nil
+}
+
+// Submit a request of a user.
+func (v *Volume) Submit(r *block.Request) {
+	if v.view == nil {
+		v.submit(r)
+		return
+	}
+	c := &checked{Request: *r, user: r, view: v.view}
+	c.Owner = c
+	v.submit(&c.Request)
+}
+
+// submit a request to the volume as it is now.
+func (v *Volume) submit(r *block.Request) {
+	if v.source != nil {
+		v.source.submit(r)
+	} else {
+		v.home(r)
+	}
+}
+
+// home is the volume below its log.
+func (v *Volume) home(r *block.Request) {
+	switch {
+	case v.closed != nil:
+		v.set.Loop.Complete(r, v.closed)
+	case v.view != nil:
+		v.view.submit(r)
+	default:
+		v.body.SubmitBelow(r)
+	}
+}
+
+// Stop holds new requests, finishes the others and flushes the log, which keeps what is not home yet.
+func (v *Volume) Stop(done func(error)) {
+	s, w := v.source, v.view
+	if s == nil && w == nil {
+		done(nil)
+		return
+	}
+	v.set.spawn(func() {
+		var err error
+		if s != nil {
+			s.holds++
+			s.until(func() bool { return s.active == 0 })
+			_ = s.lapsed(s.log.flush())
+			err = s.lapse
+			s.stopped = true
+		}
+		v.set.until(func() bool { return w == nil || w.active == 0 })
+		done(err)
+	})
+}
+
+// Close a volume for good: what waits in it fails.
+func (v *Volume) Close(err error) {
+	if v.closed != nil {
+		return
+	}
+	v.closed = err
+	delete(v.set.volumes, v.id)
+	if v.source != nil {
+		v.source.close(err)
+	}
+	if v.view != nil || v.cache != nil {
+		v.set.wake()
+	}
+}

@@ -1,0 +1,23 @@
+package target
+
+import "github.com/holdfast-ha/holdfast/internal/volume/block"
+
+// A Layer takes the requests of users after the limits, in place of the table's root. A change of tables does not wait
+// for what the layer has, only for what that has passed on.
+type Layer interface {
+	Submit(r *block.Request)
+}
+
+// SetLayer for the requests that begin from now on; nil: none.
+func (v *Volume) SetLayer(l Layer) { v.layer = l }
+
+// SubmitBelow takes a request of a layer to the root. It is held while the table changes, and has no limits.
+func (v *Volume) SubmitBelow(r *block.Request) { v.submit(r, true) }
+
+// Bypassed reports whether requests of users are under way that no layer has seen.
+func (v *Volume) Bypassed() bool { return v.bypassing > 0 }
+
+// LayerChanged: the state of the volume's layer is worth a look.
+type LayerChanged struct{}
+
+func (LayerChanged) event() {}
