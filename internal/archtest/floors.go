@@ -37,6 +37,8 @@ var floors = []floor{
 		why: "vocabulary, framing and tools of the repository know nothing of clusters"},
 	{packages: []string{"internal/secret", "internal/audit"},
 		why: "what may be shown of a message follows from the message alone", inside: true},
+	{packages: []string{"internal/bootimage"},
+		why: "small machines are made of a distribution's packages"},
 	{packages: []string{"internal/fiber"},
 		why: "coroutines in a fixed order know nothing of what they run"},
 	{packages: []string{"internal/fiber/live"},

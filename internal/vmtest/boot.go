@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/bootimage"
 )
 
 const (
@@ -31,7 +33,7 @@ const (
 )
 
 // test boots the machine, and that of the survivors, and judges their consoles.
-func (m *machine) test(ctx context.Context, k *kernelFiles, work string, verbose bool) error {
+func (m *machine) test(ctx context.Context, k *bootimage.Kernel, work string, verbose bool) error {
 	image, err := m.image(ctx, k, work)
 	if err != nil {
 		return err
@@ -66,11 +68,11 @@ func (m *machine) test(ctx context.Context, k *kernelFiles, work string, verbose
 }
 
 // boot runs the machine until it ends, and returns what it has said.
-func (m *machine) boot(ctx context.Context, k *kernelFiles, image, work string, verbose bool) (*console, error) {
+func (m *machine) boot(ctx context.Context, k *bootimage.Kernel, image, work string, verbose bool) (*console, error) {
 	args := append([]string{
 		"-machine", "q35,accel=tcg", "-cpu", "max", "-smp", "2", "-m", "1024",
 		"-display", "none", "-monitor", "none", "-serial", "stdio", "-no-reboot",
-		"-kernel", k.image, "-initrd", image, "-append", "console=ttyS0 panic=-1 loglevel=5 no_timer_check rdinit=/init vmtest=" + m.run,
+		"-kernel", k.Image, "-initrd", image, "-append", "console=ttyS0 panic=-1 loglevel=5 no_timer_check rdinit=/init vmtest=" + m.run,
 	}, m.qemu...)
 	if m.disk != "" {
 		path := filepath.Join(work, m.name+".disk")

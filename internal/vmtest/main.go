@@ -23,6 +23,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/bootimage"
 )
 
 // A machine to boot, and what has to come of it.
@@ -119,12 +121,12 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 	if _, err := exec.LookPath(qemu); err != nil {
 		return fmt.Errorf("%w: apt-get install qemu-system-x86", err)
 	}
-	cache, err := cacheDir()
+	cache, err := bootimage.Cache()
 	if err != nil {
 		return err
 	}
 	start := time.Now()
-	k, err := kernel(ctx, cache)
+	k, err := bootimage.Fetch(ctx, cache, bootimage.FullKernel)
 	if err != nil {
 		return err
 	}
@@ -136,14 +138,14 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 	if err := build(ctx, work, "init", "./internal/vmtest/vminit"); err != nil {
 		return err
 	}
-	fmt.Printf("kernel %s, %v\n", k.release, time.Since(start).Round(time.Second))
+	fmt.Printf("kernel %s, %v\n", k.Release, time.Since(start).Round(time.Second))
 	var failed []error
 	for _, m := range chosen {
 		start := time.Now()
 		on, err := k, error(nil)
 		if m.recent {
-			if on, err = recentKernel(ctx, cache, k.busybox); err == nil {
-				fmt.Printf("kernel %s\n", on.release)
+			if on, err = bootimage.Recent(ctx, cache, k.Busybox); err == nil {
+				fmt.Printf("kernel %s\n", on.Release)
 			}
 		}
 		if err == nil {
@@ -158,16 +160,6 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 		fmt.Printf("ok   %-12s %8s\n", m.name, took)
 	}
 	return errors.Join(failed...)
-}
-
-// cacheDir outside of the tree.
-func cacheDir() (string, error) {
-	base, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(base, "holdfast", "vm")
-	return dir, os.MkdirAll(dir, 0o700)
 }
 
 // build a program that needs nothing of the machine that it runs on.
@@ -194,7 +186,7 @@ func cause(ctx context.Context, err error) error {
 }
 
 // image builds the initramfs of a machine.
-func (m *machine) image(ctx context.Context, k *kernelFiles, work string) (string, error) {
+func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (string, error) {
 	test := filepath.Join(work, m.name+".test")
 	if err := command(ctx, nil, "go", "vet", "-tags", "vm", m.pkg); err != nil {
 		return "", err
@@ -202,37 +194,37 @@ func (m *machine) image(ctx context.Context, k *kernelFiles, work string) (strin
 	if err := command(ctx, []string{"CGO_ENABLED=0"}, "go", "test", "-c", "-tags", "vm", "-o", test, m.pkg); err != nil {
 		return "", err
 	}
-	load, err := k.order(m.modules)
+	load, err := k.Order(m.modules)
 	if err != nil {
 		return "", err
 	}
 	path := filepath.Join(work, m.name+".cpio.gz")
-	a, err := newArchive(path)
+	a, err := bootimage.NewArchive(path)
 	if err != nil {
 		return "", err
 	}
-	a.file("init", filepath.Join(work, "init"), 0o755)
-	a.file("test", test, 0o755)
-	a.file("bin/busybox", k.busybox, 0o755)
-	a.link("usr/bin/env", "/bin/busybox")
-	a.link("bin/sh", "/bin/busybox")
+	a.File("init", filepath.Join(work, "init"), 0o755)
+	a.File("test", test, 0o755)
+	a.File("bin/busybox", k.Busybox, 0o755)
+	a.Link("usr/bin/env", "/bin/busybox")
+	a.Link("bin/sh", "/bin/busybox")
 	for i, path := range load {
-		content, err := unpacked(ctx, path)
+		content, err := bootimage.ReadModule(ctx, path)
 		if err != nil {
 			return "", err
 		}
-		name := fmt.Sprintf("modules/%03d-%s", i, moduleName(path))
-		a.bytes(name+".ko", content, 0o644)
-		a.bytes(name+".arguments", []byte(m.arguments[moduleName(path)]), 0o644)
+		name := fmt.Sprintf("modules/%03d-%s", i, bootimage.ModuleName(path))
+		a.Bytes(name+".ko", content, 0o644)
+		a.Bytes(name+".arguments", []byte(m.arguments[bootimage.ModuleName(path)]), 0o644)
 	}
 	if m.survivors != "" {
 		state := filepath.Join(work, m.name+".state")
 		if err := command(ctx, nil, test, "cluster", "init", "-f", "internal/vmtest/cluster.yaml", "--out", state); err != nil {
 			return "", err
 		}
-		if err := a.tree("state", state); err != nil {
+		if err := a.Tree("state", state); err != nil {
 			return "", err
 		}
 	}
-	return path, a.close()
+	return path, a.Close()
 }

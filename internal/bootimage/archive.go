@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package bootimage
 
 import (
 	"bufio"
@@ -14,8 +12,8 @@ import (
 	"strings"
 )
 
-// archive is an initramfs: a cpio archive of the form newc, gzipped. Its first error stays.
-type archive struct {
+// Archive is an initramfs: a cpio archive of the form newc, gzipped. Its first error stays.
+type Archive struct {
 	f    *os.File
 	buf  *bufio.Writer
 	zip  *gzip.Writer
@@ -25,26 +23,27 @@ type archive struct {
 	err  error
 }
 
-func newArchive(name string) (*archive, error) {
+// NewArchive begins one in a file.
+func NewArchive(name string) (*Archive, error) {
 	f, err := os.Create(name)
 	if err != nil {
 		return nil, err
 	}
-	a := &archive{f: f, buf: bufio.NewWriter(f), dirs: map[string]bool{".": true}}
+	a := &Archive{f: f, buf: bufio.NewWriter(f), dirs: map[string]bool{".": true}}
 	a.zip, err = gzip.NewWriterLevel(a.buf, gzip.BestSpeed)
 	return a, err
 }
 
-func (a *archive) write(b []byte) {
+func (a *Archive) write(b []byte) {
 	if a.err == nil {
 		_, a.err = a.zip.Write(b)
 		a.at += len(b)
 	}
 }
 
-func (a *archive) pad() { a.write(make([]byte, (4-a.at%4)%4)) }
+func (a *Archive) pad() { a.write(make([]byte, (4-a.at%4)%4)) }
 
-func (a *archive) entry(name string, mode uint32, content []byte) {
+func (a *Archive) entry(name string, mode uint32, content []byte) {
 	for dir := path.Dir(name); !a.dirs[dir]; dir = path.Dir(name) {
 		a.directory(dir)
 	}
@@ -57,7 +56,7 @@ func (a *archive) entry(name string, mode uint32, content []byte) {
 	a.pad()
 }
 
-func (a *archive) directory(name string) {
+func (a *Archive) directory(name string) {
 	if !a.dirs[path.Dir(name)] {
 		a.directory(path.Dir(name))
 	}
@@ -65,31 +64,35 @@ func (a *archive) directory(name string) {
 	a.entry(name, 0o40755, nil)
 }
 
-func (a *archive) bytes(name string, content []byte, mode uint32) {
+// Bytes adds a file with this content.
+func (a *Archive) Bytes(name string, content []byte, mode uint32) {
 	a.entry(name, 0o100000|mode, content)
 }
 
-// tree adds the files below a directory, for their owner only.
-func (a *archive) tree(name, from string) error {
+// Tree adds the files below a directory, for their owner only.
+func (a *Archive) Tree(name, from string) error {
 	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
-			a.file(name+strings.TrimPrefix(path, from), path, 0o600)
+			a.File(name+strings.TrimPrefix(path, from), path, 0o600)
 		}
 		return err
 	})
 }
 
-func (a *archive) file(name, from string, mode uint32) {
+// File adds a copy of a file.
+func (a *Archive) File(name, from string, mode uint32) {
 	content, err := os.ReadFile(from)
 	if err != nil && a.err == nil {
 		a.err = err
 	}
-	a.bytes(name, content, mode)
+	a.Bytes(name, content, mode)
 }
 
-func (a *archive) link(name, to string) { a.entry(name, 0o120777, []byte(to)) }
+// Link adds a symbolic link.
+func (a *Archive) Link(name, to string) { a.entry(name, 0o120777, []byte(to)) }
 
-func (a *archive) close() error {
+// Close completes the archive, and returns its first error.
+func (a *Archive) Close() error {
 	a.entry("TRAILER!!!", 0, nil)
 	return errors.Join(a.err, a.zip.Close(), a.buf.Flush(), a.f.Close())
 }

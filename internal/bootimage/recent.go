@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package bootimage
 
 import (
 	"context"
@@ -12,9 +10,9 @@ import (
 	"strings"
 )
 
-// recentKernel is one of Debian's backports, for what the kernel of the running release can't do. It is looked for in package
+// Recent is one of Debian's backports, for what the kernel of the running release can't do. It is looked for in package
 // lists of its own, so that the machine's stay as they are, and kept in the cache for good.
-func recentKernel(ctx context.Context, cache, busybox string) (*kernelFiles, error) {
+func Recent(ctx context.Context, cache, busybox string) (*Kernel, error) {
 	root := filepath.Join(cache, "recent")
 	if _, err := os.Stat(root); err != nil {
 		if err := fetchRecent(ctx, cache, root); err != nil {
@@ -23,7 +21,7 @@ func recentKernel(ctx context.Context, cache, busybox string) (*kernelFiles, err
 	}
 	k, err := kernelIn(root)
 	if err == nil {
-		k.busybox = busybox
+		k.Busybox = busybox
 	}
 	return k, err
 }
@@ -51,12 +49,12 @@ func fetchRecent(ctx context.Context, cache, root string) error {
 		"-o", "Dir::Etc::sourcelist=" + dir + "/sources.list", "-o", "Dir::Etc::sourceparts=/dev/null", "-o", "Dir::State::lists=" + dir + "/lists",
 		"-o", "Dir::Cache=" + dir + "/cache", "-o", "APT::Sandbox::User=root",
 	}
-	if err := command(ctx, nil, "apt-get", append(slices.Clone(apt), "update", "-q")...); err != nil {
+	if _, err := run(ctx, "", "apt-get", append(slices.Clone(apt), "update", "-q")...); err != nil {
 		return err
 	}
-	out, err := exec.CommandContext(ctx, "apt-cache", append(slices.Clone(apt), "depends", "--important", kernelPackage)...).Output()
+	out, err := exec.CommandContext(ctx, "apt-cache", append(slices.Clone(apt), "depends", "--important", FullKernel)...).Output()
 	if err != nil {
-		return fmt.Errorf("apt-cache depends %s: %w", kernelPackage, err)
+		return fmt.Errorf("apt-cache depends %s: %w", FullKernel, err)
 	}
 	for line := range strings.Lines(string(out)) {
 		if release, ok := strings.CutPrefix(strings.TrimSpace(line), "Depends: linux-image-"); ok {
@@ -64,5 +62,5 @@ func fetchRecent(ctx context.Context, cache, root string) error {
 			return err
 		}
 	}
-	return fmt.Errorf("the backports of Debian have no package %s", kernelPackage)
+	return fmt.Errorf("the backports of Debian have no package %s", FullKernel)
 }

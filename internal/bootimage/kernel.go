@@ -1,9 +1,10 @@
-//go:build linux
-
-package main
+// Package bootimage makes small Linux machines for tests and demos: a kernel and busybox from Debian's packages, and
+// an initramfs. It needs apt-get and dpkg-deb, and installs nothing: packages are unpacked into a cache.
+package bootimage
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"debug/elf"
 	"errors"
@@ -18,27 +19,28 @@ import (
 
 // Debian packages that machines are made of.
 const (
-	kernelPackage  = "linux-image-amd64" // depends on the newest one
+	FullKernel     = "linux-image-amd64"       // depends on the newest one
+	CloudKernel    = "linux-image-cloud-amd64" // a third of the size, for virtual hardware only
 	busyboxPackage = "busybox-static"
 )
 
-// kernelFiles is what was unpacked.
-type kernelFiles struct {
-	release, image, busybox string
+// Kernel is what was unpacked.
+type Kernel struct {
+	Release, Image, Busybox string
 	modules                 map[string]string // path by name
 	builtin                 map[string]bool
 }
 
-// kernel unpacks the packages into the cache, unless they are there.
-func kernel(ctx context.Context, cache string) (*kernelFiles, error) {
-	name, err := newestKernel(ctx)
+// Fetch unpacks a kernel and busybox into the cache, unless they are there.
+func Fetch(ctx context.Context, cache, general string) (*Kernel, error) {
+	name, err := newestKernel(ctx, general)
 	var root string
 	if err == nil {
 		root, err = unpack(ctx, cache, name)
 	}
 	if err != nil {
 		// Without package lists, or without a network, one that was unpacked before will do.
-		kept, _ := filepath.Glob(filepath.Join(cache, "linux-image-*"))
+		kept, _ := filepath.Glob(filepath.Join(cache, "linux-image-*[0-9]"+strings.TrimPrefix(general, "linux-image")))
 		if len(kept) == 0 {
 			return nil, err
 		}
@@ -55,30 +57,30 @@ func kernel(ctx context.Context, cache string) (*kernelFiles, error) {
 	}
 	for _, path := range []string{"bin/busybox", "usr/bin/busybox"} {
 		if _, err := os.Stat(filepath.Join(box, path)); err == nil {
-			k.busybox = filepath.Join(box, path)
+			k.Busybox = filepath.Join(box, path)
 		}
 	}
-	if k.busybox == "" {
+	if k.Busybox == "" {
 		return nil, fmt.Errorf("%s lacks what it should hold: remove it", box)
 	}
 	return k, nil
 }
 
 // kernelIn a directory into which its packages were unpacked.
-func kernelIn(root string) (*kernelFiles, error) {
-	k := &kernelFiles{modules: map[string]string{}, builtin: map[string]bool{}}
+func kernelIn(root string) (*Kernel, error) {
+	k := &Kernel{modules: map[string]string{}, builtin: map[string]bool{}}
 	images, _ := filepath.Glob(filepath.Join(root, "boot", "vmlinuz-*"))
 	beside, _ := filepath.Glob(filepath.Join(root, "usr/lib/modules/*/vmlinuz"))
 	switch {
 	case len(images)+len(beside) != 1:
 		return nil, fmt.Errorf("%s holds %d kernels: remove it", root, len(images)+len(beside))
 	case len(images) == 1:
-		k.image, k.release = images[0], strings.TrimPrefix(filepath.Base(images[0]), "vmlinuz-")
+		k.Image, k.Release = images[0], strings.TrimPrefix(filepath.Base(images[0]), "vmlinuz-")
 	default:
-		k.image, k.release = beside[0], filepath.Base(filepath.Dir(beside[0]))
+		k.Image, k.Release = beside[0], filepath.Base(filepath.Dir(beside[0]))
 	}
-	dirs, _ := filepath.Glob(filepath.Join(root, "*", "modules", k.release)) // lib
-	usr, _ := filepath.Glob(filepath.Join(root, "usr", "lib", "modules", k.release))
+	dirs, _ := filepath.Glob(filepath.Join(root, "*", "modules", k.Release)) // lib
+	usr, _ := filepath.Glob(filepath.Join(root, "usr", "lib", "modules", k.Release))
 	for _, dir := range append(dirs, usr...) {
 		if err := k.index(dir); err != nil {
 			return nil, err
@@ -91,17 +93,17 @@ func kernelIn(root string) (*kernelFiles, error) {
 }
 
 // newestKernel is the package that the general one depends on.
-func newestKernel(ctx context.Context) (string, error) {
-	out, err := exec.CommandContext(ctx, "apt-cache", "depends", "--important", kernelPackage).Output()
+func newestKernel(ctx context.Context, general string) (string, error) {
+	out, err := exec.CommandContext(ctx, "apt-cache", "depends", "--important", general).Output()
 	if err != nil {
-		return "", fmt.Errorf("apt-cache depends %s: %w (apt-get update may be needed)", kernelPackage, err)
+		return "", fmt.Errorf("apt-cache depends %s: %w (apt-get update may be needed)", general, err)
 	}
 	for line := range strings.Lines(string(out)) {
 		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "Depends: linux-image-"); ok {
 			return "linux-image-" + name, nil
 		}
 	}
-	return "", fmt.Errorf("apt knows no package %s: apt-get update may be needed", kernelPackage)
+	return "", fmt.Errorf("apt knows no package %s: apt-get update may be needed", general)
 }
 
 // unpack a package into the cache, once.
@@ -119,10 +121,8 @@ func unpackAll(ctx context.Context, root string, apt []string, names ...string) 
 		return "", err
 	}
 	defer os.RemoveAll(tmp)
-	get := exec.CommandContext(ctx, "apt-get", append(append(apt, "download", "-q"), names...)...)
-	get.Dir = tmp
-	if out, err := get.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("apt-get download %s: %w\n%s", strings.Join(names, " "), cause(ctx, err), out)
+	if _, err := run(ctx, tmp, "apt-get", append(append(apt, "download", "-q"), names...)...); err != nil {
+		return "", err
 	}
 	debs, _ := filepath.Glob(filepath.Join(tmp, "*.deb"))
 	if len(debs) != len(names) {
@@ -130,38 +130,41 @@ func unpackAll(ctx context.Context, root string, apt []string, names ...string) 
 	}
 	files := filepath.Join(tmp, "files")
 	for _, deb := range debs {
-		if err := command(ctx, nil, "dpkg-deb", "-x", deb, files); err != nil {
+		if _, err := run(ctx, "", "dpkg-deb", "-x", deb, files); err != nil {
 			return "", err
 		}
 	}
-	return root, os.Rename(files, root)
+	if err := os.Rename(files, root); err != nil && !errors.Is(err, fs.ErrExist) { // another process was faster
+		return "", err
+	}
+	return root, nil
 }
 
 // index the modules below a directory.
-func (k *kernelFiles) index(dir string) error {
+func (k *Kernel) index(dir string) error {
 	builtin, err := os.ReadFile(filepath.Join(dir, "modules.builtin"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for line := range strings.Lines(string(builtin)) {
-		k.builtin[moduleName(strings.TrimSpace(line))] = true
+		k.builtin[ModuleName(strings.TrimSpace(line))] = true
 	}
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && strings.Contains(d.Name(), ".ko") {
-			k.modules[moduleName(path)] = path
+			k.modules[ModuleName(path)] = path
 		}
 		return err
 	})
 }
 
-// moduleName is how the kernel calls a module.
-func moduleName(path string) string {
+// ModuleName is how the kernel calls a module.
+func ModuleName(path string) string {
 	name, _, _ := strings.Cut(filepath.Base(path), ".ko")
 	return strings.ReplaceAll(name, "-", "_")
 }
 
-// order returns the modules and what they depend on, in the order of loading.
-func (k *kernelFiles) order(names []string) (paths []string, err error) {
+// Order returns the modules and what they depend on, in the order of loading.
+func (k *Kernel) Order(names []string) (paths []string, err error) {
 	seen := map[string]bool{}
 	var add func(name string) error
 	add = func(name string) error {
@@ -171,7 +174,7 @@ func (k *kernelFiles) order(names []string) (paths []string, err error) {
 		seen[name] = true
 		path, ok := k.modules[name]
 		if !ok {
-			return fmt.Errorf("kernel %s has no module %s", k.release, name)
+			return fmt.Errorf("kernel %s has no module %s", k.Release, name)
 		}
 		needs, err := dependencies(path)
 		if err != nil {
@@ -195,7 +198,7 @@ func (k *kernelFiles) order(names []string) (paths []string, err error) {
 
 // dependencies that a module names in its section .modinfo.
 func dependencies(path string) (names []string, err error) {
-	content, err := unpacked(context.Background(), path)
+	content, err := ReadModule(context.Background(), path)
 	if err != nil {
 		return nil, err
 	}
@@ -225,8 +228,8 @@ func dependencies(path string) (names []string, err error) {
 	return names, nil
 }
 
-// unpacked content of a module.
-func unpacked(ctx context.Context, path string) ([]byte, error) {
+// ReadModule returns the unpacked content of a module.
+func ReadModule(ctx context.Context, path string) ([]byte, error) {
 	switch filepath.Ext(path) {
 	case ".xz":
 		return exec.CommandContext(ctx, "xz", "-dc", path).Output()
@@ -234,4 +237,25 @@ func unpacked(ctx context.Context, path string) ([]byte, error) {
 		return exec.CommandContext(ctx, "zstd", "-dc", path).Output()
 	}
 	return os.ReadFile(path)
+}
+
+// Cache outside of the tree.
+func Cache() (string, error) {
+	base, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(base, "holdfast", "vm")
+	return dir, os.MkdirAll(dir, 0o700)
+}
+
+// run a program in a directory, and return what it has printed.
+func run(ctx context.Context, dir, name string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), cmp.Or(context.Cause(ctx), err), out)
+	}
+	return string(out), nil
 }
