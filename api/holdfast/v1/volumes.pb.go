@@ -3073,8 +3073,10 @@ type VolumeUser struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// Others may write, too.
-	Shared        bool `protobuf:"varint,2,opt,name=shared,proto3" json:"shared,omitempty"`
-	ReadOnly      bool `protobuf:"varint,3,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	Shared   bool `protobuf:"varint,2,opt,name=shared,proto3" json:"shared,omitempty"`
+	ReadOnly bool `protobuf:"varint,3,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// It reads, and its writes wait until it takes over from the writer.
+	Standby       bool `protobuf:"varint,80,opt,name=standby,proto3" json:"standby,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3126,6 +3128,13 @@ func (x *VolumeUser) GetShared() bool {
 func (x *VolumeUser) GetReadOnly() bool {
 	if x != nil {
 		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *VolumeUser) GetStandby() bool {
+	if x != nil {
+		return x.Standby
 	}
 	return false
 }
@@ -4983,7 +4992,11 @@ type AttachVolumeRequest struct {
 	// On this node, whichever has the volume's group. Else: wherever the group is imported.
 	Here bool `protobuf:"varint,3,opt,name=here,proto3" json:"here,omitempty"`
 	// With here: other nodes may write, too.
-	Shared        bool `protobuf:"varint,4,opt,name=shared,proto3" json:"shared,omitempty"`
+	Shared bool `protobuf:"varint,4,opt,name=shared,proto3" json:"shared,omitempty"`
+	// With here: beside the writer. Reads pass; writes wait until this node attaches the volume again without standby.
+	Standby bool `protobuf:"varint,80,opt,name=standby,proto3" json:"standby,omitempty"`
+	// With here, after standby: that node loses the volume in the same change. It must have flushed its writes.
+	TakeFrom      string `protobuf:"bytes,81,opt,name=take_from,json=takeFrom,proto3" json:"take_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5044,6 +5057,20 @@ func (x *AttachVolumeRequest) GetShared() bool {
 		return x.Shared
 	}
 	return false
+}
+
+func (x *AttachVolumeRequest) GetStandby() bool {
+	if x != nil {
+		return x.Standby
+	}
+	return false
+}
+
+func (x *AttachVolumeRequest) GetTakeFrom() string {
+	if x != nil {
+		return x.TakeFrom
+	}
+	return ""
 }
 
 type AttachVolumeResponse struct {
@@ -5201,7 +5228,9 @@ type SetVolumeUserRequest struct {
 	Volume string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	User   *VolumeUser            `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	// It uses the volume no longer.
-	Remove        bool `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	Remove bool `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	// As in AttachVolumeRequest.
+	TakeFrom      string `protobuf:"bytes,80,opt,name=take_from,json=takeFrom,proto3" json:"take_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5255,6 +5284,13 @@ func (x *SetVolumeUserRequest) GetRemove() bool {
 		return x.Remove
 	}
 	return false
+}
+
+func (x *SetVolumeUserRequest) GetTakeFrom() string {
+	if x != nil {
+		return x.TakeFrom
+	}
+	return ""
 }
 
 type SetVolumeUserResponse struct {
@@ -6639,12 +6675,13 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12-\n" +
 	"\x05users\x18\x03 \x03(\v2\x17.holdfast.v1.VolumeUserR\x05users\x12\x16\n" +
-	"\x06device\x18\x04 \x01(\tR\x06device\"U\n" +
+	"\x06device\x18\x04 \x01(\tR\x06device\"o\n" +
 	"\n" +
 	"VolumeUser\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06shared\x18\x02 \x01(\bR\x06shared\x12\x1b\n" +
-	"\tread_only\x18\x03 \x01(\bR\breadOnly\"-\n" +
+	"\tread_only\x18\x03 \x01(\bR\breadOnly\x12\x18\n" +
+	"\astandby\x18P \x01(\bR\astandby\"-\n" +
 	"\x17DiskGroupHistoryRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"R\n" +
 	"\x18DiskGroupHistoryResponse\x126\n" +
@@ -6798,12 +6835,14 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04plex\x18\x02 \x01(\rR\x04plex\x12\x16\n" +
 	"\x06online\x18\x03 \x01(\bR\x06online\"B\n" +
 	"\x0fSetPlexResponse\x12/\n" +
-	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"v\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\xad\x01\n" +
 	"\x13AttachVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12\x12\n" +
 	"\x04here\x18\x03 \x01(\bR\x04here\x12\x16\n" +
-	"\x06shared\x18\x04 \x01(\bR\x06shared\"B\n" +
+	"\x06shared\x18\x04 \x01(\bR\x06shared\x12\x18\n" +
+	"\astandby\x18P \x01(\bR\astandby\x12\x1b\n" +
+	"\ttake_from\x18Q \x01(\tR\btakeFrom\"B\n" +
 	"\x14AttachVolumeResponse\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\"W\n" +
@@ -6811,11 +6850,12 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x12\n" +
 	"\x04here\x18\x03 \x01(\bR\x04here\"\x16\n" +
-	"\x14DetachVolumeResponse\"s\n" +
+	"\x14DetachVolumeResponse\"\x90\x01\n" +
 	"\x14SetVolumeUserRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12+\n" +
 	"\x04user\x18\x02 \x01(\v2\x17.holdfast.v1.VolumeUserR\x04user\x12\x16\n" +
-	"\x06remove\x18\x03 \x01(\bR\x06remove\"\x17\n" +
+	"\x06remove\x18\x03 \x01(\bR\x06remove\x12\x1b\n" +
+	"\ttake_from\x18P \x01(\tR\btakeFrom\"\x17\n" +
 	"\x15SetVolumeUserResponse\",\n" +
 	"\x12ScrubVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"\x15\n" +

@@ -124,7 +124,9 @@ type Way struct {
 	BlockSize uint32 `protobuf:"varint,4,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
 	ReadOnly  bool   `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	// Other nodes write there, too: each write is durable before it is acknowledged.
-	Shared        bool `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"`
+	Shared bool `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"`
+	// Another node still writes there: changes wait for a way without this mark.
+	Standby       bool `protobuf:"varint,80,opt,name=standby,proto3" json:"standby,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -197,6 +199,13 @@ func (x *Way) GetReadOnly() bool {
 func (x *Way) GetShared() bool {
 	if x != nil {
 		return x.Shared
+	}
+	return false
+}
+
+func (x *Way) GetStandby() bool {
+	if x != nil {
+		return x.Standby
 	}
 	return false
 }
@@ -3711,7 +3720,7 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1a\n" +
 	"\bimporter\x18\x04 \x01(\fR\bimporter\x12\x1c\n" +
 	"\taddresses\x18\x05 \x03(\tR\taddresses\x12&\n" +
-	"\x03way\x18\x06 \x01(\v2\x14.holdfast.iod.v1.WayR\x03way\"\x9b\x01\n" +
+	"\x03way\x18\x06 \x01(\v2\x14.holdfast.iod.v1.WayR\x03way\"\xb5\x01\n" +
 	"\x03Way\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -3719,7 +3728,8 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\n" +
 	"block_size\x18\x04 \x01(\rR\tblockSize\x12\x1b\n" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x16\n" +
-	"\x06shared\x18\x06 \x01(\bR\x06shared\"\xa0\x01\n" +
+	"\x06shared\x18\x06 \x01(\bR\x06shared\x12\x18\n" +
+	"\astandby\x18P \x01(\bR\astandby\"\xa0\x01\n" +
 	"\fShareRequest\x12\x1b\n" +
 	"\tstate_dir\x18\x01 \x01(\tR\bstateDir\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x14\n" +

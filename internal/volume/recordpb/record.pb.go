@@ -1629,8 +1629,10 @@ type User struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// Others may write, too. What orders them is theirs, like the locks of a cluster file system.
-	Shared        bool `protobuf:"varint,2,opt,name=shared,proto3" json:"shared,omitempty"`
-	ReadOnly      bool `protobuf:"varint,3,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	Shared   bool `protobuf:"varint,2,opt,name=shared,proto3" json:"shared,omitempty"`
+	ReadOnly bool `protobuf:"varint,3,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// With shared and read_only: it is about to take over from the writer, and holds its own writes until then. Level 2.
+	Standby       bool `protobuf:"varint,80,opt,name=standby,proto3" json:"standby,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1682,6 +1684,13 @@ func (x *User) GetShared() bool {
 func (x *User) GetReadOnly() bool {
 	if x != nil {
 		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *User) GetStandby() bool {
+	if x != nil {
+		return x.Standby
 	}
 	return false
 }
@@ -2514,11 +2523,12 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x05every\x18\x04 \x01(\x03R\x05every\x12\x12\n" +
 	"\x04keep\x18\x05 \x01(\rR\x04keep\x12\x14\n" +
 	"\x05cache\x18\x06 \x01(\fR\x05cache\x12.\n" +
-	"\x04last\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"O\n" +
+	"\x04last\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"i\n" +
 	"\x04User\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06shared\x18\x02 \x01(\bR\x06shared\x12\x1b\n" +
-	"\tread_only\x18\x03 \x01(\bR\breadOnly\"\x92\x01\n" +
+	"\tread_only\x18\x03 \x01(\bR\breadOnly\x12\x18\n" +
+	"\astandby\x18P \x01(\bR\astandby\"\x92\x01\n" +
 	"\bListener\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12 \n" +
 	"\vcertificate\x18\x02 \x01(\tR\vcertificate\x12\x10\n" +
