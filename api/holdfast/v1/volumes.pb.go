@@ -798,9 +798,11 @@ type DiskGroupInfo struct {
 	// Why users of its block devices get errors, or have got some in the last minute; empty: they do not.
 	Outage string `protobuf:"bytes,14,opt,name=outage,proto3" json:"outage,omitempty"`
 	// What a release must know to import it: 2 has snapshots and relayout.
-	Level         uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Level uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
+	// Data leaves failing disks without a command.
+	EvacuateFailing bool `protobuf:"varint,60,opt,name=evacuate_failing,json=evacuateFailing,proto3" json:"evacuate_failing,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DiskGroupInfo) Reset() {
@@ -936,6 +938,13 @@ func (x *DiskGroupInfo) GetLevel() uint32 {
 		return x.Level
 	}
 	return 0
+}
+
+func (x *DiskGroupInfo) GetEvacuateFailing() bool {
+	if x != nil {
+		return x.EvacuateFailing
+	}
+	return false
 }
 
 type ListDiskGroupsRequest struct {
@@ -2618,9 +2627,11 @@ type SetDiskGroupRequest struct {
 	// Do not import it by itself when the machine starts.
 	NoAutoimport *bool `protobuf:"varint,2,opt,name=no_autoimport,json=noAutoimport,proto3,oneof" json:"no_autoimport,omitempty"`
 	// Raise the level to this; 0: leave it.
-	Level         uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Level uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
+	// Copy data away from failing disks without a command.
+	EvacuateFailing *bool `protobuf:"varint,60,opt,name=evacuate_failing,json=evacuateFailing,proto3,oneof" json:"evacuate_failing,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SetDiskGroupRequest) Reset() {
@@ -2672,6 +2683,13 @@ func (x *SetDiskGroupRequest) GetLevel() uint32 {
 		return x.Level
 	}
 	return 0
+}
+
+func (x *SetDiskGroupRequest) GetEvacuateFailing() bool {
+	if x != nil && x.EvacuateFailing != nil {
+		return *x.EvacuateFailing
+	}
+	return false
 }
 
 type SetDiskGroupResponse struct {
@@ -3331,8 +3349,10 @@ type VolumeInfo struct {
 	Healed int64 `protobuf:"varint,15,opt,name=healed,proto3" json:"healed,omitempty"`
 	Lost   int64 `protobuf:"varint,16,opt,name=lost,proto3" json:"lost,omitempty"`
 	// Nodes that have it as a block device, whichever has its group.
-	Users         []*VolumeUser `protobuf:"bytes,17,rep,name=users,proto3" json:"users,omitempty"`
-	Limits        *VolumeLimits `protobuf:"bytes,18,opt,name=limits,proto3" json:"limits,omitempty"`
+	Users  []*VolumeUser `protobuf:"bytes,17,rep,name=users,proto3" json:"users,omitempty"`
+	Limits *VolumeLimits `protobuf:"bytes,18,opt,name=limits,proto3" json:"limits,omitempty"`
+	// Set while the volume gets another layout.
+	Relayout      *RelayoutInfo `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3496,6 +3516,13 @@ func (x *VolumeInfo) GetUsers() []*VolumeUser {
 func (x *VolumeInfo) GetLimits() *VolumeLimits {
 	if x != nil {
 		return x.Limits
+	}
+	return nil
+}
+
+func (x *VolumeInfo) GetRelayout() *RelayoutInfo {
+	if x != nil {
+		return x.Relayout
 	}
 	return nil
 }
@@ -4094,6 +4121,76 @@ func (x *VolumeRules) GetApart() []string {
 	return nil
 }
 
+type RelayoutInfo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	From  *VolumeRules           `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To    *VolumeRules           `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// Bytes that are in the new layout.
+	Moved int64 `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`
+	// They return to the old one.
+	Reverse       bool `protobuf:"varint,4,opt,name=reverse,proto3" json:"reverse,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayoutInfo) Reset() {
+	*x = RelayoutInfo{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayoutInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayoutInfo) ProtoMessage() {}
+
+func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayoutInfo.ProtoReflect.Descriptor instead.
+func (*RelayoutInfo) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *RelayoutInfo) GetFrom() *VolumeRules {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *RelayoutInfo) GetTo() *VolumeRules {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *RelayoutInfo) GetMoved() int64 {
+	if x != nil {
+		return x.Moved
+	}
+	return 0
+}
+
+func (x *RelayoutInfo) GetReverse() bool {
+	if x != nil {
+		return x.Reverse
+	}
+	return false
+}
+
 type CreateVolumeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        *VolumeInfo            `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -4103,7 +4200,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4115,7 +4212,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4128,7 +4225,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CreateVolumeResponse) GetVolume() *VolumeInfo {
@@ -4149,7 +4246,7 @@ type DeleteVolumeRequest struct {
 
 func (x *DeleteVolumeRequest) Reset() {
 	*x = DeleteVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4161,7 +4258,7 @@ func (x *DeleteVolumeRequest) String() string {
 func (*DeleteVolumeRequest) ProtoMessage() {}
 
 func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4174,7 +4271,7 @@ func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DeleteVolumeRequest) GetVolume() string {
@@ -4199,7 +4296,7 @@ type DeleteVolumeResponse struct {
 
 func (x *DeleteVolumeResponse) Reset() {
 	*x = DeleteVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4211,7 +4308,7 @@ func (x *DeleteVolumeResponse) String() string {
 func (*DeleteVolumeResponse) ProtoMessage() {}
 
 func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4224,7 +4321,7 @@ func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
 }
 
 type StartVolumeRequest struct {
@@ -4238,7 +4335,7 @@ type StartVolumeRequest struct {
 
 func (x *StartVolumeRequest) Reset() {
 	*x = StartVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4250,7 +4347,7 @@ func (x *StartVolumeRequest) String() string {
 func (*StartVolumeRequest) ProtoMessage() {}
 
 func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4263,7 +4360,7 @@ func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StartVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StartVolumeRequest) GetVolume() string {
@@ -4289,7 +4386,7 @@ type StartVolumeResponse struct {
 
 func (x *StartVolumeResponse) Reset() {
 	*x = StartVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4301,7 +4398,7 @@ func (x *StartVolumeResponse) String() string {
 func (*StartVolumeResponse) ProtoMessage() {}
 
 func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4314,7 +4411,7 @@ func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StartVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StartVolumeResponse) GetVolume() *VolumeInfo {
@@ -4334,7 +4431,7 @@ type StopVolumeRequest struct {
 
 func (x *StopVolumeRequest) Reset() {
 	*x = StopVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4346,7 +4443,7 @@ func (x *StopVolumeRequest) String() string {
 func (*StopVolumeRequest) ProtoMessage() {}
 
 func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4359,7 +4456,7 @@ func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StopVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StopVolumeRequest) GetVolume() string {
@@ -4384,7 +4481,7 @@ type StopVolumeResponse struct {
 
 func (x *StopVolumeResponse) Reset() {
 	*x = StopVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4493,7 @@ func (x *StopVolumeResponse) String() string {
 func (*StopVolumeResponse) ProtoMessage() {}
 
 func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4506,7 @@ func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StopVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
 }
 
 type ResizeVolumeRequest struct {
@@ -4425,7 +4522,7 @@ type ResizeVolumeRequest struct {
 
 func (x *ResizeVolumeRequest) Reset() {
 	*x = ResizeVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4437,7 +4534,7 @@ func (x *ResizeVolumeRequest) String() string {
 func (*ResizeVolumeRequest) ProtoMessage() {}
 
 func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4450,7 +4547,7 @@ func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ResizeVolumeRequest) GetVolume() string {
@@ -4483,7 +4580,7 @@ type ResizeVolumeResponse struct {
 
 func (x *ResizeVolumeResponse) Reset() {
 	*x = ResizeVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4495,7 +4592,7 @@ func (x *ResizeVolumeResponse) String() string {
 func (*ResizeVolumeResponse) ProtoMessage() {}
 
 func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4508,7 +4605,7 @@ func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ResizeVolumeResponse) GetVolume() *VolumeInfo {
@@ -4539,7 +4636,7 @@ type SetVolumeRequest struct {
 
 func (x *SetVolumeRequest) Reset() {
 	*x = SetVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4551,7 +4648,7 @@ func (x *SetVolumeRequest) String() string {
 func (*SetVolumeRequest) ProtoMessage() {}
 
 func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4564,7 +4661,7 @@ func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SetVolumeRequest) GetVolume() string {
@@ -4646,7 +4743,7 @@ type SetVolumeResponse struct {
 
 func (x *SetVolumeResponse) Reset() {
 	*x = SetVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4658,7 +4755,7 @@ func (x *SetVolumeResponse) String() string {
 func (*SetVolumeResponse) ProtoMessage() {}
 
 func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4671,7 +4768,7 @@ func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetVolumeResponse) GetVolume() *VolumeInfo {
@@ -4692,7 +4789,7 @@ type AddMirrorRequest struct {
 
 func (x *AddMirrorRequest) Reset() {
 	*x = AddMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4704,7 +4801,7 @@ func (x *AddMirrorRequest) String() string {
 func (*AddMirrorRequest) ProtoMessage() {}
 
 func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4717,7 +4814,7 @@ func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorRequest.ProtoReflect.Descriptor instead.
 func (*AddMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AddMirrorRequest) GetVolume() string {
@@ -4750,7 +4847,7 @@ type AddMirrorResponse struct {
 
 func (x *AddMirrorResponse) Reset() {
 	*x = AddMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4762,7 +4859,7 @@ func (x *AddMirrorResponse) String() string {
 func (*AddMirrorResponse) ProtoMessage() {}
 
 func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4775,7 +4872,7 @@ func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorResponse.ProtoReflect.Descriptor instead.
 func (*AddMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AddMirrorResponse) GetVolume() *VolumeInfo {
@@ -4795,7 +4892,7 @@ type RemoveMirrorRequest struct {
 
 func (x *RemoveMirrorRequest) Reset() {
 	*x = RemoveMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +4904,7 @@ func (x *RemoveMirrorRequest) String() string {
 func (*RemoveMirrorRequest) ProtoMessage() {}
 
 func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +4917,7 @@ func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveMirrorRequest) GetVolume() string {
@@ -4846,7 +4943,7 @@ type RemoveMirrorResponse struct {
 
 func (x *RemoveMirrorResponse) Reset() {
 	*x = RemoveMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4858,7 +4955,7 @@ func (x *RemoveMirrorResponse) String() string {
 func (*RemoveMirrorResponse) ProtoMessage() {}
 
 func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4871,7 +4968,7 @@ func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RemoveMirrorResponse) GetVolume() *VolumeInfo {
@@ -4892,7 +4989,7 @@ type SetPlexRequest struct {
 
 func (x *SetPlexRequest) Reset() {
 	*x = SetPlexRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4904,7 +5001,7 @@ func (x *SetPlexRequest) String() string {
 func (*SetPlexRequest) ProtoMessage() {}
 
 func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4917,7 +5014,7 @@ func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexRequest.ProtoReflect.Descriptor instead.
 func (*SetPlexRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SetPlexRequest) GetVolume() string {
@@ -4950,7 +5047,7 @@ type SetPlexResponse struct {
 
 func (x *SetPlexResponse) Reset() {
 	*x = SetPlexResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4962,7 +5059,7 @@ func (x *SetPlexResponse) String() string {
 func (*SetPlexResponse) ProtoMessage() {}
 
 func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4975,7 +5072,7 @@ func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexResponse.ProtoReflect.Descriptor instead.
 func (*SetPlexResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SetPlexResponse) GetVolume() *VolumeInfo {
@@ -5003,7 +5100,7 @@ type AttachVolumeRequest struct {
 
 func (x *AttachVolumeRequest) Reset() {
 	*x = AttachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5015,7 +5112,7 @@ func (x *AttachVolumeRequest) String() string {
 func (*AttachVolumeRequest) ProtoMessage() {}
 
 func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5028,7 +5125,7 @@ func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*AttachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AttachVolumeRequest) GetVolume() string {
@@ -5084,7 +5181,7 @@ type AttachVolumeResponse struct {
 
 func (x *AttachVolumeResponse) Reset() {
 	*x = AttachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +5193,7 @@ func (x *AttachVolumeResponse) String() string {
 func (*AttachVolumeResponse) ProtoMessage() {}
 
 func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +5206,7 @@ func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*AttachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *AttachVolumeResponse) GetDevice() string {
@@ -5138,7 +5235,7 @@ type DetachVolumeRequest struct {
 
 func (x *DetachVolumeRequest) Reset() {
 	*x = DetachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5150,7 +5247,7 @@ func (x *DetachVolumeRequest) String() string {
 func (*DetachVolumeRequest) ProtoMessage() {}
 
 func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5163,7 +5260,7 @@ func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DetachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DetachVolumeRequest) GetVolume() string {
@@ -5195,7 +5292,7 @@ type DetachVolumeResponse struct {
 
 func (x *DetachVolumeResponse) Reset() {
 	*x = DetachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5207,7 +5304,7 @@ func (x *DetachVolumeResponse) String() string {
 func (*DetachVolumeResponse) ProtoMessage() {}
 
 func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5220,7 +5317,7 @@ func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DetachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
 }
 
 type SetVolumeUserRequest struct {
@@ -5237,7 +5334,7 @@ type SetVolumeUserRequest struct {
 
 func (x *SetVolumeUserRequest) Reset() {
 	*x = SetVolumeUserRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5249,7 +5346,7 @@ func (x *SetVolumeUserRequest) String() string {
 func (*SetVolumeUserRequest) ProtoMessage() {}
 
 func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5262,7 +5359,7 @@ func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetVolumeUserRequest) GetVolume() string {
@@ -5301,7 +5398,7 @@ type SetVolumeUserResponse struct {
 
 func (x *SetVolumeUserResponse) Reset() {
 	*x = SetVolumeUserResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5313,7 +5410,7 @@ func (x *SetVolumeUserResponse) String() string {
 func (*SetVolumeUserResponse) ProtoMessage() {}
 
 func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5326,7 +5423,7 @@ func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
 }
 
 type ScrubVolumeRequest struct {
@@ -5338,7 +5435,7 @@ type ScrubVolumeRequest struct {
 
 func (x *ScrubVolumeRequest) Reset() {
 	*x = ScrubVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5447,7 @@ func (x *ScrubVolumeRequest) String() string {
 func (*ScrubVolumeRequest) ProtoMessage() {}
 
 func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5363,7 +5460,7 @@ func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ScrubVolumeRequest) GetVolume() string {
@@ -5381,7 +5478,7 @@ type ScrubVolumeResponse struct {
 
 func (x *ScrubVolumeResponse) Reset() {
 	*x = ScrubVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5393,7 +5490,7 @@ func (x *ScrubVolumeResponse) String() string {
 func (*ScrubVolumeResponse) ProtoMessage() {}
 
 func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5406,7 +5503,7 @@ func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
 }
 
 type LargestVolumeRequest struct {
@@ -5420,7 +5517,7 @@ type LargestVolumeRequest struct {
 
 func (x *LargestVolumeRequest) Reset() {
 	*x = LargestVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5432,7 +5529,7 @@ func (x *LargestVolumeRequest) String() string {
 func (*LargestVolumeRequest) ProtoMessage() {}
 
 func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5445,7 +5542,7 @@ func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeRequest.ProtoReflect.Descriptor instead.
 func (*LargestVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LargestVolumeRequest) GetGroup() string {
@@ -5478,7 +5575,7 @@ type LargestVolumeResponse struct {
 
 func (x *LargestVolumeResponse) Reset() {
 	*x = LargestVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5490,7 +5587,7 @@ func (x *LargestVolumeResponse) String() string {
 func (*LargestVolumeResponse) ProtoMessage() {}
 
 func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5503,7 +5600,7 @@ func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeResponse.ProtoReflect.Descriptor instead.
 func (*LargestVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *LargestVolumeResponse) GetSize() int64 {
@@ -5529,7 +5626,7 @@ type ExportVolumeRequest struct {
 
 func (x *ExportVolumeRequest) Reset() {
 	*x = ExportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5541,7 +5638,7 @@ func (x *ExportVolumeRequest) String() string {
 func (*ExportVolumeRequest) ProtoMessage() {}
 
 func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5554,7 +5651,7 @@ func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ExportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ExportVolumeRequest) GetVolume() string {
@@ -5608,7 +5705,7 @@ type ExportVolumeResponse struct {
 
 func (x *ExportVolumeResponse) Reset() {
 	*x = ExportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5620,7 +5717,7 @@ func (x *ExportVolumeResponse) String() string {
 func (*ExportVolumeResponse) ProtoMessage() {}
 
 func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5633,7 +5730,7 @@ func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ExportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ExportVolumeResponse) GetExport() *ExportInfo {
@@ -5655,7 +5752,7 @@ type UnexportVolumeRequest struct {
 
 func (x *UnexportVolumeRequest) Reset() {
 	*x = UnexportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5667,7 +5764,7 @@ func (x *UnexportVolumeRequest) String() string {
 func (*UnexportVolumeRequest) ProtoMessage() {}
 
 func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5680,7 +5777,7 @@ func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UnexportVolumeRequest) GetVolume() string {
@@ -5712,7 +5809,7 @@ type UnexportVolumeResponse struct {
 
 func (x *UnexportVolumeResponse) Reset() {
 	*x = UnexportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5724,7 +5821,7 @@ func (x *UnexportVolumeResponse) String() string {
 func (*UnexportVolumeResponse) ProtoMessage() {}
 
 func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5737,7 +5834,7 @@ func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
 }
 
 type VolumeSetInfo struct {
@@ -5752,7 +5849,7 @@ type VolumeSetInfo struct {
 
 func (x *VolumeSetInfo) Reset() {
 	*x = VolumeSetInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +5861,7 @@ func (x *VolumeSetInfo) String() string {
 func (*VolumeSetInfo) ProtoMessage() {}
 
 func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +5874,7 @@ func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSetInfo.ProtoReflect.Descriptor instead.
 func (*VolumeSetInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *VolumeSetInfo) GetGroup() string {
@@ -5810,7 +5907,7 @@ type ListVolumeSetsRequest struct {
 
 func (x *ListVolumeSetsRequest) Reset() {
 	*x = ListVolumeSetsRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +5919,7 @@ func (x *ListVolumeSetsRequest) String() string {
 func (*ListVolumeSetsRequest) ProtoMessage() {}
 
 func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +5932,7 @@ func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListVolumeSetsRequest) GetGroup() string {
@@ -5854,7 +5951,7 @@ type ListVolumeSetsResponse struct {
 
 func (x *ListVolumeSetsResponse) Reset() {
 	*x = ListVolumeSetsResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5866,7 +5963,7 @@ func (x *ListVolumeSetsResponse) String() string {
 func (*ListVolumeSetsResponse) ProtoMessage() {}
 
 func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5879,7 +5976,7 @@ func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListVolumeSetsResponse) GetSets() []*VolumeSetInfo {
@@ -5902,7 +5999,7 @@ type ChangeVolumeSetRequest struct {
 
 func (x *ChangeVolumeSetRequest) Reset() {
 	*x = ChangeVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5914,7 +6011,7 @@ func (x *ChangeVolumeSetRequest) String() string {
 func (*ChangeVolumeSetRequest) ProtoMessage() {}
 
 func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5927,7 +6024,7 @@ func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ChangeVolumeSetRequest) GetSet() string {
@@ -5960,7 +6057,7 @@ type ChangeVolumeSetResponse struct {
 
 func (x *ChangeVolumeSetResponse) Reset() {
 	*x = ChangeVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6069,7 @@ func (x *ChangeVolumeSetResponse) String() string {
 func (*ChangeVolumeSetResponse) ProtoMessage() {}
 
 func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6082,7 @@ func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ChangeVolumeSetResponse) GetSet() *VolumeSetInfo {
@@ -6009,7 +6106,7 @@ type RunVolumeSetRequest struct {
 
 func (x *RunVolumeSetRequest) Reset() {
 	*x = RunVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6021,7 +6118,7 @@ func (x *RunVolumeSetRequest) String() string {
 func (*RunVolumeSetRequest) ProtoMessage() {}
 
 func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6034,7 +6131,7 @@ func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RunVolumeSetRequest) GetSet() string {
@@ -6067,7 +6164,7 @@ type RunVolumeSetResponse struct {
 
 func (x *RunVolumeSetResponse) Reset() {
 	*x = RunVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6079,7 +6176,7 @@ func (x *RunVolumeSetResponse) String() string {
 func (*RunVolumeSetResponse) ProtoMessage() {}
 
 func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6092,7 +6189,7 @@ func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RunVolumeSetResponse) GetVolumes() []*VolumeInfo {
@@ -6105,7 +6202,7 @@ func (x *RunVolumeSetResponse) GetVolumes() []*VolumeInfo {
 type TaskInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// "copy", "recover", "scrub".
+	// "copy", "recover", "relayout", "scrub".
 	Kind    string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	Volume  string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
 	Plex    uint32                 `protobuf:"varint,4,opt,name=plex,proto3" json:"plex,omitempty"`
@@ -6123,7 +6220,7 @@ type TaskInfo struct {
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6135,7 +6232,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6148,7 +6245,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *TaskInfo) GetId() string {
@@ -6230,7 +6327,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6242,7 +6339,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6255,7 +6352,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListTasksRequest) GetVolume() string {
@@ -6274,7 +6371,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6286,7 +6383,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6299,7 +6396,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListTasksResponse) GetTasks() []*TaskInfo {
@@ -6318,7 +6415,7 @@ type WatchTasksRequest struct {
 
 func (x *WatchTasksRequest) Reset() {
 	*x = WatchTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6330,7 +6427,7 @@ func (x *WatchTasksRequest) String() string {
 func (*WatchTasksRequest) ProtoMessage() {}
 
 func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6343,7 +6440,7 @@ func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchTasksRequest.ProtoReflect.Descriptor instead.
 func (*WatchTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *WatchTasksRequest) GetVolume() string {
@@ -6366,7 +6463,7 @@ type SetTaskRequest struct {
 
 func (x *SetTaskRequest) Reset() {
 	*x = SetTaskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6378,7 +6475,7 @@ func (x *SetTaskRequest) String() string {
 func (*SetTaskRequest) ProtoMessage() {}
 
 func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6391,7 +6488,7 @@ func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskRequest.ProtoReflect.Descriptor instead.
 func (*SetTaskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SetTaskRequest) GetId() string {
@@ -6430,7 +6527,7 @@ type SetTaskResponse struct {
 
 func (x *SetTaskResponse) Reset() {
 	*x = SetTaskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6442,7 +6539,7 @@ func (x *SetTaskResponse) String() string {
 func (*SetTaskResponse) ProtoMessage() {}
 
 func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6455,7 +6552,7 @@ func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskResponse.ProtoReflect.Descriptor instead.
 func (*SetTaskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
 }
 
 var File_api_holdfast_v1_volumes_proto protoreflect.FileDescriptor
@@ -6503,7 +6600,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x13IdentifyDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\"A\n" +
 	"\x14IdentifyDiskResponse\x12)\n" +
-	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\x98\x03\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\xc3\x03\n" +
 	"\rDiskGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -6525,7 +6622,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\rno_autoimport\x18\f \x01(\bR\fnoAutoimport\x12\x16\n" +
 	"\x06shared\x18\r \x01(\bR\x06shared\x12\x16\n" +
 	"\x06outage\x18\x0e \x01(\tR\x06outage\x12\x14\n" +
-	"\x05level\x182 \x01(\rR\x05level\"3\n" +
+	"\x05level\x182 \x01(\rR\x05level\x12)\n" +
+	"\x10evacuate_failing\x18< \x01(\bR\x0fevacuateFailing\"3\n" +
 	"\x15ListDiskGroupsRequest\x12\x1a\n" +
 	"\bimported\x18\x01 \x01(\bR\bimported\"i\n" +
 	"\x16ListDiskGroupsResponse\x122\n" +
@@ -6646,12 +6744,14 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\b_failingB\v\n" +
 	"\t_new_name\"<\n" +
 	"\x0fSetDiskResponse\x12)\n" +
-	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"{\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\xc0\x01\n" +
 	"\x13SetDiskGroupRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\rno_autoimport\x18\x02 \x01(\bH\x00R\fnoAutoimport\x88\x01\x01\x12\x14\n" +
-	"\x05level\x182 \x01(\rR\x05levelB\x10\n" +
-	"\x0e_no_autoimport\"H\n" +
+	"\x05level\x182 \x01(\rR\x05level\x12.\n" +
+	"\x10evacuate_failing\x18< \x01(\bH\x01R\x0fevacuateFailing\x88\x01\x01B\x10\n" +
+	"\x0e_no_autoimportB\x13\n" +
+	"\x11_evacuate_failing\"H\n" +
 	"\x14SetDiskGroupResponse\x120\n" +
 	"\x05group\x18\x01 \x01(\v2\x1a.holdfast.v1.DiskGroupInfoR\x05group\"<\n" +
 	"\x10SetMasterRequest\x12\x14\n" +
@@ -6693,7 +6793,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xac\x05\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xe3\x05\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -6718,7 +6818,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06healed\x18\x0f \x01(\x03R\x06healed\x12\x12\n" +
 	"\x04lost\x18\x10 \x01(\x03R\x04lost\x12-\n" +
 	"\x05users\x18\x11 \x03(\v2\x17.holdfast.v1.VolumeUserR\x05users\x121\n" +
-	"\x06limits\x18\x12 \x01(\v2\x19.holdfast.v1.VolumeLimitsR\x06limits\x1a7\n" +
+	"\x06limits\x18\x12 \x01(\v2\x19.holdfast.v1.VolumeLimitsR\x06limits\x125\n" +
+	"\brelayout\x18< \x01(\v2\x19.holdfast.v1.RelayoutInfoR\brelayout\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +
@@ -6768,7 +6869,12 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\vstripe_unit\x18\x04 \x01(\rR\n" +
 	"stripeUnit\x12\x14\n" +
 	"\x05disks\x18\x05 \x03(\tR\x05disks\x12\x14\n" +
-	"\x05apart\x18\x06 \x03(\tR\x05apart\"G\n" +
+	"\x05apart\x18\x06 \x03(\tR\x05apart\"\x96\x01\n" +
+	"\fRelayoutInfo\x12,\n" +
+	"\x04from\x18\x01 \x01(\v2\x18.holdfast.v1.VolumeRulesR\x04from\x12(\n" +
+	"\x02to\x18\x02 \x01(\v2\x18.holdfast.v1.VolumeRulesR\x02to\x12\x14\n" +
+	"\x05moved\x18\x03 \x01(\x03R\x05moved\x12\x18\n" +
+	"\areverse\x18\x04 \x01(\bR\areverse\"G\n" +
 	"\x14CreateVolumeResponse\x12/\n" +
 	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"C\n" +
 	"\x13DeleteVolumeRequest\x12\x16\n" +
@@ -7005,7 +7111,7 @@ func file_api_holdfast_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 108)
+var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
 var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(DiskState)(0),                    // 0: holdfast.v1.DiskState
 	(VolumeState)(0),                  // 1: holdfast.v1.VolumeState
@@ -7070,55 +7176,56 @@ var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(*ShowVolumeResponse)(nil),        // 60: holdfast.v1.ShowVolumeResponse
 	(*CreateVolumeRequest)(nil),       // 61: holdfast.v1.CreateVolumeRequest
 	(*VolumeRules)(nil),               // 62: holdfast.v1.VolumeRules
-	(*CreateVolumeResponse)(nil),      // 63: holdfast.v1.CreateVolumeResponse
-	(*DeleteVolumeRequest)(nil),       // 64: holdfast.v1.DeleteVolumeRequest
-	(*DeleteVolumeResponse)(nil),      // 65: holdfast.v1.DeleteVolumeResponse
-	(*StartVolumeRequest)(nil),        // 66: holdfast.v1.StartVolumeRequest
-	(*StartVolumeResponse)(nil),       // 67: holdfast.v1.StartVolumeResponse
-	(*StopVolumeRequest)(nil),         // 68: holdfast.v1.StopVolumeRequest
-	(*StopVolumeResponse)(nil),        // 69: holdfast.v1.StopVolumeResponse
-	(*ResizeVolumeRequest)(nil),       // 70: holdfast.v1.ResizeVolumeRequest
-	(*ResizeVolumeResponse)(nil),      // 71: holdfast.v1.ResizeVolumeResponse
-	(*SetVolumeRequest)(nil),          // 72: holdfast.v1.SetVolumeRequest
-	(*SetVolumeResponse)(nil),         // 73: holdfast.v1.SetVolumeResponse
-	(*AddMirrorRequest)(nil),          // 74: holdfast.v1.AddMirrorRequest
-	(*AddMirrorResponse)(nil),         // 75: holdfast.v1.AddMirrorResponse
-	(*RemoveMirrorRequest)(nil),       // 76: holdfast.v1.RemoveMirrorRequest
-	(*RemoveMirrorResponse)(nil),      // 77: holdfast.v1.RemoveMirrorResponse
-	(*SetPlexRequest)(nil),            // 78: holdfast.v1.SetPlexRequest
-	(*SetPlexResponse)(nil),           // 79: holdfast.v1.SetPlexResponse
-	(*AttachVolumeRequest)(nil),       // 80: holdfast.v1.AttachVolumeRequest
-	(*AttachVolumeResponse)(nil),      // 81: holdfast.v1.AttachVolumeResponse
-	(*DetachVolumeRequest)(nil),       // 82: holdfast.v1.DetachVolumeRequest
-	(*DetachVolumeResponse)(nil),      // 83: holdfast.v1.DetachVolumeResponse
-	(*SetVolumeUserRequest)(nil),      // 84: holdfast.v1.SetVolumeUserRequest
-	(*SetVolumeUserResponse)(nil),     // 85: holdfast.v1.SetVolumeUserResponse
-	(*ScrubVolumeRequest)(nil),        // 86: holdfast.v1.ScrubVolumeRequest
-	(*ScrubVolumeResponse)(nil),       // 87: holdfast.v1.ScrubVolumeResponse
-	(*LargestVolumeRequest)(nil),      // 88: holdfast.v1.LargestVolumeRequest
-	(*LargestVolumeResponse)(nil),     // 89: holdfast.v1.LargestVolumeResponse
-	(*ExportVolumeRequest)(nil),       // 90: holdfast.v1.ExportVolumeRequest
-	(*ExportVolumeResponse)(nil),      // 91: holdfast.v1.ExportVolumeResponse
-	(*UnexportVolumeRequest)(nil),     // 92: holdfast.v1.UnexportVolumeRequest
-	(*UnexportVolumeResponse)(nil),    // 93: holdfast.v1.UnexportVolumeResponse
-	(*VolumeSetInfo)(nil),             // 94: holdfast.v1.VolumeSetInfo
-	(*ListVolumeSetsRequest)(nil),     // 95: holdfast.v1.ListVolumeSetsRequest
-	(*ListVolumeSetsResponse)(nil),    // 96: holdfast.v1.ListVolumeSetsResponse
-	(*ChangeVolumeSetRequest)(nil),    // 97: holdfast.v1.ChangeVolumeSetRequest
-	(*ChangeVolumeSetResponse)(nil),   // 98: holdfast.v1.ChangeVolumeSetResponse
-	(*RunVolumeSetRequest)(nil),       // 99: holdfast.v1.RunVolumeSetRequest
-	(*RunVolumeSetResponse)(nil),      // 100: holdfast.v1.RunVolumeSetResponse
-	(*TaskInfo)(nil),                  // 101: holdfast.v1.TaskInfo
-	(*ListTasksRequest)(nil),          // 102: holdfast.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),         // 103: holdfast.v1.ListTasksResponse
-	(*WatchTasksRequest)(nil),         // 104: holdfast.v1.WatchTasksRequest
-	(*SetTaskRequest)(nil),            // 105: holdfast.v1.SetTaskRequest
-	(*SetTaskResponse)(nil),           // 106: holdfast.v1.SetTaskResponse
-	nil,                               // 107: holdfast.v1.VolumeInfo.TagsEntry
-	nil,                               // 108: holdfast.v1.CreateVolumeRequest.TagsEntry
-	nil,                               // 109: holdfast.v1.SetVolumeRequest.TagsEntry
-	(*timestamppb.Timestamp)(nil),     // 110: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 111: google.protobuf.Duration
+	(*RelayoutInfo)(nil),              // 63: holdfast.v1.RelayoutInfo
+	(*CreateVolumeResponse)(nil),      // 64: holdfast.v1.CreateVolumeResponse
+	(*DeleteVolumeRequest)(nil),       // 65: holdfast.v1.DeleteVolumeRequest
+	(*DeleteVolumeResponse)(nil),      // 66: holdfast.v1.DeleteVolumeResponse
+	(*StartVolumeRequest)(nil),        // 67: holdfast.v1.StartVolumeRequest
+	(*StartVolumeResponse)(nil),       // 68: holdfast.v1.StartVolumeResponse
+	(*StopVolumeRequest)(nil),         // 69: holdfast.v1.StopVolumeRequest
+	(*StopVolumeResponse)(nil),        // 70: holdfast.v1.StopVolumeResponse
+	(*ResizeVolumeRequest)(nil),       // 71: holdfast.v1.ResizeVolumeRequest
+	(*ResizeVolumeResponse)(nil),      // 72: holdfast.v1.ResizeVolumeResponse
+	(*SetVolumeRequest)(nil),          // 73: holdfast.v1.SetVolumeRequest
+	(*SetVolumeResponse)(nil),         // 74: holdfast.v1.SetVolumeResponse
+	(*AddMirrorRequest)(nil),          // 75: holdfast.v1.AddMirrorRequest
+	(*AddMirrorResponse)(nil),         // 76: holdfast.v1.AddMirrorResponse
+	(*RemoveMirrorRequest)(nil),       // 77: holdfast.v1.RemoveMirrorRequest
+	(*RemoveMirrorResponse)(nil),      // 78: holdfast.v1.RemoveMirrorResponse
+	(*SetPlexRequest)(nil),            // 79: holdfast.v1.SetPlexRequest
+	(*SetPlexResponse)(nil),           // 80: holdfast.v1.SetPlexResponse
+	(*AttachVolumeRequest)(nil),       // 81: holdfast.v1.AttachVolumeRequest
+	(*AttachVolumeResponse)(nil),      // 82: holdfast.v1.AttachVolumeResponse
+	(*DetachVolumeRequest)(nil),       // 83: holdfast.v1.DetachVolumeRequest
+	(*DetachVolumeResponse)(nil),      // 84: holdfast.v1.DetachVolumeResponse
+	(*SetVolumeUserRequest)(nil),      // 85: holdfast.v1.SetVolumeUserRequest
+	(*SetVolumeUserResponse)(nil),     // 86: holdfast.v1.SetVolumeUserResponse
+	(*ScrubVolumeRequest)(nil),        // 87: holdfast.v1.ScrubVolumeRequest
+	(*ScrubVolumeResponse)(nil),       // 88: holdfast.v1.ScrubVolumeResponse
+	(*LargestVolumeRequest)(nil),      // 89: holdfast.v1.LargestVolumeRequest
+	(*LargestVolumeResponse)(nil),     // 90: holdfast.v1.LargestVolumeResponse
+	(*ExportVolumeRequest)(nil),       // 91: holdfast.v1.ExportVolumeRequest
+	(*ExportVolumeResponse)(nil),      // 92: holdfast.v1.ExportVolumeResponse
+	(*UnexportVolumeRequest)(nil),     // 93: holdfast.v1.UnexportVolumeRequest
+	(*UnexportVolumeResponse)(nil),    // 94: holdfast.v1.UnexportVolumeResponse
+	(*VolumeSetInfo)(nil),             // 95: holdfast.v1.VolumeSetInfo
+	(*ListVolumeSetsRequest)(nil),     // 96: holdfast.v1.ListVolumeSetsRequest
+	(*ListVolumeSetsResponse)(nil),    // 97: holdfast.v1.ListVolumeSetsResponse
+	(*ChangeVolumeSetRequest)(nil),    // 98: holdfast.v1.ChangeVolumeSetRequest
+	(*ChangeVolumeSetResponse)(nil),   // 99: holdfast.v1.ChangeVolumeSetResponse
+	(*RunVolumeSetRequest)(nil),       // 100: holdfast.v1.RunVolumeSetRequest
+	(*RunVolumeSetResponse)(nil),      // 101: holdfast.v1.RunVolumeSetResponse
+	(*TaskInfo)(nil),                  // 102: holdfast.v1.TaskInfo
+	(*ListTasksRequest)(nil),          // 103: holdfast.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),         // 104: holdfast.v1.ListTasksResponse
+	(*WatchTasksRequest)(nil),         // 105: holdfast.v1.WatchTasksRequest
+	(*SetTaskRequest)(nil),            // 106: holdfast.v1.SetTaskRequest
+	(*SetTaskResponse)(nil),           // 107: holdfast.v1.SetTaskResponse
+	nil,                               // 108: holdfast.v1.VolumeInfo.TagsEntry
+	nil,                               // 109: holdfast.v1.CreateVolumeRequest.TagsEntry
+	nil,                               // 110: holdfast.v1.SetVolumeRequest.TagsEntry
+	(*timestamppb.Timestamp)(nil),     // 111: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 112: google.protobuf.Duration
 }
 var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	6,   // 0: holdfast.v1.ListDisksResponse.disks:type_name -> holdfast.v1.DiskInfo
@@ -7146,129 +7253,132 @@ var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	48,  // 22: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
 	49,  // 23: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
 	52,  // 24: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
-	110, // 25: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
+	111, // 25: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
 	1,   // 26: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
 	55,  // 27: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
-	107, // 28: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
+	108, // 28: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
 	56,  // 29: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
 	49,  // 30: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
 	54,  // 31: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
-	111, // 32: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
-	53,  // 33: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	53,  // 34: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	62,  // 35: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	108, // 36: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
-	53,  // 37: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 38: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 39: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	109, // 40: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
-	111, // 41: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
-	53,  // 42: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 43: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 44: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 45: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	49,  // 46: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
-	62,  // 47: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	56,  // 48: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
-	94,  // 49: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
-	94,  // 50: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
-	53,  // 51: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	110, // 52: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
-	111, // 53: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
-	101, // 54: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
-	4,   // 55: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
-	7,   // 56: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
-	9,   // 57: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
-	11,  // 58: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
-	2,   // 59: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
-	14,  // 60: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
-	16,  // 61: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
-	23,  // 62: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
-	25,  // 63: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
-	27,  // 64: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
-	29,  // 65: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
-	31,  // 66: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
-	33,  // 67: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
-	35,  // 68: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
-	37,  // 69: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
-	39,  // 70: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
-	41,  // 71: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
-	43,  // 72: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
-	45,  // 73: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
-	50,  // 74: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
-	57,  // 75: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
-	59,  // 76: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
-	61,  // 77: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
-	64,  // 78: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
-	66,  // 79: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
-	68,  // 80: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
-	70,  // 81: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
-	72,  // 82: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
-	74,  // 83: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
-	76,  // 84: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
-	78,  // 85: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
-	80,  // 86: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
-	84,  // 87: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
-	82,  // 88: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
-	86,  // 89: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
-	88,  // 90: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
-	90,  // 91: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
-	92,  // 92: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
-	95,  // 93: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
-	97,  // 94: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
-	99,  // 95: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
-	102, // 96: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
-	104, // 97: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
-	105, // 98: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
-	5,   // 99: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
-	8,   // 100: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
-	10,  // 101: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
-	12,  // 102: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
-	3,   // 103: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
-	15,  // 104: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
-	17,  // 105: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
-	24,  // 106: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
-	26,  // 107: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
-	28,  // 108: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
-	30,  // 109: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
-	32,  // 110: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
-	34,  // 111: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
-	36,  // 112: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
-	38,  // 113: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
-	40,  // 114: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
-	42,  // 115: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
-	44,  // 116: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
-	46,  // 117: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
-	51,  // 118: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
-	58,  // 119: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
-	60,  // 120: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
-	63,  // 121: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
-	65,  // 122: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
-	67,  // 123: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
-	69,  // 124: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
-	71,  // 125: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
-	73,  // 126: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
-	75,  // 127: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
-	77,  // 128: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
-	79,  // 129: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
-	81,  // 130: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
-	85,  // 131: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
-	83,  // 132: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
-	87,  // 133: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
-	89,  // 134: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
-	91,  // 135: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
-	93,  // 136: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
-	96,  // 137: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
-	98,  // 138: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
-	100, // 139: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
-	103, // 140: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
-	103, // 141: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
-	106, // 142: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
-	99,  // [99:143] is the sub-list for method output_type
-	55,  // [55:99] is the sub-list for method input_type
-	55,  // [55:55] is the sub-list for extension type_name
-	55,  // [55:55] is the sub-list for extension extendee
-	0,   // [0:55] is the sub-list for field type_name
+	63,  // 32: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
+	112, // 33: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
+	53,  // 34: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	53,  // 35: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	62,  // 36: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	109, // 37: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
+	62,  // 38: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
+	62,  // 39: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
+	53,  // 40: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 41: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 42: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	110, // 43: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
+	112, // 44: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
+	53,  // 45: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 46: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 47: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 48: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	49,  // 49: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
+	62,  // 50: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	56,  // 51: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
+	95,  // 52: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
+	95,  // 53: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
+	53,  // 54: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	111, // 55: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
+	112, // 56: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
+	102, // 57: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
+	4,   // 58: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
+	7,   // 59: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
+	9,   // 60: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
+	11,  // 61: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
+	2,   // 62: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
+	14,  // 63: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
+	16,  // 64: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
+	23,  // 65: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
+	25,  // 66: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
+	27,  // 67: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
+	29,  // 68: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
+	31,  // 69: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
+	33,  // 70: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
+	35,  // 71: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
+	37,  // 72: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
+	39,  // 73: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
+	41,  // 74: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
+	43,  // 75: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
+	45,  // 76: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
+	50,  // 77: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
+	57,  // 78: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
+	59,  // 79: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
+	61,  // 80: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
+	65,  // 81: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
+	67,  // 82: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
+	69,  // 83: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
+	71,  // 84: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
+	73,  // 85: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
+	75,  // 86: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
+	77,  // 87: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
+	79,  // 88: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
+	81,  // 89: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
+	85,  // 90: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
+	83,  // 91: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
+	87,  // 92: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
+	89,  // 93: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
+	91,  // 94: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
+	93,  // 95: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
+	96,  // 96: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
+	98,  // 97: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
+	100, // 98: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
+	103, // 99: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
+	105, // 100: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
+	106, // 101: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
+	5,   // 102: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
+	8,   // 103: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
+	10,  // 104: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
+	12,  // 105: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
+	3,   // 106: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
+	15,  // 107: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
+	17,  // 108: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
+	24,  // 109: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
+	26,  // 110: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
+	28,  // 111: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
+	30,  // 112: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
+	32,  // 113: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
+	34,  // 114: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
+	36,  // 115: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
+	38,  // 116: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
+	40,  // 117: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
+	42,  // 118: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
+	44,  // 119: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
+	46,  // 120: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
+	51,  // 121: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
+	58,  // 122: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
+	60,  // 123: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
+	64,  // 124: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
+	66,  // 125: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
+	68,  // 126: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
+	70,  // 127: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
+	72,  // 128: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
+	74,  // 129: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
+	76,  // 130: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
+	78,  // 131: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
+	80,  // 132: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
+	82,  // 133: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
+	86,  // 134: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
+	84,  // 135: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
+	88,  // 136: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
+	90,  // 137: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
+	92,  // 138: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
+	94,  // 139: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
+	97,  // 140: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
+	99,  // 141: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
+	101, // 142: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
+	104, // 143: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
+	104, // 144: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
+	107, // 145: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
+	102, // [102:146] is the sub-list for method output_type
+	58,  // [58:102] is the sub-list for method input_type
+	58,  // [58:58] is the sub-list for extension type_name
+	58,  // [58:58] is the sub-list for extension extendee
+	0,   // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_volumes_proto_init() }
@@ -7278,15 +7388,15 @@ func file_api_holdfast_v1_volumes_proto_init() {
 	}
 	file_api_holdfast_v1_volumes_proto_msgTypes[37].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[39].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[70].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[103].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[71].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[104].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_volumes_proto_rawDesc), len(file_api_holdfast_v1_volumes_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   108,
+			NumMessages:   109,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -1130,6 +1130,7 @@ type VolumeState struct {
 	Exports       []*ExportState  `protobuf:"bytes,5,rep,name=exports,proto3" json:"exports,omitempty"`
 	Snapshots     *SnapshotsState `protobuf:"bytes,40,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
 	Cache         *CacheState     `protobuf:"bytes,41,opt,name=cache,proto3" json:"cache,omitempty"`
+	Relayout      *RelayoutState  `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1213,6 +1214,122 @@ func (x *VolumeState) GetCache() *CacheState {
 	return nil
 }
 
+func (x *VolumeState) GetRelayout() *RelayoutState {
+	if x != nil {
+		return x.Relayout
+	}
+	return nil
+}
+
+// RelayoutState is how far the step is that the table in force names.
+type RelayoutState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes of the step, and bytes per second lately.
+	Copied int64 `protobuf:"varint,1,opt,name=copied,proto3" json:"copied,omitempty"`
+	Rate   int64 `protobuf:"varint,2,opt,name=rate,proto3" json:"rate,omitempty"`
+	// The next table may move the border to the goal, or end the relayout if it is there.
+	Ready bool `protobuf:"varint,3,opt,name=ready,proto3" json:"ready,omitempty"`
+	// Why the copy does not get on.
+	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayoutState) Reset() {
+	*x = RelayoutState{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayoutState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayoutState) ProtoMessage() {}
+
+func (x *RelayoutState) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayoutState.ProtoReflect.Descriptor instead.
+func (*RelayoutState) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RelayoutState) GetCopied() int64 {
+	if x != nil {
+		return x.Copied
+	}
+	return 0
+}
+
+func (x *RelayoutState) GetRate() int64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+func (x *RelayoutState) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *RelayoutState) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+// RelayoutReady: see RelayoutState.ready.
+type RelayoutReady struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayoutReady) Reset() {
+	*x = RelayoutReady{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayoutReady) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayoutReady) ProtoMessage() {}
+
+func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayoutReady.ProtoReflect.Descriptor instead.
+func (*RelayoutReady) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{23}
+}
+
 type Counters struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Reads      int64                  `protobuf:"varint,1,opt,name=reads,proto3" json:"reads,omitempty"`
@@ -1232,7 +1349,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1361,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1374,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Counters) GetReads() int64 {
@@ -1352,7 +1469,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1364,7 +1481,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1377,7 +1494,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MirrorState) GetId() []byte {
@@ -1456,7 +1573,7 @@ type Damaged struct {
 
 func (x *Damaged) Reset() {
 	*x = Damaged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1585,7 @@ func (x *Damaged) String() string {
 func (*Damaged) ProtoMessage() {}
 
 func (x *Damaged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1598,7 @@ func (x *Damaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damaged.ProtoReflect.Descriptor instead.
 func (*Damaged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Damaged) GetOffset() int64 {
@@ -1521,7 +1638,7 @@ type PlexProgress struct {
 
 func (x *PlexProgress) Reset() {
 	*x = PlexProgress{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1650,7 @@ func (x *PlexProgress) String() string {
 func (*PlexProgress) ProtoMessage() {}
 
 func (x *PlexProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1663,7 @@ func (x *PlexProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexProgress.ProtoReflect.Descriptor instead.
 func (*PlexProgress) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PlexProgress) GetNumber() uint32 {
@@ -1598,7 +1715,7 @@ type ScrubState struct {
 
 func (x *ScrubState) Reset() {
 	*x = ScrubState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +1727,7 @@ func (x *ScrubState) String() string {
 func (*ScrubState) ProtoMessage() {}
 
 func (x *ScrubState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +1740,7 @@ func (x *ScrubState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubState.ProtoReflect.Descriptor instead.
 func (*ScrubState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ScrubState) GetRunning() bool {
@@ -1679,7 +1796,7 @@ type SnapshotsState struct {
 
 func (x *SnapshotsState) Reset() {
 	*x = SnapshotsState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1808,7 @@ func (x *SnapshotsState) String() string {
 func (*SnapshotsState) ProtoMessage() {}
 
 func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1821,7 @@ func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsState.ProtoReflect.Descriptor instead.
 func (*SnapshotsState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SnapshotsState) GetReady() bool {
@@ -1765,7 +1882,7 @@ type MomentState struct {
 
 func (x *MomentState) Reset() {
 	*x = MomentState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1777,7 +1894,7 @@ func (x *MomentState) String() string {
 func (*MomentState) ProtoMessage() {}
 
 func (x *MomentState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1790,7 +1907,7 @@ func (x *MomentState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentState.ProtoReflect.Descriptor instead.
 func (*MomentState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{28}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MomentState) GetId() uint64 {
@@ -1844,7 +1961,7 @@ type FillState struct {
 
 func (x *FillState) Reset() {
 	*x = FillState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1973,7 @@ func (x *FillState) String() string {
 func (*FillState) ProtoMessage() {}
 
 func (x *FillState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1986,7 @@ func (x *FillState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillState.ProtoReflect.Descriptor instead.
 func (*FillState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FillState) GetId() uint64 {
@@ -1923,7 +2040,7 @@ type CacheState struct {
 
 func (x *CacheState) Reset() {
 	*x = CacheState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2052,7 @@ func (x *CacheState) String() string {
 func (*CacheState) ProtoMessage() {}
 
 func (x *CacheState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2065,7 @@ func (x *CacheState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheState.ProtoReflect.Descriptor instead.
 func (*CacheState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CacheState) GetReady() bool {
@@ -1994,7 +2111,7 @@ type SnapshotsChanged struct {
 
 func (x *SnapshotsChanged) Reset() {
 	*x = SnapshotsChanged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2123,7 @@ func (x *SnapshotsChanged) String() string {
 func (*SnapshotsChanged) ProtoMessage() {}
 
 func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2136,7 @@ func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsChanged.ProtoReflect.Descriptor instead.
 func (*SnapshotsChanged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
 }
 
 type ChangesRequest struct {
@@ -2037,7 +2154,7 @@ type ChangesRequest struct {
 
 func (x *ChangesRequest) Reset() {
 	*x = ChangesRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2049,7 +2166,7 @@ func (x *ChangesRequest) String() string {
 func (*ChangesRequest) ProtoMessage() {}
 
 func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2062,7 +2179,7 @@ func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
 func (*ChangesRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChangesRequest) GetVolume() []byte {
@@ -2107,7 +2224,7 @@ type ChangesResponse struct {
 
 func (x *ChangesResponse) Reset() {
 	*x = ChangesResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2236,7 @@ func (x *ChangesResponse) String() string {
 func (*ChangesResponse) ProtoMessage() {}
 
 func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2249,7 @@ func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
 func (*ChangesResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangesResponse) GetRanges() []*Range {
@@ -2166,7 +2283,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2178,7 +2295,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2191,7 +2308,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Range) GetOffset() int64 {
@@ -2216,7 +2333,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2345,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2358,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
 }
 
 // Event is something that only vold can end, or wants to know. Those that wait are told again to each watcher.
@@ -2251,6 +2368,7 @@ type Event struct {
 	//
 	//	*Event_PlexFailed
 	//	*Event_PlexReady
+	//	*Event_RelayoutReady
 	//	*Event_DiskFailed
 	//	*Event_Healed
 	//	*Event_Current
@@ -2266,7 +2384,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2396,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2409,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Event) GetKind() isEvent_Kind {
@@ -2314,6 +2432,15 @@ func (x *Event) GetPlexReady() *PlexReady {
 	if x != nil {
 		if x, ok := x.Kind.(*Event_PlexReady); ok {
 			return x.PlexReady
+		}
+	}
+	return nil
+}
+
+func (x *Event) GetRelayoutReady() *RelayoutReady {
+	if x != nil {
+		if x, ok := x.Kind.(*Event_RelayoutReady); ok {
+			return x.RelayoutReady
 		}
 	}
 	return nil
@@ -2394,6 +2521,10 @@ type Event_PlexReady struct {
 	PlexReady *PlexReady `protobuf:"bytes,2,opt,name=plex_ready,json=plexReady,proto3,oneof"`
 }
 
+type Event_RelayoutReady struct {
+	RelayoutReady *RelayoutReady `protobuf:"bytes,60,opt,name=relayout_ready,json=relayoutReady,proto3,oneof"`
+}
+
 type Event_DiskFailed struct {
 	DiskFailed *DiskFailed `protobuf:"bytes,3,opt,name=disk_failed,json=diskFailed,proto3,oneof"`
 }
@@ -2427,6 +2558,8 @@ func (*Event_PlexFailed) isEvent_Kind() {}
 
 func (*Event_PlexReady) isEvent_Kind() {}
 
+func (*Event_RelayoutReady) isEvent_Kind() {}
+
 func (*Event_DiskFailed) isEvent_Kind() {}
 
 func (*Event_Healed) isEvent_Kind() {}
@@ -2452,7 +2585,7 @@ type PlexFailed struct {
 
 func (x *PlexFailed) Reset() {
 	*x = PlexFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2597,7 @@ func (x *PlexFailed) String() string {
 func (*PlexFailed) ProtoMessage() {}
 
 func (x *PlexFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2610,7 @@ func (x *PlexFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexFailed.ProtoReflect.Descriptor instead.
 func (*PlexFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PlexFailed) GetMirror() []byte {
@@ -2520,7 +2653,7 @@ type MapFailed struct {
 
 func (x *MapFailed) Reset() {
 	*x = MapFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2532,7 +2665,7 @@ func (x *MapFailed) String() string {
 func (*MapFailed) ProtoMessage() {}
 
 func (x *MapFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2545,7 +2678,7 @@ func (x *MapFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapFailed.ProtoReflect.Descriptor instead.
 func (*MapFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MapFailed) GetMirror() []byte {
@@ -2579,7 +2712,7 @@ type PlexReady struct {
 
 func (x *PlexReady) Reset() {
 	*x = PlexReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2591,7 +2724,7 @@ func (x *PlexReady) String() string {
 func (*PlexReady) ProtoMessage() {}
 
 func (x *PlexReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2604,7 +2737,7 @@ func (x *PlexReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexReady.ProtoReflect.Descriptor instead.
 func (*PlexReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PlexReady) GetMirror() []byte {
@@ -2631,7 +2764,7 @@ type DiskFailed struct {
 
 func (x *DiskFailed) Reset() {
 	*x = DiskFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2643,7 +2776,7 @@ func (x *DiskFailed) String() string {
 func (*DiskFailed) ProtoMessage() {}
 
 func (x *DiskFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2656,7 +2789,7 @@ func (x *DiskFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFailed.ProtoReflect.Descriptor instead.
 func (*DiskFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DiskFailed) GetDisk() []byte {
@@ -2685,7 +2818,7 @@ type Healed struct {
 
 func (x *Healed) Reset() {
 	*x = Healed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +2830,7 @@ func (x *Healed) String() string {
 func (*Healed) ProtoMessage() {}
 
 func (x *Healed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +2843,7 @@ func (x *Healed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Healed.ProtoReflect.Descriptor instead.
 func (*Healed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Healed) GetMirror() []byte {
@@ -2754,7 +2887,7 @@ type PlexSlow struct {
 
 func (x *PlexSlow) Reset() {
 	*x = PlexSlow{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2899,7 @@ func (x *PlexSlow) String() string {
 func (*PlexSlow) ProtoMessage() {}
 
 func (x *PlexSlow) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2912,7 @@ func (x *PlexSlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexSlow.ProtoReflect.Descriptor instead.
 func (*PlexSlow) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PlexSlow) GetMirror() []byte {
@@ -2818,7 +2951,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2830,7 +2963,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2843,7 +2976,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
 }
 
 type ExportRequest struct {
@@ -2863,7 +2996,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2875,7 +3008,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2888,7 +3021,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExportRequest) GetVolume() []byte {
@@ -2989,7 +3122,7 @@ type Lending struct {
 
 func (x *Lending) Reset() {
 	*x = Lending{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3001,7 +3134,7 @@ func (x *Lending) String() string {
 func (*Lending) ProtoMessage() {}
 
 func (x *Lending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3014,7 +3147,7 @@ func (x *Lending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lending.ProtoReflect.Descriptor instead.
 func (*Lending) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Lending) GetEpoch() uint64 {
@@ -3048,7 +3181,7 @@ type NBDSocket struct {
 
 func (x *NBDSocket) Reset() {
 	*x = NBDSocket{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3060,7 +3193,7 @@ func (x *NBDSocket) String() string {
 func (*NBDSocket) ProtoMessage() {}
 
 func (x *NBDSocket) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3073,7 +3206,7 @@ func (x *NBDSocket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDSocket.ProtoReflect.Descriptor instead.
 func (*NBDSocket) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NBDSocket) GetPath() string {
@@ -3098,7 +3231,7 @@ type NBDListener struct {
 
 func (x *NBDListener) Reset() {
 	*x = NBDListener{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3110,7 +3243,7 @@ func (x *NBDListener) String() string {
 func (*NBDListener) ProtoMessage() {}
 
 func (x *NBDListener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3123,7 +3256,7 @@ func (x *NBDListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDListener.ProtoReflect.Descriptor instead.
 func (*NBDListener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *NBDListener) GetAddress() string {
@@ -3165,7 +3298,7 @@ type BlockDevice struct {
 
 func (x *BlockDevice) Reset() {
 	*x = BlockDevice{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3310,7 @@ func (x *BlockDevice) String() string {
 func (*BlockDevice) ProtoMessage() {}
 
 func (x *BlockDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3323,7 @@ func (x *BlockDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockDevice.ProtoReflect.Descriptor instead.
 func (*BlockDevice) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *BlockDevice) GetLink() string {
@@ -3209,7 +3342,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3221,7 +3354,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3234,7 +3367,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExportResponse) GetExport() *ExportState {
@@ -3260,7 +3393,7 @@ type ExportState struct {
 
 func (x *ExportState) Reset() {
 	*x = ExportState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3405,7 @@ func (x *ExportState) String() string {
 func (*ExportState) ProtoMessage() {}
 
 func (x *ExportState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3418,7 @@ func (x *ExportState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
 func (*ExportState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ExportState) GetName() string {
@@ -3335,7 +3468,7 @@ type UnexportRequest struct {
 
 func (x *UnexportRequest) Reset() {
 	*x = UnexportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3480,7 @@ func (x *UnexportRequest) String() string {
 func (*UnexportRequest) ProtoMessage() {}
 
 func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3493,7 @@ func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportRequest.ProtoReflect.Descriptor instead.
 func (*UnexportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UnexportRequest) GetVolume() []byte {
@@ -3392,7 +3525,7 @@ type UnexportResponse struct {
 
 func (x *UnexportResponse) Reset() {
 	*x = UnexportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3404,7 +3537,7 @@ func (x *UnexportResponse) String() string {
 func (*UnexportResponse) ProtoMessage() {}
 
 func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3417,7 +3550,7 @@ func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportResponse.ProtoReflect.Descriptor instead.
 func (*UnexportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
 }
 
 type ScrubRequest struct {
@@ -3433,7 +3566,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3578,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3591,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ScrubRequest) GetVolume() []byte {
@@ -3490,7 +3623,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3502,7 +3635,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3515,7 +3648,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
 }
 
 type TraceRequest struct {
@@ -3529,7 +3662,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3541,7 +3674,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3554,7 +3687,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TraceRequest) GetVolume() []byte {
@@ -3580,7 +3713,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3592,7 +3725,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3605,7 +3738,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TraceResponse) GetRecords() []*TraceRecord {
@@ -3632,7 +3765,7 @@ type TraceRecord struct {
 
 func (x *TraceRecord) Reset() {
 	*x = TraceRecord{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3777,7 @@ func (x *TraceRecord) String() string {
 func (*TraceRecord) ProtoMessage() {}
 
 func (x *TraceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +3790,7 @@ func (x *TraceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRecord.ProtoReflect.Descriptor instead.
 func (*TraceRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TraceRecord) GetAt() int64 {
@@ -3777,7 +3910,7 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\rStateResponse\x120\n" +
 	"\x05disks\x18\x01 \x03(\v2\x1a.holdfast.iod.v1.DiskStateR\x05disks\x126\n" +
 	"\avolumes\x18\x02 \x03(\v2\x1c.holdfast.iod.v1.VolumeStateR\avolumes\x12\x12\n" +
-	"\x04left\x18\x03 \x03(\fR\x04left\"\xea\x02\n" +
+	"\x04left\x18\x03 \x03(\fR\x04left\"\xa6\x03\n" +
 	"\vVolumeState\x12.\n" +
 	"\x05table\x18\x01 \x01(\v2\x18.holdfast.table.v1.TableR\x05table\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\x125\n" +
@@ -3785,7 +3918,14 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\amirrors\x18\x04 \x03(\v2\x1c.holdfast.iod.v1.MirrorStateR\amirrors\x126\n" +
 	"\aexports\x18\x05 \x03(\v2\x1c.holdfast.iod.v1.ExportStateR\aexports\x12=\n" +
 	"\tsnapshots\x18( \x01(\v2\x1f.holdfast.iod.v1.SnapshotsStateR\tsnapshots\x121\n" +
-	"\x05cache\x18) \x01(\v2\x1b.holdfast.iod.v1.CacheStateR\x05cache\"\x9b\x02\n" +
+	"\x05cache\x18) \x01(\v2\x1b.holdfast.iod.v1.CacheStateR\x05cache\x12:\n" +
+	"\brelayout\x18< \x01(\v2\x1e.holdfast.iod.v1.RelayoutStateR\brelayout\"g\n" +
+	"\rRelayoutState\x12\x16\n" +
+	"\x06copied\x18\x01 \x01(\x03R\x06copied\x12\x12\n" +
+	"\x04rate\x18\x02 \x01(\x03R\x04rate\x12\x14\n" +
+	"\x05ready\x18\x03 \x01(\bR\x05ready\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"\x0f\n" +
+	"\rRelayoutReady\"\x9b\x02\n" +
 	"\bCounters\x12\x14\n" +
 	"\x05reads\x18\x01 \x01(\x03R\x05reads\x12\x1d\n" +
 	"\n" +
@@ -3871,12 +4011,13 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x05Range\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x03R\x06length\"\x0e\n" +
-	"\fWatchRequest\"\x96\x04\n" +
+	"\fWatchRequest\"\xdf\x04\n" +
 	"\x05Event\x12>\n" +
 	"\vplex_failed\x18\x01 \x01(\v2\x1b.holdfast.iod.v1.PlexFailedH\x00R\n" +
 	"plexFailed\x12;\n" +
 	"\n" +
-	"plex_ready\x18\x02 \x01(\v2\x1a.holdfast.iod.v1.PlexReadyH\x00R\tplexReady\x12>\n" +
+	"plex_ready\x18\x02 \x01(\v2\x1a.holdfast.iod.v1.PlexReadyH\x00R\tplexReady\x12G\n" +
+	"\x0erelayout_ready\x18< \x01(\v2\x1e.holdfast.iod.v1.RelayoutReadyH\x00R\rrelayoutReady\x12>\n" +
 	"\vdisk_failed\x18\x03 \x01(\v2\x1b.holdfast.iod.v1.DiskFailedH\x00R\n" +
 	"diskFailed\x121\n" +
 	"\x06healed\x18\x04 \x01(\v2\x17.holdfast.iod.v1.HealedH\x00R\x06healed\x124\n" +
@@ -3999,7 +4140,7 @@ func file_internal_volume_iodpb_iod_proto_rawDescGZIP() []byte {
 	return file_internal_volume_iodpb_iod_proto_rawDescData
 }
 
-var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*Disk)(nil),               // 0: holdfast.iod.v1.Disk
 	(*Way)(nil),                // 1: holdfast.iod.v1.Way
@@ -4023,116 +4164,120 @@ var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*StateRequest)(nil),       // 19: holdfast.iod.v1.StateRequest
 	(*StateResponse)(nil),      // 20: holdfast.iod.v1.StateResponse
 	(*VolumeState)(nil),        // 21: holdfast.iod.v1.VolumeState
-	(*Counters)(nil),           // 22: holdfast.iod.v1.Counters
-	(*MirrorState)(nil),        // 23: holdfast.iod.v1.MirrorState
-	(*Damaged)(nil),            // 24: holdfast.iod.v1.Damaged
-	(*PlexProgress)(nil),       // 25: holdfast.iod.v1.PlexProgress
-	(*ScrubState)(nil),         // 26: holdfast.iod.v1.ScrubState
-	(*SnapshotsState)(nil),     // 27: holdfast.iod.v1.SnapshotsState
-	(*MomentState)(nil),        // 28: holdfast.iod.v1.MomentState
-	(*FillState)(nil),          // 29: holdfast.iod.v1.FillState
-	(*CacheState)(nil),         // 30: holdfast.iod.v1.CacheState
-	(*SnapshotsChanged)(nil),   // 31: holdfast.iod.v1.SnapshotsChanged
-	(*ChangesRequest)(nil),     // 32: holdfast.iod.v1.ChangesRequest
-	(*ChangesResponse)(nil),    // 33: holdfast.iod.v1.ChangesResponse
-	(*Range)(nil),              // 34: holdfast.iod.v1.Range
-	(*WatchRequest)(nil),       // 35: holdfast.iod.v1.WatchRequest
-	(*Event)(nil),              // 36: holdfast.iod.v1.Event
-	(*PlexFailed)(nil),         // 37: holdfast.iod.v1.PlexFailed
-	(*MapFailed)(nil),          // 38: holdfast.iod.v1.MapFailed
-	(*PlexReady)(nil),          // 39: holdfast.iod.v1.PlexReady
-	(*DiskFailed)(nil),         // 40: holdfast.iod.v1.DiskFailed
-	(*Healed)(nil),             // 41: holdfast.iod.v1.Healed
-	(*PlexSlow)(nil),           // 42: holdfast.iod.v1.PlexSlow
-	(*Current)(nil),            // 43: holdfast.iod.v1.Current
-	(*ExportRequest)(nil),      // 44: holdfast.iod.v1.ExportRequest
-	(*Lending)(nil),            // 45: holdfast.iod.v1.Lending
-	(*NBDSocket)(nil),          // 46: holdfast.iod.v1.NBDSocket
-	(*NBDListener)(nil),        // 47: holdfast.iod.v1.NBDListener
-	(*BlockDevice)(nil),        // 48: holdfast.iod.v1.BlockDevice
-	(*ExportResponse)(nil),     // 49: holdfast.iod.v1.ExportResponse
-	(*ExportState)(nil),        // 50: holdfast.iod.v1.ExportState
-	(*UnexportRequest)(nil),    // 51: holdfast.iod.v1.UnexportRequest
-	(*UnexportResponse)(nil),   // 52: holdfast.iod.v1.UnexportResponse
-	(*ScrubRequest)(nil),       // 53: holdfast.iod.v1.ScrubRequest
-	(*ScrubResponse)(nil),      // 54: holdfast.iod.v1.ScrubResponse
-	(*TraceRequest)(nil),       // 55: holdfast.iod.v1.TraceRequest
-	(*TraceResponse)(nil),      // 56: holdfast.iod.v1.TraceResponse
-	(*TraceRecord)(nil),        // 57: holdfast.iod.v1.TraceRecord
-	(*tablepb.Table)(nil),      // 58: holdfast.table.v1.Table
-	(tablepb.PlexState)(0),     // 59: holdfast.table.v1.PlexState
+	(*RelayoutState)(nil),      // 22: holdfast.iod.v1.RelayoutState
+	(*RelayoutReady)(nil),      // 23: holdfast.iod.v1.RelayoutReady
+	(*Counters)(nil),           // 24: holdfast.iod.v1.Counters
+	(*MirrorState)(nil),        // 25: holdfast.iod.v1.MirrorState
+	(*Damaged)(nil),            // 26: holdfast.iod.v1.Damaged
+	(*PlexProgress)(nil),       // 27: holdfast.iod.v1.PlexProgress
+	(*ScrubState)(nil),         // 28: holdfast.iod.v1.ScrubState
+	(*SnapshotsState)(nil),     // 29: holdfast.iod.v1.SnapshotsState
+	(*MomentState)(nil),        // 30: holdfast.iod.v1.MomentState
+	(*FillState)(nil),          // 31: holdfast.iod.v1.FillState
+	(*CacheState)(nil),         // 32: holdfast.iod.v1.CacheState
+	(*SnapshotsChanged)(nil),   // 33: holdfast.iod.v1.SnapshotsChanged
+	(*ChangesRequest)(nil),     // 34: holdfast.iod.v1.ChangesRequest
+	(*ChangesResponse)(nil),    // 35: holdfast.iod.v1.ChangesResponse
+	(*Range)(nil),              // 36: holdfast.iod.v1.Range
+	(*WatchRequest)(nil),       // 37: holdfast.iod.v1.WatchRequest
+	(*Event)(nil),              // 38: holdfast.iod.v1.Event
+	(*PlexFailed)(nil),         // 39: holdfast.iod.v1.PlexFailed
+	(*MapFailed)(nil),          // 40: holdfast.iod.v1.MapFailed
+	(*PlexReady)(nil),          // 41: holdfast.iod.v1.PlexReady
+	(*DiskFailed)(nil),         // 42: holdfast.iod.v1.DiskFailed
+	(*Healed)(nil),             // 43: holdfast.iod.v1.Healed
+	(*PlexSlow)(nil),           // 44: holdfast.iod.v1.PlexSlow
+	(*Current)(nil),            // 45: holdfast.iod.v1.Current
+	(*ExportRequest)(nil),      // 46: holdfast.iod.v1.ExportRequest
+	(*Lending)(nil),            // 47: holdfast.iod.v1.Lending
+	(*NBDSocket)(nil),          // 48: holdfast.iod.v1.NBDSocket
+	(*NBDListener)(nil),        // 49: holdfast.iod.v1.NBDListener
+	(*BlockDevice)(nil),        // 50: holdfast.iod.v1.BlockDevice
+	(*ExportResponse)(nil),     // 51: holdfast.iod.v1.ExportResponse
+	(*ExportState)(nil),        // 52: holdfast.iod.v1.ExportState
+	(*UnexportRequest)(nil),    // 53: holdfast.iod.v1.UnexportRequest
+	(*UnexportResponse)(nil),   // 54: holdfast.iod.v1.UnexportResponse
+	(*ScrubRequest)(nil),       // 55: holdfast.iod.v1.ScrubRequest
+	(*ScrubResponse)(nil),      // 56: holdfast.iod.v1.ScrubResponse
+	(*TraceRequest)(nil),       // 57: holdfast.iod.v1.TraceRequest
+	(*TraceResponse)(nil),      // 58: holdfast.iod.v1.TraceResponse
+	(*TraceRecord)(nil),        // 59: holdfast.iod.v1.TraceRecord
+	(*tablepb.Table)(nil),      // 60: holdfast.table.v1.Table
+	(tablepb.PlexState)(0),     // 61: holdfast.table.v1.PlexState
 }
 var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	1,  // 0: holdfast.iod.v1.Disk.way:type_name -> holdfast.iod.v1.Way
 	0,  // 1: holdfast.iod.v1.ShareRequest.disks:type_name -> holdfast.iod.v1.Disk
 	0,  // 2: holdfast.iod.v1.OpenDisksRequest.disks:type_name -> holdfast.iod.v1.Disk
 	8,  // 3: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	22, // 4: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
-	58, // 5: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
+	24, // 4: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
+	60, // 5: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
 	8,  // 6: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
 	21, // 7: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
-	58, // 8: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
-	22, // 9: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
-	23, // 10: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
-	50, // 11: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
-	27, // 12: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
-	30, // 13: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
-	25, // 14: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
-	26, // 15: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	24, // 16: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
-	59, // 17: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
-	28, // 18: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
-	29, // 19: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
-	34, // 20: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
-	37, // 21: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
-	39, // 22: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
-	40, // 23: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
-	41, // 24: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
-	43, // 25: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
-	38, // 26: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
-	42, // 27: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
-	31, // 28: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
-	46, // 29: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
-	47, // 30: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
-	48, // 31: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
-	45, // 32: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
-	50, // 33: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
-	57, // 34: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
-	6,  // 35: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
-	9,  // 36: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
-	11, // 37: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
-	2,  // 38: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
-	4,  // 39: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
-	13, // 40: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
-	15, // 41: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
-	17, // 42: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
-	19, // 43: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
-	35, // 44: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
-	44, // 45: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
-	51, // 46: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
-	53, // 47: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
-	32, // 48: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
-	55, // 49: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
-	7,  // 50: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
-	10, // 51: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
-	12, // 52: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
-	3,  // 53: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
-	5,  // 54: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
-	14, // 55: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
-	16, // 56: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
-	18, // 57: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
-	20, // 58: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
-	36, // 59: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
-	49, // 60: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
-	52, // 61: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
-	54, // 62: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
-	33, // 63: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
-	56, // 64: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
-	50, // [50:65] is the sub-list for method output_type
-	35, // [35:50] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	60, // 8: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
+	24, // 9: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
+	25, // 10: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
+	52, // 11: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
+	29, // 12: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
+	32, // 13: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
+	22, // 14: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
+	27, // 15: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
+	28, // 16: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	26, // 17: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
+	61, // 18: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
+	30, // 19: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
+	31, // 20: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
+	36, // 21: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
+	39, // 22: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
+	41, // 23: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
+	23, // 24: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
+	42, // 25: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
+	43, // 26: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
+	45, // 27: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
+	40, // 28: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
+	44, // 29: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
+	33, // 30: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
+	48, // 31: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
+	49, // 32: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
+	50, // 33: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
+	47, // 34: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
+	52, // 35: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
+	59, // 36: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
+	6,  // 37: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
+	9,  // 38: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
+	11, // 39: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
+	2,  // 40: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
+	4,  // 41: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
+	13, // 42: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
+	15, // 43: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
+	17, // 44: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
+	19, // 45: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
+	37, // 46: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
+	46, // 47: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
+	53, // 48: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
+	55, // 49: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
+	34, // 50: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
+	57, // 51: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
+	7,  // 52: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
+	10, // 53: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
+	12, // 54: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
+	3,  // 55: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
+	5,  // 56: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
+	14, // 57: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
+	16, // 58: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
+	18, // 59: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
+	20, // 60: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
+	38, // 61: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
+	51, // 62: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
+	54, // 63: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
+	56, // 64: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
+	35, // 65: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
+	58, // 66: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
+	52, // [52:67] is the sub-list for method output_type
+	37, // [37:52] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_iodpb_iod_proto_init() }
@@ -4140,9 +4285,10 @@ func file_internal_volume_iodpb_iod_proto_init() {
 	if File_internal_volume_iodpb_iod_proto != nil {
 		return
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[36].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[38].OneofWrappers = []any{
 		(*Event_PlexFailed)(nil),
 		(*Event_PlexReady)(nil),
+		(*Event_RelayoutReady)(nil),
 		(*Event_DiskFailed)(nil),
 		(*Event_Healed)(nil),
 		(*Event_Current)(nil),
@@ -4150,7 +4296,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 		(*Event_PlexSlow)(nil),
 		(*Event_SnapshotsChanged)(nil),
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[44].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[46].OneofWrappers = []any{
 		(*ExportRequest_NbdSocket)(nil),
 		(*ExportRequest_NbdListener)(nil),
 		(*ExportRequest_BlockDevice)(nil),
@@ -4162,7 +4308,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_iodpb_iod_proto_rawDesc), len(file_internal_volume_iodpb_iod_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   58,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -249,7 +249,11 @@ type Group struct {
 	// The import that this was made under: as in the lock on the disks.
 	Import []byte `protobuf:"bytes,19,opt,name=import,proto3" json:"import,omitempty"`
 	// Transactions before this one, oldest first: the last 100, fewer where their words are long.
-	History       []*Past `protobuf:"bytes,20,rep,name=history,proto3" json:"history,omitempty"`
+	History []*Past `protobuf:"bytes,20,rep,name=history,proto3" json:"history,omitempty"`
+	// Data leaves failing disks without a command.
+	EvacuateFailing bool `protobuf:"varint,60,opt,name=evacuate_failing,json=evacuateFailing,proto3" json:"evacuate_failing,omitempty"`
+	// Level 2.
+	Transfer      *Transfer `protobuf:"bytes,61,opt,name=transfer,proto3" json:"transfer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -424,6 +428,134 @@ func (x *Group) GetHistory() []*Past {
 	return nil
 }
 
+func (x *Group) GetEvacuateFailing() bool {
+	if x != nil {
+		return x.EvacuateFailing
+	}
+	return false
+}
+
+func (x *Group) GetTransfer() *Transfer {
+	if x != nil {
+		return x.Transfer
+	}
+	return nil
+}
+
+// Transfer of disks and their volumes between two groups, while it is under way. Both have this record.
+type Transfer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identities, 16 bytes each: of the transfer, its source and its target.
+	Id         []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Source     []byte `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	Target     []byte `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	SourceName string `protobuf:"bytes,4,opt,name=source_name,json=sourceName,proto3" json:"source_name,omitempty"`
+	TargetName string `protobuf:"bytes,5,opt,name=target_name,json=targetName,proto3" json:"target_name,omitempty"`
+	// What moves, with the source's level and generation.
+	Cargo *Group `protobuf:"bytes,6,opt,name=cargo,proto3" json:"cargo,omitempty"`
+	// The target is to be created.
+	Split bool `protobuf:"varint,7,opt,name=split,proto3" json:"split,omitempty"`
+	// The source ends. Until then it keeps its disks, for its configuration.
+	Join bool `protobuf:"varint,8,opt,name=join,proto3" json:"join,omitempty"`
+	// In the target: the source has given up the cargo for good.
+	Released      bool `protobuf:"varint,9,opt,name=released,proto3" json:"released,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Transfer) Reset() {
+	*x = Transfer{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Transfer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Transfer) ProtoMessage() {}
+
+func (x *Transfer) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
+func (*Transfer) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Transfer) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *Transfer) GetSource() []byte {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *Transfer) GetTarget() []byte {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *Transfer) GetSourceName() string {
+	if x != nil {
+		return x.SourceName
+	}
+	return ""
+}
+
+func (x *Transfer) GetTargetName() string {
+	if x != nil {
+		return x.TargetName
+	}
+	return ""
+}
+
+func (x *Transfer) GetCargo() *Group {
+	if x != nil {
+		return x.Cargo
+	}
+	return nil
+}
+
+func (x *Transfer) GetSplit() bool {
+	if x != nil {
+		return x.Split
+	}
+	return false
+}
+
+func (x *Transfer) GetJoin() bool {
+	if x != nil {
+		return x.Join
+	}
+	return false
+}
+
+func (x *Transfer) GetReleased() bool {
+	if x != nil {
+		return x.Released
+	}
+	return false
+}
+
 // Past is a transaction that was decided.
 type Past struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -435,7 +567,7 @@ type Past struct {
 
 func (x *Past) Reset() {
 	*x = Past{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -447,7 +579,7 @@ func (x *Past) String() string {
 func (*Past) ProtoMessage() {}
 
 func (x *Past) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -460,7 +592,7 @@ func (x *Past) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Past.ProtoReflect.Descriptor instead.
 func (*Past) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Past) GetGeneration() uint64 {
@@ -489,7 +621,7 @@ type Ancestor struct {
 
 func (x *Ancestor) Reset() {
 	*x = Ancestor{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +633,7 @@ func (x *Ancestor) String() string {
 func (*Ancestor) ProtoMessage() {}
 
 func (x *Ancestor) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +646,7 @@ func (x *Ancestor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ancestor.ProtoReflect.Descriptor instead.
 func (*Ancestor) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Ancestor) GetLineage() []byte {
@@ -553,7 +685,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +697,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,7 +710,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Copy) GetDisk() []byte {
@@ -618,7 +750,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +762,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +775,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{4}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Cause) GetTime() *timestamppb.Timestamp {
@@ -709,7 +841,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +853,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +866,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Disk) GetName() string {
@@ -888,15 +1020,17 @@ type Volume struct {
 	// Addresses on which NBD clients of other machines reach it.
 	Listeners []*Listener `protobuf:"bytes,20,rep,name=listeners,proto3" json:"listeners,omitempty"`
 	// Nodes of the cluster that use it as a block device, whichever of them has its group. Sorted by node.
-	Users         []*User `protobuf:"bytes,21,rep,name=users,proto3" json:"users,omitempty"`
-	Limits        *Limits `protobuf:"bytes,22,opt,name=limits,proto3" json:"limits,omitempty"`
+	Users  []*User `protobuf:"bytes,21,rep,name=users,proto3" json:"users,omitempty"`
+	Limits *Limits `protobuf:"bytes,22,opt,name=limits,proto3" json:"limits,omitempty"`
+	// Level 2.
+	Relayout      *Relayout `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +1042,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +1055,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Volume) GetName() string {
@@ -1092,6 +1226,94 @@ func (x *Volume) GetLimits() *Limits {
 	return nil
 }
 
+func (x *Volume) GetRelayout() *Relayout {
+	if x != nil {
+		return x.Relayout
+	}
+	return nil
+}
+
+// Relayout is the plan by which a volume gets another layout.
+type Relayout struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The new layout: rules, and one plex whose pieces are volumes.
+	To *Volume `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
+	// Bytes before this offset are in the new layout, the others in the volume's own plexes.
+	Border int64 `protobuf:"varint,2,opt,name=border,proto3" json:"border,omitempty"`
+	// Bytes by which the border moves at a time.
+	Step int64 `protobuf:"varint,3,opt,name=step,proto3" json:"step,omitempty"`
+	// It moves back to 0.
+	Reverse       bool                   `protobuf:"varint,4,opt,name=reverse,proto3" json:"reverse,omitempty"`
+	Started       *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=started,proto3" json:"started,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relayout) Reset() {
+	*x = Relayout{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relayout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relayout) ProtoMessage() {}
+
+func (x *Relayout) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relayout.ProtoReflect.Descriptor instead.
+func (*Relayout) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Relayout) GetTo() *Volume {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *Relayout) GetBorder() int64 {
+	if x != nil {
+		return x.Border
+	}
+	return 0
+}
+
+func (x *Relayout) GetStep() int64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *Relayout) GetReverse() bool {
+	if x != nil {
+		return x.Reverse
+	}
+	return false
+}
+
+func (x *Relayout) GetStarted() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Started
+	}
+	return nil
+}
+
 // Limits of what all users of a volume get together, as in its table.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1106,7 +1328,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1340,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1353,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Limits) GetIops() int64 {
@@ -1181,7 +1403,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1415,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1428,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Snapshot) GetSource() []byte {
@@ -1292,7 +1514,7 @@ type Tracking struct {
 
 func (x *Tracking) Reset() {
 	*x = Tracking{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1304,7 +1526,7 @@ func (x *Tracking) String() string {
 func (*Tracking) ProtoMessage() {}
 
 func (x *Tracking) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1317,7 +1539,7 @@ func (x *Tracking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracking.ProtoReflect.Descriptor instead.
 func (*Tracking) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Tracking) GetLog() []byte {
@@ -1355,7 +1577,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1367,7 +1589,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1380,7 +1602,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -1422,7 +1644,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +1656,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +1669,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Point) GetVolume() []byte {
@@ -1479,7 +1701,7 @@ type Cache struct {
 
 func (x *Cache) Reset() {
 	*x = Cache{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1713,7 @@ func (x *Cache) String() string {
 func (*Cache) ProtoMessage() {}
 
 func (x *Cache) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1726,7 @@ func (x *Cache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cache.ProtoReflect.Descriptor instead.
 func (*Cache) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Cache) GetLimit() int64 {
@@ -1547,7 +1769,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1781,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1794,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Schedule) GetName() string {
@@ -1639,7 +1861,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1873,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1886,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *User) GetNode() string {
@@ -1711,7 +1933,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1945,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1736,7 +1958,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Listener) GetAddress() string {
@@ -1792,7 +2014,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +2026,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +2039,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Rules) GetLayout() string {
@@ -1892,7 +2114,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1904,7 +2126,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1917,7 +2139,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -2014,7 +2236,7 @@ type Area struct {
 
 func (x *Area) Reset() {
 	*x = Area{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2248,7 @@ func (x *Area) String() string {
 func (*Area) ProtoMessage() {}
 
 func (x *Area) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2261,7 @@ func (x *Area) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Area.ProtoReflect.Descriptor instead.
 func (*Area) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Area) GetSubdisks() []*Subdisk {
@@ -2058,7 +2280,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2292,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2083,7 +2305,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Column) GetPieces() []*Piece {
@@ -2107,7 +2329,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2341,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2354,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Piece) GetKind() isPiece_Kind {
@@ -2189,7 +2411,7 @@ type Subdisk struct {
 
 func (x *Subdisk) Reset() {
 	*x = Subdisk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2423,7 @@ func (x *Subdisk) String() string {
 func (*Subdisk) ProtoMessage() {}
 
 func (x *Subdisk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2436,7 @@ func (x *Subdisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subdisk.ProtoReflect.Descriptor instead.
 func (*Subdisk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Subdisk) GetDisk() []byte {
@@ -2251,7 +2473,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2485,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2498,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -2316,7 +2538,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2550,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2563,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Task) GetKind() string {
@@ -2383,7 +2605,7 @@ var File_internal_volume_recordpb_record_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
-	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa4\x06\n" +
+	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x89\a\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2409,7 +2631,21 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\vwant_copies\x18\x12 \x01(\rR\n" +
 	"wantCopies\x12\x16\n" +
 	"\x06import\x18\x13 \x01(\fR\x06import\x122\n" +
-	"\ahistory\x18\x14 \x03(\v2\x18.holdfast.record.v1.PastR\ahistoryJ\x04\b\x0e\x10\x0f\"W\n" +
+	"\ahistory\x18\x14 \x03(\v2\x18.holdfast.record.v1.PastR\ahistory\x12)\n" +
+	"\x10evacuate_failing\x18< \x01(\bR\x0fevacuateFailing\x128\n" +
+	"\btransfer\x18= \x01(\v2\x1c.holdfast.record.v1.TransferR\btransferJ\x04\b\x0e\x10\x0f\"\x83\x02\n" +
+	"\bTransfer\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\fR\x06source\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\fR\x06target\x12\x1f\n" +
+	"\vsource_name\x18\x04 \x01(\tR\n" +
+	"sourceName\x12\x1f\n" +
+	"\vtarget_name\x18\x05 \x01(\tR\n" +
+	"targetName\x12/\n" +
+	"\x05cargo\x18\x06 \x01(\v2\x19.holdfast.record.v1.GroupR\x05cargo\x12\x14\n" +
+	"\x05split\x18\a \x01(\bR\x05split\x12\x12\n" +
+	"\x04join\x18\b \x01(\bR\x04join\x12\x1a\n" +
+	"\breleased\x18\t \x01(\bR\breleased\"W\n" +
 	"\x04Past\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -2448,7 +2684,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aremoved\x18\r \x01(\bR\aremoved\x12\x18\n" +
 	"\adomains\x18\x0e \x03(\tR\adomains\x12\x1a\n" +
 	"\brotating\x18\x0f \x01(\bR\brotating\x12\x18\n" +
-	"\aleaving\x18\x10 \x01(\bR\aleaving\"\xc6\a\n" +
+	"\aleaving\x18\x10 \x01(\bR\aleaving\"\x80\b\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -2477,10 +2713,17 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x12attached_read_only\x18\x13 \x01(\bR\x10attachedReadOnly\x12:\n" +
 	"\tlisteners\x18\x14 \x03(\v2\x1c.holdfast.record.v1.ListenerR\tlisteners\x12.\n" +
 	"\x05users\x18\x15 \x03(\v2\x18.holdfast.record.v1.UserR\x05users\x122\n" +
-	"\x06limits\x18\x16 \x01(\v2\x1a.holdfast.record.v1.LimitsR\x06limits\x1a7\n" +
+	"\x06limits\x18\x16 \x01(\v2\x1a.holdfast.record.v1.LimitsR\x06limits\x128\n" +
+	"\brelayout\x18< \x01(\v2\x1c.holdfast.record.v1.RelayoutR\brelayout\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x0f\x10\x10\"P\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x0f\x10\x10\"\xb2\x01\n" +
+	"\bRelayout\x12*\n" +
+	"\x02to\x18\x01 \x01(\v2\x1a.holdfast.record.v1.VolumeR\x02to\x12\x16\n" +
+	"\x06border\x18\x02 \x01(\x03R\x06border\x12\x12\n" +
+	"\x04step\x18\x03 \x01(\x03R\x04step\x12\x18\n" +
+	"\areverse\x18\x04 \x01(\bR\areverse\x124\n" +
+	"\astarted\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\"P\n" +
 	"\x06Limits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12\x14\n" +
@@ -2616,81 +2859,88 @@ func file_internal_volume_recordpb_record_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_internal_volume_recordpb_record_proto_goTypes = []any{
 	(SnapshotKind)(0),             // 0: holdfast.record.v1.SnapshotKind
 	(SnapshotPhase)(0),            // 1: holdfast.record.v1.SnapshotPhase
 	(PlexState)(0),                // 2: holdfast.record.v1.PlexState
 	(*Group)(nil),                 // 3: holdfast.record.v1.Group
-	(*Past)(nil),                  // 4: holdfast.record.v1.Past
-	(*Ancestor)(nil),              // 5: holdfast.record.v1.Ancestor
-	(*Copy)(nil),                  // 6: holdfast.record.v1.Copy
-	(*Cause)(nil),                 // 7: holdfast.record.v1.Cause
-	(*Disk)(nil),                  // 8: holdfast.record.v1.Disk
-	(*Volume)(nil),                // 9: holdfast.record.v1.Volume
-	(*Limits)(nil),                // 10: holdfast.record.v1.Limits
-	(*Snapshot)(nil),              // 11: holdfast.record.v1.Snapshot
-	(*Tracking)(nil),              // 12: holdfast.record.v1.Tracking
-	(*Fill)(nil),                  // 13: holdfast.record.v1.Fill
-	(*Point)(nil),                 // 14: holdfast.record.v1.Point
-	(*Cache)(nil),                 // 15: holdfast.record.v1.Cache
-	(*Schedule)(nil),              // 16: holdfast.record.v1.Schedule
-	(*User)(nil),                  // 17: holdfast.record.v1.User
-	(*Listener)(nil),              // 18: holdfast.record.v1.Listener
-	(*Rules)(nil),                 // 19: holdfast.record.v1.Rules
-	(*Plex)(nil),                  // 20: holdfast.record.v1.Plex
-	(*Area)(nil),                  // 21: holdfast.record.v1.Area
-	(*Column)(nil),                // 22: holdfast.record.v1.Column
-	(*Piece)(nil),                 // 23: holdfast.record.v1.Piece
-	(*Subdisk)(nil),               // 24: holdfast.record.v1.Subdisk
-	(*VolumeSet)(nil),             // 25: holdfast.record.v1.VolumeSet
-	(*Task)(nil),                  // 26: holdfast.record.v1.Task
-	nil,                           // 27: holdfast.record.v1.Volume.TagsEntry
-	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
+	(*Transfer)(nil),              // 4: holdfast.record.v1.Transfer
+	(*Past)(nil),                  // 5: holdfast.record.v1.Past
+	(*Ancestor)(nil),              // 6: holdfast.record.v1.Ancestor
+	(*Copy)(nil),                  // 7: holdfast.record.v1.Copy
+	(*Cause)(nil),                 // 8: holdfast.record.v1.Cause
+	(*Disk)(nil),                  // 9: holdfast.record.v1.Disk
+	(*Volume)(nil),                // 10: holdfast.record.v1.Volume
+	(*Relayout)(nil),              // 11: holdfast.record.v1.Relayout
+	(*Limits)(nil),                // 12: holdfast.record.v1.Limits
+	(*Snapshot)(nil),              // 13: holdfast.record.v1.Snapshot
+	(*Tracking)(nil),              // 14: holdfast.record.v1.Tracking
+	(*Fill)(nil),                  // 15: holdfast.record.v1.Fill
+	(*Point)(nil),                 // 16: holdfast.record.v1.Point
+	(*Cache)(nil),                 // 17: holdfast.record.v1.Cache
+	(*Schedule)(nil),              // 18: holdfast.record.v1.Schedule
+	(*User)(nil),                  // 19: holdfast.record.v1.User
+	(*Listener)(nil),              // 20: holdfast.record.v1.Listener
+	(*Rules)(nil),                 // 21: holdfast.record.v1.Rules
+	(*Plex)(nil),                  // 22: holdfast.record.v1.Plex
+	(*Area)(nil),                  // 23: holdfast.record.v1.Area
+	(*Column)(nil),                // 24: holdfast.record.v1.Column
+	(*Piece)(nil),                 // 25: holdfast.record.v1.Piece
+	(*Subdisk)(nil),               // 26: holdfast.record.v1.Subdisk
+	(*VolumeSet)(nil),             // 27: holdfast.record.v1.VolumeSet
+	(*Task)(nil),                  // 28: holdfast.record.v1.Task
+	nil,                           // 29: holdfast.record.v1.Volume.TagsEntry
+	(*timestamppb.Timestamp)(nil), // 30: google.protobuf.Timestamp
 }
 var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
-	5,  // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
-	8,  // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
-	9,  // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
-	25, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
-	26, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
-	16, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
-	7,  // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
-	6,  // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
-	6,  // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
-	4,  // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
-	7,  // 10: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
-	28, // 11: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
-	20, // 12: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
-	27, // 13: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
-	19, // 14: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
-	11, // 15: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
-	15, // 16: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
-	12, // 17: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
-	18, // 18: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
-	17, // 19: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
-	10, // 20: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
-	0,  // 21: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
-	28, // 22: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
-	1,  // 23: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
-	13, // 24: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
-	14, // 25: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
-	14, // 26: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
-	28, // 27: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
-	2,  // 28: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
-	22, // 29: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
-	21, // 30: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
-	21, // 31: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	24, // 32: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	23, // 33: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	24, // 34: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	9,  // 35: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	28, // 36: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	6,  // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
+	9,  // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
+	10, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
+	27, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
+	28, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
+	18, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
+	8,  // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
+	7,  // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
+	7,  // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
+	5,  // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
+	4,  // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
+	3,  // 11: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
+	8,  // 12: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
+	30, // 13: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
+	22, // 14: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
+	29, // 15: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
+	21, // 16: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
+	13, // 17: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
+	17, // 18: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
+	14, // 19: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
+	20, // 20: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
+	19, // 21: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
+	12, // 22: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
+	11, // 23: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
+	10, // 24: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
+	30, // 25: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
+	0,  // 26: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
+	30, // 27: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
+	1,  // 28: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
+	15, // 29: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
+	16, // 30: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
+	16, // 31: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
+	30, // 32: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	2,  // 33: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
+	24, // 34: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
+	23, // 35: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
+	23, // 36: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
+	26, // 37: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	25, // 38: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	26, // 39: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	10, // 40: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	30, // 41: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }
@@ -2698,7 +2948,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 	if File_internal_volume_recordpb_record_proto != nil {
 		return
 	}
-	file_internal_volume_recordpb_record_proto_msgTypes[20].OneofWrappers = []any{
+	file_internal_volume_recordpb_record_proto_msgTypes[22].OneofWrappers = []any{
 		(*Piece_Subdisk)(nil),
 		(*Piece_Volume)(nil),
 	}
@@ -2708,7 +2958,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_recordpb_record_proto_rawDesc), len(file_internal_volume_recordpb_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   25,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -709,6 +709,7 @@ type Target struct {
 	//	*Target_Zero
 	//	*Target_Missing
 	//	*Target_View
+	//	*Target_Relayout
 	Kind          isTarget_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -821,6 +822,15 @@ func (x *Target) GetView() *Point {
 	return nil
 }
 
+func (x *Target) GetRelayout() *Relayout {
+	if x != nil {
+		if x, ok := x.Kind.(*Target_Relayout); ok {
+			return x.Relayout
+		}
+	}
+	return nil
+}
+
 type isTarget_Kind interface {
 	isTarget_Kind()
 }
@@ -856,6 +866,10 @@ type Target_View struct {
 	View *Point `protobuf:"bytes,40,opt,name=view,proto3,oneof"`
 }
 
+type Target_Relayout struct {
+	Relayout *Relayout `protobuf:"bytes,60,opt,name=relayout,proto3,oneof"`
+}
+
 func (*Target_Extent) isTarget_Kind() {}
 
 func (*Target_Concat) isTarget_Kind() {}
@@ -869,6 +883,8 @@ func (*Target_Zero) isTarget_Kind() {}
 func (*Target_Missing) isTarget_Kind() {}
 
 func (*Target_View) isTarget_Kind() {}
+
+func (*Target_Relayout) isTarget_Kind() {}
 
 // Extent of a disk: what the field calls a subdisk.
 type Extent struct {
@@ -975,7 +991,9 @@ type Stripe struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Columns []*Target              `protobuf:"bytes,1,rep,name=columns,proto3" json:"columns,omitempty"`
 	// Bytes, a power of two.
-	Unit          uint32 `protobuf:"varint,2,opt,name=unit,proto3" json:"unit,omitempty"`
+	Unit uint32 `protobuf:"varint,2,opt,name=unit,proto3" json:"unit,omitempty"`
+	// Bytes that the columns have together beyond the target's length.
+	Slack         int64 `protobuf:"varint,60,opt,name=slack,proto3" json:"slack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1024,6 +1042,102 @@ func (x *Stripe) GetUnit() uint32 {
 	return 0
 }
 
+func (x *Stripe) GetSlack() int64 {
+	if x != nil {
+		return x.Slack
+	}
+	return 0
+}
+
+// Relayout serves a range from two trees of its length, and copies one step of it from one to the other. A table has
+// at most one.
+type Relayout struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	From  *Target                `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To    *Target                `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// Bytes before this offset are read from to, the others from from. A multiple of 4096.
+	Border int64 `protobuf:"varint,3,opt,name=border,proto3" json:"border,omitempty"`
+	// Where the next table may have the border. Equal to it, at either end: one tree is no longer used.
+	Goal int64 `protobuf:"varint,4,opt,name=goal,proto3" json:"goal,omitempty"`
+	// As in Mirror.
+	CopyRate      int64 `protobuf:"varint,5,opt,name=copy_rate,json=copyRate,proto3" json:"copy_rate,omitempty"`
+	CopyPaused    bool  `protobuf:"varint,6,opt,name=copy_paused,json=copyPaused,proto3" json:"copy_paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relayout) Reset() {
+	*x = Relayout{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relayout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relayout) ProtoMessage() {}
+
+func (x *Relayout) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relayout.ProtoReflect.Descriptor instead.
+func (*Relayout) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Relayout) GetFrom() *Target {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *Relayout) GetTo() *Target {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *Relayout) GetBorder() int64 {
+	if x != nil {
+		return x.Border
+	}
+	return 0
+}
+
+func (x *Relayout) GetGoal() int64 {
+	if x != nil {
+		return x.Goal
+	}
+	return 0
+}
+
+func (x *Relayout) GetCopyRate() int64 {
+	if x != nil {
+		return x.CopyRate
+	}
+	return 0
+}
+
+func (x *Relayout) GetCopyPaused() bool {
+	if x != nil {
+		return x.CopyPaused
+	}
+	return false
+}
+
 type Zero struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1032,7 +1146,7 @@ type Zero struct {
 
 func (x *Zero) Reset() {
 	*x = Zero{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1158,7 @@ func (x *Zero) String() string {
 func (*Zero) ProtoMessage() {}
 
 func (x *Zero) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1171,7 @@ func (x *Zero) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Zero.ProtoReflect.Descriptor instead.
 func (*Zero) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{13}
 }
 
 // Missing stands for what is on no disk that is here.
@@ -1070,7 +1184,7 @@ type Missing struct {
 
 func (x *Missing) Reset() {
 	*x = Missing{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1196,7 @@ func (x *Missing) String() string {
 func (*Missing) ProtoMessage() {}
 
 func (x *Missing) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1209,7 @@ func (x *Missing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Missing.ProtoReflect.Descriptor instead.
 func (*Missing) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Missing) GetReason() string {
@@ -1129,7 +1243,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1141,7 +1255,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1154,7 +1268,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Mirror) GetId() []byte {
@@ -1235,7 +1349,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1361,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1374,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -1350,7 +1464,7 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x06Limits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12\x14\n" +
-	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\x93\x03\n" +
+	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\xce\x03\n" +
 	"\x06Target\x12\x16\n" +
 	"\x06length\x18\x01 \x01(\x03R\x06length\x123\n" +
 	"\x06extent\x18\x02 \x01(\v2\x19.holdfast.table.v1.ExtentH\x00R\x06extent\x123\n" +
@@ -1359,16 +1473,26 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x06mirror\x18\x05 \x01(\v2\x19.holdfast.table.v1.MirrorH\x00R\x06mirror\x12-\n" +
 	"\x04zero\x18\x06 \x01(\v2\x17.holdfast.table.v1.ZeroH\x00R\x04zero\x126\n" +
 	"\amissing\x18\a \x01(\v2\x1a.holdfast.table.v1.MissingH\x00R\amissing\x12.\n" +
-	"\x04view\x18( \x01(\v2\x18.holdfast.table.v1.PointH\x00R\x04viewB\x06\n" +
+	"\x04view\x18( \x01(\v2\x18.holdfast.table.v1.PointH\x00R\x04view\x129\n" +
+	"\brelayout\x18< \x01(\v2\x1b.holdfast.table.v1.RelayoutH\x00R\brelayoutB\x06\n" +
 	"\x04kind\"4\n" +
 	"\x06Extent\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\"9\n" +
 	"\x06Concat\x12/\n" +
-	"\x05parts\x18\x01 \x03(\v2\x19.holdfast.table.v1.TargetR\x05parts\"Q\n" +
+	"\x05parts\x18\x01 \x03(\v2\x19.holdfast.table.v1.TargetR\x05parts\"g\n" +
 	"\x06Stripe\x123\n" +
 	"\acolumns\x18\x01 \x03(\v2\x19.holdfast.table.v1.TargetR\acolumns\x12\x12\n" +
-	"\x04unit\x18\x02 \x01(\rR\x04unit\"\x06\n" +
+	"\x04unit\x18\x02 \x01(\rR\x04unit\x12\x14\n" +
+	"\x05slack\x18< \x01(\x03R\x05slack\"\xce\x01\n" +
+	"\bRelayout\x12-\n" +
+	"\x04from\x18\x01 \x01(\v2\x19.holdfast.table.v1.TargetR\x04from\x12)\n" +
+	"\x02to\x18\x02 \x01(\v2\x19.holdfast.table.v1.TargetR\x02to\x12\x16\n" +
+	"\x06border\x18\x03 \x01(\x03R\x06border\x12\x12\n" +
+	"\x04goal\x18\x04 \x01(\x03R\x04goal\x12\x1b\n" +
+	"\tcopy_rate\x18\x05 \x01(\x03R\bcopyRate\x12\x1f\n" +
+	"\vcopy_paused\x18\x06 \x01(\bR\n" +
+	"copyPaused\"\x06\n" +
 	"\x04Zero\"!\n" +
 	"\aMissing\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xa1\x02\n" +
@@ -1416,7 +1540,7 @@ func file_internal_volume_tablepb_table_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_tablepb_table_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_internal_volume_tablepb_table_proto_goTypes = []any{
 	(ReadPolicy)(0),   // 0: holdfast.table.v1.ReadPolicy
 	(PlexState)(0),    // 1: holdfast.table.v1.PlexState
@@ -1432,10 +1556,11 @@ var file_internal_volume_tablepb_table_proto_goTypes = []any{
 	(*Extent)(nil),    // 11: holdfast.table.v1.Extent
 	(*Concat)(nil),    // 12: holdfast.table.v1.Concat
 	(*Stripe)(nil),    // 13: holdfast.table.v1.Stripe
-	(*Zero)(nil),      // 14: holdfast.table.v1.Zero
-	(*Missing)(nil),   // 15: holdfast.table.v1.Missing
-	(*Mirror)(nil),    // 16: holdfast.table.v1.Mirror
-	(*Plex)(nil),      // 17: holdfast.table.v1.Plex
+	(*Relayout)(nil),  // 14: holdfast.table.v1.Relayout
+	(*Zero)(nil),      // 15: holdfast.table.v1.Zero
+	(*Missing)(nil),   // 16: holdfast.table.v1.Missing
+	(*Mirror)(nil),    // 17: holdfast.table.v1.Mirror
+	(*Plex)(nil),      // 18: holdfast.table.v1.Plex
 }
 var file_internal_volume_tablepb_table_proto_depIdxs = []int32{
 	10, // 0: holdfast.table.v1.Table.root:type_name -> holdfast.table.v1.Target
@@ -1450,23 +1575,26 @@ var file_internal_volume_tablepb_table_proto_depIdxs = []int32{
 	11, // 9: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
 	12, // 10: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
 	13, // 11: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
-	16, // 12: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
-	14, // 13: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
-	15, // 14: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
+	17, // 12: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
+	15, // 13: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
+	16, // 14: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
 	5,  // 15: holdfast.table.v1.Target.view:type_name -> holdfast.table.v1.Point
-	10, // 16: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
-	10, // 17: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
-	17, // 18: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
-	0,  // 19: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
-	1,  // 20: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
-	10, // 21: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
-	10, // 22: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
-	10, // 23: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	14, // 16: holdfast.table.v1.Target.relayout:type_name -> holdfast.table.v1.Relayout
+	10, // 17: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
+	10, // 18: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
+	10, // 19: holdfast.table.v1.Relayout.from:type_name -> holdfast.table.v1.Target
+	10, // 20: holdfast.table.v1.Relayout.to:type_name -> holdfast.table.v1.Target
+	18, // 21: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
+	0,  // 22: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
+	1,  // 23: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
+	10, // 24: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
+	10, // 25: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
+	10, // 26: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_tablepb_table_proto_init() }
@@ -1482,6 +1610,7 @@ func file_internal_volume_tablepb_table_proto_init() {
 		(*Target_Zero)(nil),
 		(*Target_Missing)(nil),
 		(*Target_View)(nil),
+		(*Target_Relayout)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1489,7 +1618,7 @@ func file_internal_volume_tablepb_table_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_tablepb_table_proto_rawDesc), len(file_internal_volume_tablepb_table_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
