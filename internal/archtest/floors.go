@@ -57,6 +57,8 @@ var floors = []floor{
 		why: "what stands on a disk is known without daemons"},
 	{packages: []string{"internal/volume/ring", "internal/volume/target", "internal/volume/nbd", "internal/volume/fuse", "internal/volume/blockdev"},
 		why: "loops, targets and exports know devices, and not each other"},
+	{packages: []string{"internal/volume/filesystem"},
+		why: "file systems are resized on block devices, whoever serves these"},
 	{packages: []string{"internal/volume/serve"},
 		why: "sockets of the loop carry the sessions of clients"},
 	{packages: []string{"internal/volume/remote"},

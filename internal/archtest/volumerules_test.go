@@ -38,6 +38,7 @@ var volumeRules = map[string]string{
 	"5.13":  "snapshots of several volumes have one instant; if one can't be taken, none is",
 	"5.15":  "deleting, refreshing and restoring snapshots go on after a crash at any write",
 	"5.16":  "an old block is durably saved before it is overwritten",
+	"6.01":  "users see a larger volume only after its copies and its block device have the new size",
 	"9.01":  "no I/O fails or waits because the daemon that decides is dead",
 	"9.06":  "a change is decided by one durable write, and I/O waits for it no longer than its limit",
 	"9.08":  "what a crash interrupts is made, or not made, and can be repeated",

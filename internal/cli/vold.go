@@ -18,6 +18,8 @@ import (
 // volumes has a client of each service of vold.
 type volumes struct {
 	*client
+	fileSystems v1.FileSystemServiceClient
+
 	snapshots v1.SnapshotServiceClient
 
 	disks   v1.DiskServiceClient
@@ -46,6 +48,8 @@ func (a *app) dialVolumes() (*volumes, error) {
 		return nil, err
 	}
 	return &volumes{
+		fileSystems: v1.NewFileSystemServiceClient(h, base),
+
 		snapshots: v1.NewSnapshotServiceClient(h, base),
 
 		client:  &client{address: address, start: "volumes need holdfast volumed on their machine; in a cluster a resource of type VolumeDaemon starts it"},

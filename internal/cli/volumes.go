@@ -315,39 +315,6 @@ group: alone (exclusive-write), beside other writers (--shared, for a cluster fi
 	return c
 }
 
-func (a *app) volumeResize() *cobra.Command {
-	q := &v1.ResizeVolumeRequest{}
-	c := a.withOutput(&cobra.Command{
-		Use: "resize VOLUME SIZE", Short: "Grow or shrink a volume while it is in use", Args: args(2, 2),
-		ValidArgsFunction: a.completeVolumes(volumeNames),
-		Long: `Grow or shrink a volume while it is in use. "+10G" adds to its size. Resize the file
-system yourself: after growing the volume, or before shrinking it.`,
-		Example: "  holdfast volume resize data/web +10G && resize2fs /dev/holdfast/data/web",
-		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
-			text, more := strings.CutPrefix(args[1], "+")
-			n, err := parseSize(text)
-			if err != nil {
-				return err
-			}
-			if more {
-				m, err := call(ctx, v.client, v.volumes.Show, &v1.ShowVolumeRequest{Volume: args[0]})
-				if err != nil {
-					return err
-				}
-				n += m.GetVolume().GetSize()
-			}
-			q.Volume, q.Size = args[0], n
-			m, err := call(ctx, v.client, v.volumes.Resize, q)
-			if err != nil {
-				return err
-			}
-			return a.volume(m.GetVolume())
-		}),
-	})
-	c.Flags().BoolVar(&q.Force, "force", false, "allow shrinking; data beyond the new end is lost")
-	return c
-}
-
 func (a *app) volumeSet() *cobra.Command {
 	var name, comment, policy string
 	var readOnly bool

@@ -36,6 +36,7 @@ var programs = []need{
 	{"fio", "fio"},
 	{"mkfs.ext4", "e2fsprogs"},
 	{"mkfs.xfs", "xfsprogs"},
+	{"mkfs.btrfs", "btrfs-progs"},
 	{"sqlite3", "sqlite3"},
 	{"/usr/lib/postgresql", "postgresql"},
 	{"qemu-system-x86_64", "qemu-system-x86"}, // of make test-vm

@@ -59,6 +59,7 @@ func (v *vold) newServices(first connect.Interceptor) http.Handler {
 	last := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc { return v.command })
 	mux, managed := http.NewServeMux(), connect.WithInterceptors(first, last)
 	mux.Handle(v1.NewDiskServiceHandler(v1.UnimplementedDiskServiceHandler{}, managed))
+	mux.Handle(v1.NewFileSystemServiceHandler(v1.UnimplementedFileSystemServiceHandler{}, managed))
 	mux.Handle(v1.NewDiskGroupServiceHandler(v1.UnimplementedDiskGroupServiceHandler{}, managed))
 	mux.Handle(v1.NewVolumeServiceHandler(v1.UnimplementedVolumeServiceHandler{}, managed))
 	mux.Handle(v1.NewTaskServiceHandler(taskService{vold: v}, managed))

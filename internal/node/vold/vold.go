@@ -113,7 +113,7 @@ func (v *vold) connect(others *peers) error {
 	v.manager = manager.New(v.life, manager.Config{
 		Env:  session.Env{Scheduler: v.loop.Scheduler, Date: time.Now, NewID: disks.NewID, Log: v.Log},
 		Host: host, InCluster: alone == nil, Shared: shared,
-		StateDir: v.StateDir, RunDir: v.RunDir, DeviceDir: v.Devices,
+		StateDir: v.StateDir, RunDir: v.RunDir, DeviceDir: v.Devices, FileSystems: machine,
 		Machine: machine, Tools: machine, Iod: iod, Monitor: clusterd, Peers: others,
 		Event: func(code, message string) { event(&v1.AuditRequest{Event: code, Object: message}) },
 	})

@@ -54,7 +54,7 @@ func Holders(device string) []string {
 	if f, err := os.Open("/proc/self/mountinfo"); err == nil {
 		for lines := bufio.NewScanner(f); lines.Scan(); {
 			if fields := strings.Fields(lines.Text()); len(fields) > 4 && fields[2] == name {
-				users = append(users, "mounted on "+unescape(fields[4]))
+				users = append(users, "mounted on "+Unescape(fields[4]))
 			}
 		}
 		f.Close()
@@ -91,7 +91,7 @@ func Openers() map[uint64][]string {
 	return users
 }
 
-// unescape a path of mountinfo: space, tab, newline and backslash are octal there.
-func unescape(s string) string {
+// Unescape a path of mountinfo: space, tab, newline and backslash are octal there.
+func Unescape(s string) string {
 	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }

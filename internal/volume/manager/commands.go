@@ -74,6 +74,7 @@ func (m *Manager) commands() []command {
 	d, g, v, t := diskService{m}, groupService{m}, volumeService{m}, taskService{m}
 	return []command{
 		repeatable(d.List), once(d.Init), once(d.Clear), once(d.Identify), once(d.Share),
+		once(fileSystemService{m}.Resize), once(fileSystemService{m}.Fit),
 
 		repeatable(g.List), repeatable(g.Show), repeatable(g.History), repeatable(g.ShowCluster), repeatable(g.Set),
 		once(g.Create), once(g.Import), once(g.Deport), once(g.Destroy), once(g.Rename), once(g.SetMaster),

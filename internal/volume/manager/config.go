@@ -26,6 +26,8 @@ type Config struct {
 	// StateDir has the node's certificate, RunDir the sockets of volumes, DeviceDir the links of block devices.
 	StateDir, RunDir, DeviceDir string
 
+	FileSystems FileSystems
+
 	Machine Machine
 	Tools   Tools
 	Iod     Iod

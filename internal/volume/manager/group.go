@@ -24,6 +24,8 @@ type group struct {
 	end  context.CancelCauseFunc
 	// change is held by who changes the group (V2), scrubbing by who starts or ends a scrub.
 	change, scrubbing fiber.Lock
+	// resizing are the identities of volumes whose file systems are being resized.
+	resizing []string
 
 	// disks by identity.
 	disks map[string]*disk

@@ -24,8 +24,11 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.
 		}
 		return c.run(ctx, q)
 	}
+	limit := shipPatience
 	switch q.(type) {
-	case *v1.ImportDiskGroupRequest, *v1.CreateDiskGroupRequest:
+	case *v1.ResizeFileSystemRequest:
+		limit = fitPatience
+	case *v1.ImportDiskGroupRequest, *v1.CreateDiskGroupRequest, *v1.FitFileSystemRequest:
 		return c.run(ctx, q)
 	}
 	if name == "" || from.Local || isHere(q) || m.lookup(name) != nil {
@@ -40,13 +43,16 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.
 	if err != nil {
 		return nil, err
 	}
-	return m.cluster.ship(ctx, to, q, shipPatience)
+	return m.cluster.ship(ctx, to, q, limit)
 }
 
 // admit a command of another node: only one about a shared group that is here, or is to be.
 func (m *Manager) admit(ctx context.Context, q proto.Message) error {
 	if q, ok := q.(*v1.ImportDiskGroupRequest); ok && q.Shared && !q.Force && !q.ClearLock {
 		return nil
+	}
+	if _, ok := q.(*v1.FitFileSystemRequest); ok {
+		return nil // it checks that this node uses the volume
 	}
 	if q, ok := q.(interface{ GetInit() bool }); ok && q.GetInit() {
 		return refused("disks are prepared on their own node: holdfast disk init there")

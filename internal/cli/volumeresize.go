@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+func (a *app) volumeResize() *cobra.Command {
+	var force, fs bool
+	c := a.withOutput(&cobra.Command{
+		Use: "resize VOLUME SIZE", Short: "Grow or shrink a volume while it is in use", Args: args(2, 2),
+		ValidArgsFunction: a.completeVolumes(volumeNames),
+		Long: `Grow or shrink a volume while it is in use. "+10G" adds to its size.
+
+With --fs the file system follows, on whichever node has the block device. ext4, XFS and btrfs
+grow while they are mounted. btrfs shrinks while it is mounted, ext4 while it is not, XFS never.
+Without --fs, resize the content yourself: after growing the volume, or before shrinking it.`,
+		Example: "  holdfast volume resize data/web +10G --fs",
+		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
+			if fs && force {
+				return usage("--fs never cuts a file system off: leave --force out")
+			}
+			n, err := newSize(ctx, v, args[0], args[1])
+			if err != nil {
+				return err
+			}
+			if fs {
+				return a.resizeBoth(ctx, v, args[0], n)
+			}
+			q := &v1.ResizeVolumeRequest{Volume: args[0], Size: n, Force: force}
+			m, err := call(ctx, v.client, v.volumes.Resize, q)
+			if err != nil {
+				return err
+			}
+			return a.volume(m.GetVolume())
+		}),
+	})
+	c.Flags().BoolVar(&force, "force", false, "allow shrinking; data beyond the new end is lost")
+	c.Flags().BoolVar(&fs, "fs", false, "resize the file system, too: ext2, ext3, ext4, XFS or btrfs")
+	return c
+}
+
+// newSize of a volume, from "10G" or "+10G".
+func newSize(ctx context.Context, v *volumes, volume, text string) (int64, error) {
+	text, more := strings.CutPrefix(text, "+")
+	n, err := parseSize(text)
+	if err != nil || !more {
+		return n, err
+	}
+	m, err := call(ctx, v.client, v.volumes.Show, &v1.ShowVolumeRequest{Volume: volume})
+	return n + m.GetVolume().GetSize(), err
+}
+
+// resizeWithFileSystem has no time limit: checking and shrinking take as long as the files need.
+func resizeWithFileSystem(
+	ctx context.Context, v *volumes, volume string, bytes int64,
+) (*v1.ResizeFileSystemResponse, error) {
+	r, err := v.fileSystems.Resize(ctx, connect.NewRequest(&v1.ResizeFileSystemRequest{Volume: volume, Size: bytes}))
+	if err != nil {
+		return nil, v.failed(err)
+	}
+	return r.Msg, nil
+}
+
+func (a *app) resizeBoth(ctx context.Context, v *volumes, volume string, bytes int64) error {
+	const reportEvery = 10 * time.Second
+	var m *v1.ResizeFileSystemResponse
+	ended := make(chan error)
+	go func() {
+		var err error
+		m, err = resizeWithFileSystem(ctx, v, volume, bytes)
+		ended <- err
+	}()
+	for waited := reportEvery; ; waited += reportEvery {
+		select {
+		case <-time.After(reportEvery):
+			fmt.Fprintf(a.Err, "still resizing the file system of %s (%v)\n", volume, waited)
+		case err := <-ended:
+			if err != nil {
+				return err
+			}
+			return a.show("resized/1", m, func(w io.Writer) { writeResized(w, m.GetVolume(), m.GetFileSystem()) })
+		}
+	}
+}
+
+func writeResized(w io.Writer, v *v1.VolumeInfo, fs *v1.FileSystemInfo) {
+	pairs(w, [2]string{"Volume", v.GetGroup() + "/" + v.GetName()}, [2]string{"Size", size(v.GetSize())},
+		[2]string{"File system", fs.GetType() + ", " + size(fs.GetSize())},
+		[2]string{"Mounted on", fs.GetMountPoint()}, [2]string{"Node", fs.GetNode()})
+}
