@@ -246,7 +246,8 @@ func (t *transfer) failed(e unix.Errno) {
 	const most = 1000
 	d, r := t.disk, t.r
 	switch {
-	case (e == unix.EAGAIN || e == unix.EINTR) && t.tries < most:
+	case (e == unix.EAGAIN || e == unix.EINTR || e == unix.ECANCELED) && t.tries < most:
+		// io_uring cancels a call before it begins when a signal keeps the kernel from starting a thread for it.
 		t.tries++
 		t.begin(t.kind)
 	case t.kind == opAllocate && (e == unix.EOPNOTSUPP || e == unix.ENOSYS || e == unix.ENODEV):

@@ -137,3 +137,41 @@ type asking struct {
 }
 
 func (a *asking) Completed(*block.Request) { a.done <- a.Err }
+
+// TestCancelledCallIsRepeated: the kernel cancels calls that wait for a thread when it can't start one.
+func TestCancelledCallIsRepeated(t *testing.T) {
+	path, _, hang := frozen(t)
+	l := start(t, Options{})
+	d := open(t, l, path, DiskOptions{})
+	t.Cleanup(func() { hang(false) }) // before it is closed
+	hang(true)
+	const writes = 64 // more than the kernel has threads for one file
+	answers := make(chan error, writes)
+	for _, step := range []func(){
+		func() {
+			for i := range int64(writes) {
+				r := &asking{done: answers}
+				r.Request = block.Request{Op: block.Zero, Offset: i * block.Align, Length: block.Align, Owner: r}
+				d.Submit(&r.Request)
+			}
+		},
+		func() {
+			l.machine.each(func(o *op) {
+				if o.ofDisk {
+					l.machine.cancel(o)
+				}
+			})
+		},
+		func() {}, // by the next turn the kernel has seen that
+	} {
+		if err := l.Call(step); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hang(false)
+	for range writes {
+		if err := <-answers; err != nil {
+			t.Fatal(err)
+		}
+	}
+}
