@@ -122,6 +122,9 @@ func (r *paceRead) Completed(*block.Request) {
 	if m.gone(p, r.Err); r.Err == nil {
 		took := m.core.Loop.Now() - m.probed
 		smooth(&p.pace.read, took)
+		if p.pace.slow { // probes are rare: at the usual weight, one stall would count for over a minute
+			smooth(&p.pace.read, took)
+		}
 		p.latency += (int64(took) - p.latency) / 8
 		m.judge(p, took)
 		if p.pace.slow || p.active() && m.behind(p, 2) {
