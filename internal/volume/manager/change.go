@@ -45,7 +45,7 @@ func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
 	if len(c.tables)+len(c.gone) > 0 && KindOf(unaligned) == Unavailable {
 		return unaligned
 	}
-	if g.behind != nil && c.allocates() {
+	if g.behind != nil && layout.Allocates(c.old, c.next) {
 		return g.behind
 	}
 	if slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return diskByID(c.old, d.Id) == nil }) {
@@ -94,12 +94,6 @@ type draft struct {
 	// tables that are new or others, and volumes that are no longer served.
 	tables []*tablepb.Table
 	gone   [][]byte
-}
-
-// allocates: the change leaves some disk with less free space than it has.
-func (c *draft) allocates() bool {
-	before, after := layout.Free(c.old), layout.Free(c.next)
-	return slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return after[d.Name] < before[d.Name] })
 }
 
 // draft a change; nil: it changes nothing, or is refused.
