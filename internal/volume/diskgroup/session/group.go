@@ -133,7 +133,10 @@ func (g *Group) openDevice(path string, disk ondisk.ID) (Medium, error) {
 func (g *Group) closeDevice(path string) {
 	if m := g.open[path]; m != nil {
 		delete(g.open, path)
-		m.Close()
+		// The last close of a block device waits for the device.
+		o, closed := g.set.o, false
+		o.Go(func() { m.Close(); closed = true })
+		o.Within(context.Background(), o.Timeout, func() bool { return closed })
 	}
 }
 
