@@ -39,8 +39,9 @@ func (g *group) align(ctx context.Context) error {
 			return err
 		}
 	}
+	g.starting = true
 	faults = append(faults, g.serve(ctx, state), g.present(ctx))
-	g.aligned = life
+	g.starting, g.aligned = false, life
 	return errors.Join(faults...)
 }
 

@@ -43,6 +43,8 @@ type cluster struct {
 	// orphans are groups that are used and have no master, since then. This node is importing those in claiming.
 	orphans  map[ondisk.ID]time.Duration
 	claiming map[ondisk.ID]bool
+	// detaching counts, by volume, the commands that have removed it here and are informing its master.
+	detaching map[string]int
 }
 
 // View reports a view of the cluster. first: it is the first of a connection to clusterd.

@@ -136,21 +136,28 @@ func (c *cluster) tellMaster(
 
 func (s volumeService) detachHere(ctx context.Context, q *v1.DetachVolumeRequest) error {
 	c := s.cluster
-	defer s.Lock(&c.following)() // the volume would come back before the master knows
 	g, v, err := c.findShared(ctx, q.Volume)
 	if err != nil {
 		return err
 	}
+	unlock := s.Lock(&c.following)
 	id := [][]byte{hereID(v.Id)}
 	if q.Force {
 		err = s.iod.revoke(ctx, id)
 	} else if err = s.iod.remove(ctx, id, false); err == nil {
 		err = s.iod.closeDisks(ctx, id)
 	}
+	unlock()                           // the master may be dead, and other volumes must follow its successor
 	if err != nil || c.view.Stopping { // the master dismisses a node that has left
 		return err
 	}
-	return c.tellMaster(ctx, g, v, &v1.VolumeUser{}, true)
+	c.detaching[string(v.Id)]++
+	err = c.tellMaster(ctx, g, v, &v1.VolumeUser{}, true)
+	defer s.Lock(&c.following)() // a round that has read the older record ends first
+	if c.detaching[string(v.Id)]--; c.detaching[string(v.Id)] == 0 {
+		delete(c.detaching, string(v.Id))
+	}
+	return err
 }
 
 // findShared volume by "GROUP/VOLUME", or by its name where only one shared group has it.

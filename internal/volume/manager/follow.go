@@ -64,6 +64,7 @@ func (c *cluster) follow(ctx context.Context) error {
 		for _, v := range g.Config.Volumes {
 			id := hereID(v.Id)
 			switch {
+			case c.detaching[string(v.Id)] > 0: // the record still names this node
 			case !stopping && volumeState(state, id).GetTable().GetGeneration() > g.Config.Generation:
 				wanted[string(id)] = true // V6
 			case !stopping && userOf(v, c.Node()) != nil:

@@ -39,6 +39,8 @@ type group struct {
 	spoilers []*iodpb.PlexFailed
 	// aligned is the life of iod that has last got all that it could take.
 	aligned uint64
+	// starting: iod is getting tables, and then block devices for them.
+	starting bool
 	// misaligned and stirred count reasons to align iod, and to look at the disks.
 	misaligned, stirred uint64
 

@@ -26,7 +26,8 @@ type sight struct {
 	waiting []*iodpb.Event
 }
 
-// look at iod, to show the volumes of some groups. One that has just started first gets their tables: V8.
+// look at iod, to show the volumes of some groups. One that has just started first gets their tables: V8. A volume
+// that is starting first gets its block device, since agents mount it as soon as it is shown as served.
 func (m *Manager) look(ctx context.Context, groups ...*group) (s sight) {
 	behind := func(g *group) bool { return g.aligned != m.iod.life && g.life.Err() == nil }
 	caughtUp := func() bool { return m.iod.up && !slices.ContainsFunc(groups, behind) }
@@ -39,7 +40,8 @@ func (m *Manager) look(ctx context.Context, groups ...*group) (s sight) {
 		if s.waiting, err = m.iod.waiting(ctx); err == nil {
 			s.state, err = m.iod.state(ctx)
 		}
-		if err == nil && life == m.iod.life || m.Now() >= limit || !m.Sleep(ctx, retryFirst) {
+		early := slices.ContainsFunc(groups, func(g *group) bool { return g.starting && g.lacksDevice(s.state) })
+		if err == nil && life == m.iod.life && !early || m.Now() >= limit || !m.Sleep(ctx, retryFirst) {
 			return s
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-ha/holdfast/internal/fiber"
@@ -69,6 +70,13 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 		}
 	}
 	return errors.Join(faults...)
+}
+
+// lacksDevice: iod serves a volume that should have a block device, and has none.
+func (g *group) lacksDevice(state *iodpb.StateResponse) bool {
+	return slices.ContainsFunc(g.Config().Volumes, func(v *recordpb.Volume) bool {
+		return v.Attached && volumeState(state, v.Id) != nil && presented(state, v.Id, g.m.linkOf(g.Config(), v)) == nil
+	})
 }
 
 // socketOf a volume: by its names, or where these are too long for a socket's path by its identity.

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// tendFirst is the pause after news about disks. It doubles up to lookEvery, and up to tendUrgent while a volume
-	// has no copy to serve.
+	// tendFirst is the pause after news about disks. It doubles up to lookEvery. While a volume has no copy to serve,
+	// it grows slowly and only up to tendUrgent: a node shares its disks some seconds after it has joined.
 	tendFirst  = 250 * time.Millisecond
 	tendUrgent = 2 * time.Second
 	// retryMapsEvery is how often a copy that serves without its map tries to write it again.
@@ -26,15 +26,15 @@ func (g *group) keepTending() {
 		if err := g.tend(g.life); g.life.Err() == nil {
 			_ = g.m.report(err, "work on a disk group waits", "group", g.Config().Name)
 		}
-		c, most := g.Config(), lookEvery
+		c, longer := g.Config(), min(2*pause, lookEvery)
 		if slices.ContainsFunc(c.Volumes, func(v *recordpb.Volume) bool { return g.onlyOn(c, v) != "" }) {
-			most = tendUrgent
+			longer = min(pause+pause/8, tendUrgent)
 		}
 		g.m.Sleep(g.life, retryFirst) // a round may stir itself
 		if g.m.Within(g.life, pause, func() bool { return g.stirred != seen }) {
 			pause = tendFirst
 		} else {
-			pause = min(2*pause, most)
+			pause = longer
 		}
 	}
 }

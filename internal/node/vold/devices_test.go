@@ -1,0 +1,61 @@
+//go:build linux
+
+package vold
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// TestServedMeansAttached: a service group mounts a volume as soon as vold reports it as served.
+func TestServedMeansAttached(t *testing.T) {
+	h := newHost(t)
+	paths := h.files("a", "b", "c")
+	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: paths})
+	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "web", Size: 300 << 20})
+	device := do(h, h.volumes.Attach, &v1.AttachVolumeRequest{Volume: "web"}).Device
+	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "data"})
+	h.move(paths[0], paths[0]+".away")
+	do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: "data"})
+	h.becomes("web", v1.VolumeState_VOLUME_STATE_FAILED)
+	h.move(paths[0]+".away", paths[0])
+	h.becomes("web", v1.VolumeState_VOLUME_STATE_HEALTHY)
+	if _, err := os.Stat(device); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestDetachWaitsAlone: while one volume's master does not answer, the node attaches volumes of other groups.
+func TestDetachWaitsAlone(t *testing.T) {
+	_, all := nodes(t, "n1", "n2")
+	n1, n2 := all["n1"], all["n2"]
+	for name, h := range all {
+		disks := []string{filepath.Join(h.dir, "disk")}
+		do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: name, Shared: true, Disks: disks})
+		do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: name, Name: "v", Size: 4 << 20})
+	}
+	device := do(n1, n1.volumes.Attach, &v1.AttachVolumeRequest{Volume: "n2/v", Here: true}).Device
+	n2.stopVold()
+	silent, err := net.Listen("tcp", addressOf("n2")+":7948")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := n1.volumes.Detach(t.Context(), connect.NewRequest(&v1.DetachVolumeRequest{Volume: "n2/v", Here: true}))
+		ended <- err
+	}()
+	gone := func() bool { _, err := os.Lstat(device); return err != nil }
+	n1.until("the device has gone", gone)
+	do(n1, n1.volumes.Attach, &v1.AttachVolumeRequest{Volume: "n1/v", Here: true})
+	if len(ended) > 0 || !gone() {
+		t.Error("the other volume has waited for the detach, or has undone it")
+	}
+}
