@@ -184,21 +184,14 @@ func TestVolumeKills(t *testing.T) {
 // TestVolumeLittleMemory is R 14.11: iod and who writes to its volume share 48 MiB, far less than is written. Writing out the cache needs
 // iod, and iod must not need memory for it.
 func TestVolumeLittleMemory(t *testing.T) {
-	group := limited(t, "iod", 48<<20)
-	// Without PR_SET_IO_FLUSHER any page fault of iod can wait for the writer's pages, and iod warns of that. Then each
-	// gets 48 MiB of its own, which only shows that iod fits.
-	writers := group
-	if _, err := unix.PrctlRetInt(unix.PR_GET_IO_FLUSHER, 0, 0, 0, 0); err != nil {
-		t.Logf("iod and the writer share no memory: PR_GET_IO_FLUSHER: %v", err)
-		writers = limited(t, "writer", 48<<20)
-	}
-	confined := func(group string, command ...string) *exec.Cmd {
+	group := limited(t, 48<<20)
+	confined := func(command ...string) *exec.Cmd {
 		return exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, group}, command...)...)
 	}
 	var iod *exec.Cmd
 	v := testVolume(t, func(d *volumeDemo) error {
 		// The keeper finds it, and starts no other.
-		iod = confined(group, d.self, "iod", "--run-dir", d.path("run"))
+		iod = confined(d.self, "iod", "--run-dir", d.path("run"))
 		iod.Stderr = t.Output()
 		if err := iod.Start(); err != nil {
 			return err
@@ -214,7 +207,7 @@ func TestVolumeLittleMemory(t *testing.T) {
 		}
 	})
 	const text = "head -c 150M /dev/zero | tr '\\0' x"
-	writer := confined(writers, "sh", "-c", text+" > "+v.mount+"/file && sync -f "+v.mount+" && "+text+" | cmp - "+v.mount+"/file")
+	writer := confined("sh", "-c", text+" > "+v.mount+"/file && sync -f "+v.mount+" && "+text+" | cmp - "+v.mount+"/file")
 	writer.Stdout, writer.Stderr = t.Output(), t.Output()
 	v.must(writer.Start())
 	ended := make(chan error, 1)
@@ -239,15 +232,15 @@ func TestVolumeLittleMemory(t *testing.T) {
 }
 
 // limited is a control group with little memory, which goes with the test.
-func limited(t *testing.T, name string, bytes int) string {
+func limited(t *testing.T, bytes int) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("control groups need root")
 	}
-	dir, file := filepath.Join("/sys/fs/cgroup/memory", testName(t)+name), "memory.limit_in_bytes"
+	dir, file := filepath.Join("/sys/fs/cgroup/memory", testName(t)), "memory.limit_in_bytes"
 	if _, err := os.Stat("/sys/fs/cgroup/memory/" + file); err != nil {
 		_, root := supervise.CgroupMount()
-		dir, file = filepath.Join(root, testName(t)+name), "memory.max"
+		dir, file = filepath.Join(root, testName(t)), "memory.max"
 		if err := os.WriteFile(filepath.Join(root, "cgroup.subtree_control"), []byte("+memory"), 0); err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 )
 
 const (
@@ -27,7 +28,7 @@ func takePrivileges() (conditions []*guardpb.Condition) {
 	if err := realtime(); err != nil {
 		conditions = append(conditions, warning("no-realtime", "heartbeats run without real-time priority: %v; a busy node may look dead", err))
 	}
-	if err := lockMemory(); err != nil {
+	if err := supervise.LockMemory(); err != nil {
 		conditions = append(conditions, warning("memory-not-locked", "guard's memory is not locked: %v; a node that swaps may look dead", err))
 	}
 	// Not worth a condition: guard is small, the kernel rarely picks it.
@@ -68,19 +69,4 @@ func setScheduler(tid, policy, priority int) error {
 		return e
 	}
 	return nil
-}
-
-// lockMemory locks pages as they are touched. Go reserves much more than it uses,
-// so locking without ONFAULT would cost hundreds of MiB, and with a limit on locked
-// memory the next reservation would fail and end the process.
-func lockMemory() error {
-	const mclOnFault = 4
-	unlimited := unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}
-	if err := unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unlimited); err != nil {
-		var have unix.Rlimit
-		if unix.Getrlimit(unix.RLIMIT_MEMLOCK, &have) != nil || have.Cur != unix.RLIM_INFINITY {
-			return fmt.Errorf("locked memory is limited to %d KiB", have.Cur>>10)
-		}
-	}
-	return unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | mclOnFault)
 }

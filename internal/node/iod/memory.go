@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 
@@ -27,7 +28,19 @@ type budget struct {
 // budgetOf a machine, or a control group, with so much memory.
 func budgetOf(available int) budget {
 	some := min(max(available/8, 4<<20), 64<<20)
-	return budget{heap: max(some, 16<<20), sums: some / 3, requests: some, clients: some}
+	data := min(some, 32<<20)
+	return budget{heap: max(some, 16<<20), sums: some / 3, requests: data, clients: data}
+}
+
+// touchHeap gets the pages through which garbage passes between two collections, and starts the collector's threads.
+// Later, an answer to vold could need a fresh page just when the kernel waits for this process to free some.
+func touchHeap() {
+	spare := make([]byte, 6<<20)
+	for i := 0; i < len(spare); i += os.Getpagesize() {
+		spare[i] = 1
+	}
+	runtime.KeepAlive(spare)
+	runtime.GC()
 }
 
 // available to this process: the machine's memory, or what its control groups may have.

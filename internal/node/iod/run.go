@@ -62,9 +62,10 @@ func Run(ctx context.Context, o Options) error {
 	if o.Loop.Memory == 0 {
 		o.Loop.Memory = memory.requests
 	}
-	if err := lockMemory(); err != nil {
+	if err := supervise.LockMemory(); err != nil {
 		o.Log.Warn("this process can be swapped out: a volume that is mounted here can hang when memory is short", "error", err)
 	}
+	touchHeap()
 	loop, err := ring.Start(o.Loop)
 	if err != nil {
 		return fmt.Errorf("iod: %w", err)
@@ -87,7 +88,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	defer keeping.Close()
 	devices, err := attach.New(attach.Options{
-		RunDir: o.RunDir, Loop: loop, Keeper: keeping, Memory: memory.requests / 4, Log: o.Log,
+		RunDir: o.RunDir, Loop: loop, Keeper: keeping, Memory: memory.requests / 2, Log: o.Log,
 	})
 	if err != nil {
 		loop.Close()
@@ -179,16 +180,6 @@ func predecessor() (lock *os.File, err error) {
 	_ = ended.Close()
 	lock = os.NewFile(5, "lock")
 	return lock, supervise.Inherit(lock)
-}
-
-// lockMemory as it is touched: Go reserves much more than it uses.
-func lockMemory() error {
-	const onFault = 4
-	unlimited := unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}
-	if err := unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unlimited); err != nil {
-		return err
-	}
-	return unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | onFault)
 }
 
 // listen on the socket: I6.
