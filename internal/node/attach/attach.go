@@ -65,6 +65,8 @@ type Options struct {
 	Driver keeperpb.Driver
 	// Memory that the requests of all FUSE devices share, in bytes. It is at least what one device needs.
 	Memory int
+	// Dirty is the most bytes that may wait in the page cache for each loop device. 0: no limit of its own.
+	Dirty int
 	// Helper is the command line of [Helper]. Empty: this program's own.
 	Helper []string
 	Log    *slog.Logger
@@ -320,7 +322,8 @@ func (d *Device) configureLoop(ctx context.Context, device block.Device) (err er
 	if d.kept.ReadOnly || device.Info().ReadOnly {
 		mode = "ro"
 	}
-	d.kept.Device, err = d.manager.help(ctx, d.mounted.Root, "add", d.kept.File, fmt.Sprint(device.Info().BlockSize), mode)
+	d.kept.Device, err = d.manager.help(ctx, d.mounted.Root, "add", d.kept.File, fmt.Sprint(device.Info().BlockSize),
+		mode, fmt.Sprint(d.manager.o.Dirty))
 	return err
 }
 

@@ -37,7 +37,7 @@ const rootFD = 3
 // Helper does, in a process of its own, what can wait for the volume's server
 // (rule A1). It writes the device's path to out, and returns its exit status.
 //
-//	add FILE BLOCKSIZE ro|rw           a loop device on the file, unless there is one
+//	add FILE BLOCKSIZE ro|rw [DIRTY]   a loop device on the file, unless there is one
 //	resize DEVICE FILE                 after the volume has grown
 //	remove DEVICE FILE check|force     the loop device, if it is still there
 //	resize-nbd DEVICE BACKEND SIZE
@@ -76,7 +76,8 @@ func help(args []string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return add(name, blockdev.LoopOptions{BlockSize: size, ReadOnly: arg(3) == "ro"})
+		dirty, _ := strconv.Atoi(arg(4)) // an older iod gives none
+		return add(name, blockdev.LoopOptions{BlockSize: size, ReadOnly: arg(3) == "ro", Dirty: dirty})
 	case "resize":
 		// Older kernels take the size that they last heard of.
 		if f, err := fuse.OpenFile(rootFD, state(l.Backing), unix.O_RDONLY); err == nil {

@@ -23,13 +23,20 @@ type budget struct {
 	requests int
 	// clients by NBD can have so much data on its way together.
 	clients int
+	// dirty pages of a block device; 0: no limit. The kernel's own limit ignores control groups of version 1. One that
+	// fills with dirty pages makes all its processes wait until these are written, iod too.
+	dirty int
 }
 
 // budgetOf a machine, or a control group, with so much memory.
 func budgetOf(available int) budget {
 	some := min(max(available/8, 4<<20), 64<<20)
 	data := min(some, 32<<20)
-	return budget{heap: max(some, 16<<20), sums: some / 3, requests: data, clients: data}
+	b := budget{heap: max(some, 16<<20), sums: some / 3, requests: data, clients: data}
+	if available < installed() {
+		b.dirty = available / 16
+	}
+	return b
 }
 
 // touchHeap gets the pages through which garbage passes between two collections, and starts the collector's threads.
@@ -43,13 +50,18 @@ func touchHeap() {
 	runtime.GC()
 }
 
+// installed memory of the machine.
+func installed() int {
+	var info unix.Sysinfo_t
+	if unix.Sysinfo(&info) != nil {
+		return math.MaxInt
+	}
+	return int(min(uint64(info.Totalram)*uint64(info.Unit), math.MaxInt))
+}
+
 // available to this process: the machine's memory, or what its control groups may have.
 func available() int {
-	var info unix.Sysinfo_t
-	most := uint64(math.MaxInt)
-	if unix.Sysinfo(&info) == nil {
-		most = uint64(info.Totalram) * uint64(info.Unit)
-	}
+	most := uint64(installed())
 	groups, _ := os.ReadFile("/proc/self/cgroup")
 	for line := range strings.Lines(string(groups)) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -74,5 +86,5 @@ func available() int {
 			}
 		}
 	}
-	return int(min(most, math.MaxInt))
+	return int(most)
 }

@@ -88,7 +88,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	defer keeping.Close()
 	devices, err := attach.New(attach.Options{
-		RunDir: o.RunDir, Loop: loop, Keeper: keeping, Memory: memory.requests / 2, Log: o.Log,
+		RunDir: o.RunDir, Loop: loop, Keeper: keeping, Memory: memory.requests / 2, Dirty: memory.dirty, Log: o.Log,
 	})
 	if err != nil {
 		loop.Close()

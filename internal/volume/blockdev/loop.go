@@ -24,6 +24,8 @@ type LoopOptions struct {
 	// BlockSize is the smallest unit of I/O, 512 or 4096 bytes.
 	BlockSize int
 	ReadOnly  bool
+	// Dirty is the most bytes that may wait in the page cache for this device. 0: the machine's own limit.
+	Dirty int
 }
 
 // AddLoop makes a loop device of a file, with direct I/O, and returns its path. The device keeps the file open.
@@ -61,6 +63,7 @@ func AddLoop(file *os.File, options LoopOptions) (device string, err error) {
 		device.Close()
 		switch {
 		case err == nil:
+			limitDirty(path, options.Dirty)
 			return path, nil
 		case errors.Is(err, unix.EBUSY): // somebody else was faster
 		default:
@@ -81,6 +84,24 @@ func passFlushes(device string) error {
 		return fmt.Errorf("%s would not pass flushes on: %w", device, err)
 	}
 	return nil
+}
+
+// limitDirty slows writers down at so many bytes; 0 lifts the limit, which the kernel remembers for the device's
+// number. Linux before 6.2 has no such limit.
+func limitDirty(device string, bytes int) {
+	set := func(name string, value int) {
+		_ = os.WriteFile(filepath.Join("/sys/block", filepath.Base(device), "bdi", name), fmt.Append(nil, value), 0)
+	}
+	set("strict_limit", min(bytes, 1))
+	if set("max_ratio", 100); bytes > 0 {
+		set("max_bytes", bytes)
+	}
+}
+
+// IsVolume says whether [AddLoop] has made a device. It never waits.
+func IsVolume(device string) bool {
+	limit, err := os.ReadFile(filepath.Join("/sys/block", filepath.Base(device), "loop/sizelimit"))
+	return err == nil && strings.TrimSpace(string(limit)) == strconv.Itoa(mark)
 }
 
 // openLoop waits for the node of a device that the kernel has just made, and makes it where nobody else does.
@@ -114,11 +135,10 @@ func Loops() ([]Loop, error) {
 	var all []Loop
 	for _, path := range paths {
 		backing, err := os.ReadFile(path)
-		limit, lerr := os.ReadFile(filepath.Join(filepath.Dir(path), "sizelimit"))
-		if err != nil || lerr != nil || strings.TrimSpace(string(limit)) != strconv.Itoa(mark) {
+		device := "/dev/" + strings.Split(path, "/")[3]
+		if err != nil || !IsVolume(device) {
 			continue // somebody else's, or given back meanwhile
 		}
-		device := "/dev/" + strings.Split(path, "/")[3]
 		all = append(all, Loop{Device: device, Backing: strings.TrimSuffix(strings.TrimSuffix(string(backing), "\n"), " (deleted)")})
 	}
 	slices.SortFunc(all, func(a, b Loop) int {
@@ -207,11 +227,13 @@ func (l Loop) remove(force bool) error {
 		return fmt.Errorf("%s: give back: %w", l.Device, err)
 	}
 	if force {
+		limitDirty(l.Device, 0)
 		return nil
 	}
 	// With other openers the kernel has only marked the device, to go with the last of them. Take that back.
 	info, err := unix.IoctlLoopGetStatus64(fd)
 	if err != nil {
+		limitDirty(l.Device, 0)
 		return nil
 	}
 	info.Flags &^= unix.LO_FLAGS_AUTOCLEAR
