@@ -16,7 +16,6 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/fiber"
-	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
@@ -186,8 +185,7 @@ func countUsers(volumes []*v1.VolumeInfo) {
 
 // presents says whether a block device is a volume of this machine, or of another host on its kernel.
 func (v *vold) presents(device string) bool {
-	backing, err := os.ReadFile(filepath.Join("/sys/class/block", filepath.Base(device), "loop/backing_file"))
-	if err == nil && strings.HasPrefix(string(backing), filepath.Join(v.RunDir, attach.Directory)) {
+	if blockdev.IsVolume(device) {
 		return true
 	}
 	links, _ := filepath.Glob(v.Devices + "/*/*") // the pattern is a good one
