@@ -190,6 +190,8 @@ func uses(t *tablepb.Target, disk target.ID) bool {
 		return any(kind.Concat.GetParts())
 	case *tablepb.Target_Stripe:
 		return any(kind.Stripe.GetColumns())
+	case *tablepb.Target_Relayout:
+		return uses(kind.Relayout.GetFrom(), disk) || uses(kind.Relayout.GetTo(), disk)
 	case *tablepb.Target_Mirror:
 		for _, p := range kind.Mirror.GetPlexes() {
 			if any([]*tablepb.Target{p.GetData(), p.GetSums(), p.GetMap()}) {

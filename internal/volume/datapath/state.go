@@ -48,6 +48,12 @@ func (v *Volume) state() *iodpb.VolumeState {
 	if s.Held > 0 {
 		p.Held = max(1, s.Held.Milliseconds())
 	}
+	if r := s.Relayout; r != nil {
+		p.Relayout = &iodpb.RelayoutState{Copied: r.Copied, Rate: r.Rate, Ready: r.Ready}
+		if r.Err != nil {
+			p.Relayout.Error = r.Err.Error()
+		}
+	}
 	for _, m := range s.Mirrors {
 		mirror := &iodpb.MirrorState{
 			Id: m.ID[:], Dirty: m.Dirty, Regions: m.Regions, Healed: m.Healed, Lost: m.Lost, Recovering: m.Recovering,
@@ -109,6 +115,8 @@ func EventOf(volume target.ID, e target.Event) *iodpb.Event {
 		}
 	case target.PlexReady:
 		p.Kind = &iodpb.Event_PlexReady{PlexReady: &iodpb.PlexReady{Mirror: e.Mirror[:], Plex: e.Plex}}
+	case target.RelayoutReady:
+		p.Kind = &iodpb.Event_RelayoutReady{RelayoutReady: &iodpb.RelayoutReady{}}
 	case target.Healed:
 		p.Kind = &iodpb.Event_Healed{
 			Healed: &iodpb.Healed{Mirror: e.Mirror[:], Plex: e.Plex, Offset: e.Offset, Length: e.Length},

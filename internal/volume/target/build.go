@@ -12,13 +12,14 @@ import (
 
 // A plan is a table made into devices, not yet in force.
 type plan struct {
-	id      ID
-	table   *tablepb.Table
-	root    block.Device
-	info    block.Info
-	mirrors []*mirrorPlan
-	disks   disks // of what is in no mirror
-	lapsed  bool  // a disk of what nobody stands in for is back, as another device
+	id       ID
+	table    *tablepb.Table
+	root     block.Device
+	info     block.Info
+	mirrors  []*mirrorPlan
+	relayout *relayoutPlan
+	disks    disks // of what is in no mirror
+	lapsed   bool  // a disk of what nobody stands in for is back, as another device
 }
 
 // disks that something uses. If a disk was away and has been opened anew, it may have forgotten what it had acknowledged. A plex that others
@@ -63,6 +64,9 @@ func (v *Volume) build(t *tablepb.Table) (*plan, error) {
 	if p.root, err = b.target(t.GetRoot(), 0); err != nil {
 		return nil, err
 	}
+	if err := v.relayout.mayEnd(p); err != nil {
+		return nil, err
+	}
 	p.info = p.root.Info()
 	p.info.BlockSize = int(b.blockSize)
 	p.info.ReadOnly = p.info.ReadOnly || t.GetReadOnly()
@@ -97,6 +101,8 @@ func (b *builder) target(t *tablepb.Target, depth int) (block.Device, error) {
 		return b.stripe(kind.Stripe, info, depth)
 	case *tablepb.Target_Mirror:
 		return b.mirror(kind.Mirror, info, depth)
+	case *tablepb.Target_Relayout:
+		return b.relayout(kind.Relayout, info, depth)
 	case *tablepb.Target_Zero:
 		info.ReadOnly = true
 		return &zero{core: &b.volume.core, info: info}, nil
@@ -187,7 +193,7 @@ func (b *builder) stripe(s *tablepb.Stripe, info block.Info, depth int) (block.D
 		return nil, fmt.Errorf("a stripe unit of %d bytes is no power of two of at least one block", unit)
 	}
 	for _, column := range columns {
-		if size := column.Info().Size; size%unit != 0 || size*int64(len(columns)) != info.Size {
+		if size := column.Info().Size; size%unit != 0 || size*int64(len(columns)) != info.Size+max(s.GetSlack(), 0) {
 			return nil, fmt.Errorf("a column of %d bytes is not one of %d that make %d bytes in units of %d", size, len(columns), info.Size, unit)
 		}
 	}
@@ -211,6 +217,13 @@ func diskAt(t *tablepb.Target, offset int64) (id ID, ok bool) {
 		columns, unit := kind.Stripe.GetColumns(), int64(kind.Stripe.GetUnit())
 		column, at := deal(offset, len(columns), bits.TrailingZeros64(uint64(unit)))
 		return diskAt(columns[column], at)
+	case *tablepb.Target_Relayout:
+		// In the window either tree may have failed.
+		if r := kind.Relayout; offset < min(r.GetBorder(), r.GetGoal()) {
+			return diskAt(r.GetTo(), offset)
+		} else if offset >= max(r.GetBorder(), r.GetGoal()) {
+			return diskAt(r.GetFrom(), offset)
+		}
 	}
 	return id, false
 }

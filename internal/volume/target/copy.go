@@ -33,10 +33,8 @@ type copier struct {
 	// news: the maps should know of regions that are alike now.
 	news bool
 
-	rests  bool          // there was nothing to copy
-	since  time.Duration // of the measurement of the rate
-	moved  int64
-	lately int64
+	rests bool // there was nothing to copy
+	meter
 }
 
 const (
@@ -527,10 +525,4 @@ func (c *copier) again(region int64) {
 }
 
 // rate in bytes per second, lately.
-func (c *copier) rate() int64 {
-	if now := c.m.core.Loop.Now(); now-c.since >= time.Second {
-		c.lately = int64(float64(c.moved) / (now - c.since).Seconds())
-		c.since, c.moved = now, 0
-	}
-	return c.lately
-}
+func (c *copier) rate() int64 { return c.meter.rate(c.m.core.Loop.Now()) }

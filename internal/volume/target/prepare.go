@@ -20,6 +20,8 @@ type mirrorPlan struct {
 	regions int64
 	plexes  []*plex
 	lapsed  bool // the only whole plex is on a disk that is back
+	// filled: a relayout writes so many bytes of a new mirror before anybody reads them.
+	filled int64
 	// before is what an abort goes back to.
 	before *mirrorPast
 }
@@ -513,6 +515,9 @@ func (p *mirrorPlan) truth(found []foundMap) *image {
 		case bits.OnesCount32(active) == 1:
 			// A volume that had no mirror until now, perhaps: what this plex has counts, whoever wrote it, and others lack it.
 		case bits.OnesCount32(active) == len(p.plexes): // a new mirror
+			for r := range p.filled >> p.mirror.shift {
+				all.clear(r)
+			}
 			recovery.or(all)
 			unwritten.or(all)
 		default:

@@ -15,11 +15,12 @@ type State struct {
 	Held     time.Duration
 	Counters block.Counters // since it was made
 	Mirrors  []MirrorState
+	Relayout *RelayoutState // nil: none
 }
 
 // State of the volume now.
 func (v *Volume) State() State {
-	s := State{ID: v.id, Table: v.table, Counters: v.counters}
+	s := State{ID: v.id, Table: v.table, Counters: v.counters, Relayout: v.relayout.state()}
 	if v.held {
 		s.Held = max(v.Loop.Now()-v.heldSince, 1)
 	}

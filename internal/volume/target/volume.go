@@ -59,10 +59,12 @@ type core struct {
 	// asks is told.
 	changes, flushed uint64
 	lapse            error
+	lapses           uint64 // how often a disk may have forgotten something
 }
 
 // lapsed: what was acknowledged and not flushed may be lost, and no user knows.
 func (c *core) lapsed(err error) {
+	c.lapses++
 	if c.changes > c.flushed {
 		c.lapse, c.flushed = err, c.changes
 	}
@@ -94,7 +96,8 @@ type Volume struct {
 	info  block.Info
 	disks disks
 	// mirrors of the table in force.
-	mirrors []*mirror
+	mirrors  []*mirror
+	relayout *relayout // nil: none
 
 	next      *plan // prepared, or being prepared
 	prepared  bool
@@ -339,9 +342,10 @@ func (v *Volume) hold() {
 
 // quiesce calls then when no disk has anything of this volume.
 func (v *Volume) quiesce(then func()) {
+	v.relayout.suspend()
 	for _, m := range v.mirrors {
 		i := slices.IndexFunc(v.next.mirrors, func(p *mirrorPlan) bool { return p.mirror == m })
-		if i < 0 || v.next.mirrors[i].size < m.size {
+		if i < 0 && m.inside > 0 || i >= 0 && v.next.mirrors[i].size < m.size {
 			m.leave() // what it has now has no place later
 		} else {
 			m.suspended = true
@@ -373,6 +377,7 @@ func (v *Volume) Resume(abort bool) {
 		if next.lapsed {
 			v.lapsed(errLapsed)
 		}
+		v.relayout = next.relayout.adopt()
 	}
 	v.resume()
 }
@@ -385,6 +390,7 @@ func (v *Volume) resume() {
 	for _, m := range v.mirrors {
 		m.resume()
 	}
+	v.relayout.resume()
 	v.admit()
 }
 
@@ -400,6 +406,7 @@ func (v *Volume) Refuse(err error) {
 	for _, m := range v.mirrors {
 		m.refuse(err)
 	}
+	v.relayout.refuse(err)
 	v.admit()
 }
 

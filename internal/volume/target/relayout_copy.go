@@ -1,0 +1,209 @@
+package target
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+// windowCopier copies a relayout's window to the tree that is not read there, and then flushes that tree.
+type windowCopier struct {
+	r     *relayout
+	jobs  [copyJobs]windowJob
+	busy  int
+	timer block.Timer
+	// notBefore is set by the rate, and after an error. usersSeen is when the last request of a user came.
+	notBefore, usersSeen time.Duration
+
+	next int64
+	// window counts windows, and setbacks also what is copied again: a flush proves nothing across either.
+	window, setbacks int
+	lapses           uint64 // of the volume, when the copy began
+	// complete: the trees are alike in the window, durably. proven: they have been, so a table may rely on it (L2).
+	complete, proven bool
+	// ordered: no write from before the relayout is left that a copy could overtake.
+	ordered bool
+	err     error
+
+	meter
+}
+
+const (
+	// usersLinger is how long a volume counts as in use after a request.
+	usersLinger = 20 * time.Millisecond
+	// lookAgain is the pause of a copier that waits for something which sends no news.
+	lookAgain = 10 * time.Millisecond
+)
+
+// windowJob copies one piece, or flushes. It has its range for itself meanwhile: L4.
+type windowJob struct {
+	block.Request
+	c                *windowCopier
+	busy             bool
+	window, setbacks int
+	from, to         int64
+	source           int
+}
+
+func (c *windowCopier) init(r *relayout) {
+	c.r, c.timer.Fire, c.since = r, c.start, r.volume.Loop.Now()
+}
+
+// begin a new window.
+func (c *windowCopier) begin() {
+	if c.err != nil {
+		c.notBefore = 0
+	}
+	c.window++
+	c.next, _ = c.r.window()
+	c.lapses, c.complete, c.proven, c.err = c.r.volume.lapses, false, false, nil
+}
+
+// again: a range may differ between the trees. The copy goes back there after a pause.
+func (c *windowCopier) again(from, to int64, why error) {
+	if first, end := c.r.window(); from < end && first < to {
+		c.setbacks++
+		c.next, c.complete, c.err = min(c.next, max(from, first)), false, why
+		c.notBefore = c.r.volume.Loop.Now() + copyRetry
+		c.kick()
+	}
+}
+
+func (c *windowCopier) kick() {
+	c.r.volume.Loop.Set(&c.timer, max(c.notBefore, c.r.volume.Loop.Now()))
+}
+
+func (c *windowCopier) start() {
+	r, v := c.r, c.r.volume
+	now := v.Loop.Now()
+	if v.held || v.refusal != nil || r.finished() || r.conf.CopyPaused || c.complete {
+		return
+	}
+	if c.ordered = c.ordered || !slices.ContainsFunc(v.mirrors, (*mirror).writesInPieces); !c.ordered {
+		v.Loop.Set(&c.timer, now+lookAgain)
+		return
+	}
+	most := copyJobs
+	if r.inside > c.busy || now-c.usersSeen < usersLinger {
+		most = 1 // users first
+	}
+	for _, end := r.window(); c.busy < most; {
+		switch {
+		case now < c.notBefore:
+			c.kick()
+			return
+		case c.next < end:
+			from, to := c.next, min(c.next+copyPiece, end)
+			if c.next = to; r.conf.CopyRate > 0 {
+				c.notBefore = now + time.Duration(to-from)*time.Second/time.Duration(r.conf.CopyRate)
+			}
+			c.launch(block.Read, from, to)
+		case c.busy == 0:
+			// It takes turns with users' flushes: one of those could get the error for what was copied.
+			c.launch(block.Flush, r.info.Size, math.MaxInt64)
+		default:
+			return
+		}
+	}
+}
+
+// writesInPieces: some write has not locked all of its range yet. A read waits for all others that it overlaps (M2).
+func (m *mirror) writesInPieces() bool {
+	return slices.ContainsFunc(m.lock.entries, func(e lockEntry) bool {
+		w, ok := e.holder.(*write)
+		return ok && w.to < w.user.End()
+	})
+}
+
+func (c *windowCopier) launch(op block.Op, from, to int64) {
+	r := c.r
+	first, _ := r.window()
+	j := &c.jobs[slices.IndexFunc(c.jobs[:], func(j windowJob) bool { return !j.busy })]
+	*j = windowJob{c: c, busy: true, window: c.window, setbacks: c.setbacks, from: from, to: to}
+	j.Op, j.Owner, j.source = op, j, r.treeAt(first)
+	c.busy++
+	r.volume.serving++
+	if r.enter(); r.lock.acquire(from, to, j, false) {
+		j.resume()
+	}
+}
+
+func (j *windowJob) locked() { j.resume() }
+
+// resume implements [step].
+func (j *windowJob) resume() {
+	switch r := j.c.r; {
+	case j.window != j.c.window:
+		j.end(nil)
+	case !r.admits(j):
+	case j.Op == block.Flush:
+		r.send(1-j.source, &j.Request)
+	case j.Op == block.Read:
+		j.Offset, j.Length, j.Data = j.from, j.to-j.from, r.volume.Loop.Alloc(copyPiece)[:j.to-j.from]
+		r.send(j.source, &j.Request)
+	default:
+		j.Offset, j.Length = j.from, j.to-j.from
+		r.send(1-j.source, &j.Request)
+	}
+}
+
+// Completed implements [block.Owner].
+func (j *windowJob) Completed(*block.Request) {
+	v := j.c.r.volume
+	if j.Op == block.Flush && j.Err != nil {
+		v.lapsed(j.Err) // users have written there, too
+	}
+	if j.Op == block.Read && j.Err == nil {
+		j.Op = block.Write
+		j.resume()
+	} else {
+		j.end(j.Err)
+	}
+	v.release()
+}
+
+// abandon implements [step].
+func (j *windowJob) abandon(err error) { j.end(err) }
+
+func (j *windowJob) end(err error) {
+	c, r, v := j.c, j.c.r, j.c.r.volume
+	switch {
+	case j.window != c.window:
+	case j.Op == block.Flush:
+		c.flushed(j.setbacks, err)
+	case err != nil:
+		c.again(j.from, j.to, fmt.Errorf("%v of %d bytes at %d: %w", j.Op, j.to-j.from, j.from, err))
+	default:
+		c.moved += j.to - j.from
+	}
+	if j.Data != nil {
+		v.Loop.Free(j.Data[:copyPiece])
+	}
+	r.lock.release(j)
+	j.busy, j.Data = false, nil
+	c.busy--
+	c.kick()
+	r.leave(true)
+	v.serving--
+	v.part()
+}
+
+// flushed proves the window, unless something has gone wrong since its copy began: L3.
+func (c *windowCopier) flushed(setbacks int, err error) {
+	v := c.r.volume
+	if err == nil && c.lapses != v.lapses {
+		err = errForgotten
+	}
+	switch c.lapses = v.lapses; {
+	case err != nil:
+		c.again(0, c.r.info.Size, err)
+	case setbacks == c.setbacks:
+		c.complete, c.proven, c.err = true, true, nil
+		v.Event(RelayoutReady{})
+	}
+}
+
+func (c *windowCopier) rate() int64 { return c.meter.rate(c.r.volume.Loop.Now()) }

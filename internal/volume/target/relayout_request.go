@@ -1,0 +1,163 @@
+package target
+
+import (
+	"cmp"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+// relaid is a user's request in a relayout. It goes piece by piece, each by the table that is in force then.
+type relaid struct {
+	r        *relayout
+	user     *block.Request
+	twoSided bool
+
+	from, to int64 // the piece
+	tree     int   // that the piece is read from
+	stage    relaidStage
+	legs     [2]block.Request
+	left     int
+	page     []byte
+	err      error
+	next     *relaid
+}
+
+// A write to a part of a page in the window reaches the other tree as the whole page. That tree may have no valid rest
+// yet from which to compute a checksum.
+type relaidStage uint8
+
+const (
+	sendsPiece relaidStage = iota
+	readsPage
+	writesPage
+)
+
+func (r *relayout) submit(q *block.Request) {
+	switch {
+	case r.finished() && r.twoSided == 0:
+		r.trees[r.treeAt(0)].Submit(q)
+		return
+	case q.Op == block.Status:
+		if q.Offset < r.conf.Border {
+			q.Length = min(q.Length, r.conf.Border-q.Offset)
+		}
+		r.trees[r.treeAt(q.Offset)].Submit(q)
+		return
+	case q.Flags&block.Fast != 0 && !r.info.FastZero:
+		r.volume.Loop.Complete(q, block.ErrNotFast)
+		return
+	}
+	o := r.spare
+	if o == nil {
+		o = &relaid{}
+	}
+	r.spare = o.next
+	*o = relaid{r: r, user: q, twoSided: r.enter(), to: q.Offset}
+	r.copy.usersSeen = r.volume.Loop.Now()
+	from, to := q.Offset&^(page-1), (q.End()+page-1)&^(page-1)
+	if q.Op == block.Flush { // a byte of its own behind the end, for which only the copier's flush competes
+		r.flushes++
+		from, to = r.info.Size+r.flushes, r.info.Size+r.flushes+1
+	}
+	if r.lock.acquire(from, to, o, q.Op == block.Read) {
+		o.resume()
+	}
+	r.volume.release()
+}
+
+func (o *relaid) locked() { o.resume() }
+
+// resume implements [step].
+func (o *relaid) resume() {
+	r := o.r
+	switch {
+	case !r.admits(o):
+	case o.user.Op == block.Flush:
+		o.send(r.treeAt(0), !r.finished(), block.Request{Op: block.Flush})
+	case o.stage == readsPage:
+		o.stage = writesPage
+		if o.page == nil {
+			o.page = r.volume.Loop.Alloc(page)
+		}
+		o.send(o.tree, false, block.Request{Op: block.Read, Offset: o.from &^ (page - 1), Length: page, Data: o.page})
+	case o.stage == writesPage:
+		o.stage = sendsPiece
+		o.send(1-o.tree, false, block.Request{
+			Op: block.Write, Flags: o.user.Flags & block.FUA, Offset: o.from &^ (page - 1), Length: page, Data: o.page,
+		})
+	default:
+		o.sendPiece()
+	}
+}
+
+func (o *relaid) sendPiece() {
+	u := o.user
+	o.from, o.to, o.tree = o.to, u.End(), o.r.treeAt(o.to)
+	first, end := o.r.window()
+	both := false
+	switch {
+	case o.from < first:
+		o.to = min(o.to, first)
+	case o.from >= end:
+	case u.Op == block.Read:
+		o.to = min(o.to, end)
+	case o.from%page != 0 || o.to-o.from < page:
+		o.to, o.stage = min(o.to, o.from&^(page-1)+page), readsPage
+	default:
+		o.to, both = min(o.to&^(page-1), end), true // L2
+	}
+	piece := block.Request{Op: u.Op, Flags: u.Flags, Offset: o.from, Length: o.to - o.from}
+	if u.Data != nil {
+		piece.Data = u.Data[o.from-u.Offset : o.to-u.Offset : o.to-u.Offset]
+	}
+	o.send(o.tree, both, piece)
+}
+
+func (o *relaid) send(tree int, both bool, q block.Request) {
+	q.Owner = o
+	o.legs[0], o.left = q, 1
+	o.r.send(tree, &o.legs[0])
+	if both {
+		o.legs[1], o.left = q, 2
+		o.r.send(1-tree, &o.legs[1])
+	}
+}
+
+// Completed implements [block.Owner].
+func (o *relaid) Completed(leg *block.Request) {
+	v := o.r.volume
+	o.err = cmp.Or(o.err, leg.Err)
+	switch o.left--; {
+	case o.left > 0:
+	case o.err == nil && o.user.Op != block.Flush && (o.stage != sendsPiece || o.to < o.user.End()):
+		o.resume()
+	default:
+		o.end(o.err)
+	}
+	v.release()
+}
+
+// abandon implements [step].
+func (o *relaid) abandon(err error) { o.end(err) }
+
+func (o *relaid) end(err error) {
+	r, u := o.r, o.user
+	switch {
+	case err == nil || u.Op == block.Read:
+	case u.Op == block.Flush:
+		r.copy.again(0, r.info.Size, err)
+	default:
+		r.copy.again(o.from&^(page-1), o.to, err) // the trees may differ there
+	}
+	if o.page != nil {
+		r.volume.Loop.Free(o.page)
+	}
+	r.volume.busy++
+	r.volume.Loop.Complete(u, err)
+	if u.Op != block.Read {
+		r.lock.release(o)
+	}
+	r.leave(o.twoSided)
+	*o = relaid{next: r.spare}
+	r.spare = o
+}
