@@ -22,4 +22,5 @@
 //	G6  Nothing is written to a disk whose header is not as this host has last seen or written it.
 //	G7  A disk names its group before a configuration names the disk, and until a majority of the new copies know that it is out.
 //	G8  A configuration that a commit did not get decided is never decided later, unless the outcome was unknown.
+//	G9  A disk that goes from one group to another names one of the two at all times.
 package diskgroup

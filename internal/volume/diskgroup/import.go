@@ -72,6 +72,8 @@ type ImportOptions struct {
 	Shared bool
 	// After this lock: of a shared group, and refused if another node has taken it since.
 	After *recordpb.Lock
+	// Above this epoch, too: that of another group, whose disks are to join.
+	Above uint64
 	// Temporary: not again by itself when the host restarts.
 	Temporary bool
 	// Rename the group; with Temporary only during this import.
@@ -207,7 +209,8 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 	}
 	imp := newID()
 	p := &Import{finding: f, base: c, forced: forced, lock: &recordpb.Lock{
-		State: recordpb.LockState_LOCK_STATE_HELD, Epoch: max(l.GetEpoch(), c.GetEpoch()) + 1, Host: h.ID[:], HostName: h.Name, Cluster: clusterOf(h),
+		State: recordpb.LockState_LOCK_STATE_HELD, Epoch: max(l.GetEpoch(), c.GetEpoch(), o.Above) + 1,
+		Host: h.ID[:], HostName: h.Name, Cluster: clusterOf(h),
 		Import: imp[:], Since: o.Cause.GetTime(), Temporary: o.Temporary, Boot: h.Boot[:], Cleared: cleared,
 	}}
 	g := proto.CloneOf(c.Group)

@@ -62,6 +62,8 @@ type Machine struct {
 	settled bool
 	// unsure: copies may hold a configuration that names other disks, and later be found to have decided it.
 	unsure bool
+	// split: the group is created from disks of another one.
+	split bool
 	// next is to be decided by a majority of quorum.
 	next   *ondisk.Config
 	quorum []*recordpb.Copy
@@ -123,18 +125,27 @@ func (m *Machine) add(f *Found) *device {
 
 // Create a group of new disks: g names them, and found has each.
 func Create(g *recordpb.Group, h Host, found []*Found, cause *recordpb.Cause, newID func() ondisk.ID) (*Machine, []*IO, error) {
-	id, lineage, imp := newID(), newID(), newID()
+	id := newID()
 	g = proto.CloneOf(g)
-	g.Id, g.Lineage, g.Import, g.Epoch, g.Generation, g.Level = id[:], lineage[:], imp[:], 1, 1, max(g.GetLevel(), 1)
+	g.Id, g.Epoch, g.Generation = id[:], 1, 1
+	return new(Machine).create(g, h, found, cause, newID)
+}
+
+func (m *Machine) create(
+	g *recordpb.Group, h Host, found []*Found, cause *recordpb.Cause, newID func() ondisk.ID,
+) (*Machine, []*IO, error) {
+	lineage, imp := newID(), newID()
+	g.Lineage, g.Import, g.Level = lineage[:], imp[:], max(g.GetLevel(), 1)
 	g.Cause = causeOf(cause, "create", nil)
-	m := &Machine{highest: 1, lock: &recordpb.Lock{
-		State: recordpb.LockState_LOCK_STATE_HELD, Epoch: 1, Host: h.ID[:], HostName: h.Name, Cluster: clusterOf(h), Import: imp[:], Since: cause.GetTime(), Boot: h.Boot[:],
-	}}
+	m.highest, m.lock = g.Generation, &recordpb.Lock{
+		State: recordpb.LockState_LOCK_STATE_HELD, Epoch: g.Epoch, Host: h.ID[:], HostName: h.Name,
+		Cluster: clusterOf(h), Import: imp[:], Since: cause.GetTime(), Boot: h.Boot[:],
+	}
 	for _, f := range found {
 		m.add(f)
 	}
 	for _, d := range g.GetDisks() {
-		if m.byDisk[ondisk.IDOf(d.GetId())] == nil {
+		if m.byDisk[ondisk.IDOf(d.GetId())] == nil && !d.GetRemoved() {
 			return nil, nil, &RefusedError{ErrMissing, "disk " + d.GetName() + " is not here", ""}
 		}
 	}
@@ -249,6 +260,7 @@ func (m *Machine) Commit(g *recordpb.Group, cause *recordpb.Cause) ([]*IO, error
 		}
 		g.Name = last.GetName()
 	}
+	m.highest = max(m.highest, g.GetTransfer().GetCargo().GetGeneration()) // its volumes remember that
 	g.History = remember(last)
 	g.Id, g.Lineage, g.Ancestors, g.Epoch, g.Import = last.GetId(), last.GetLineage(), last.GetAncestors(), last.GetEpoch(), last.GetImport()
 	g.Generation, g.Parent, g.Cause = m.highest+1, m.config.Digest[:], causeOf(cause, "change", nil)
@@ -305,7 +317,7 @@ func (m *Machine) Appeared(f *Found) ([]*IO, error) {
 		return nil, &RefusedError{ErrClone, f.Path + " is on another device than the disk was", "nobody knows how old it is. To use the device in the disk's place: holdfast disk clear PATH --force, then holdfast dg replace-disk"}
 	}
 	foreign := f.GroupID() != ondisk.IDOf(m.config.GetId())
-	if foreign && f.Taken() {
+	if foreign && f.Taken() && !m.inherits(f) {
 		return nil, &RefusedError{ErrInUse, fmt.Sprintf("%s belongs to group %s", f.Path, f.GetGroupName()), ""}
 	}
 	if l := f.GetLock(); !foreign && m.beatenBy(l) {
@@ -329,7 +341,7 @@ func (m *Machine) Look() (list []*IO) {
 		return nil
 	}
 	for _, path := range slices.Sorted(maps.Keys(m.devices)) {
-		if d := m.devices[path]; !d.busy && d.failed == nil {
+		if d := m.devices[path]; !d.busy && d.failed == nil && !m.handsOff(d) {
 			d.busy = true
 			list = append(list, &IO{Path: path, expect: d.header, done: func() {}})
 		}
@@ -418,9 +430,12 @@ func (m *Machine) Failed() map[string]error {
 	return list
 }
 
+// Settled: a majority of the copies know that the configuration is decided, and no other one can turn up.
+func (m *Machine) Settled() bool { return m.phase == idle && m.settled && !m.unsure }
+
 // Left forgets the disks that are out of the group, once a majority of the copies know, and returns their paths: nothing is written there any more.
 func (m *Machine) Left() (paths []string) {
-	if m.phase != idle || !m.settled || m.unsure {
+	if !m.Settled() {
 		return nil
 	}
 	for path, d := range m.devices {

@@ -41,6 +41,9 @@ func (s *space) volume(v *recordpb.Volume, ids map[ondisk.ID]string, depth int) 
 		return
 	}
 	ids[id] = cmp.Or(v.GetName(), id.String())
+	if r := v.GetRelayout(); r != nil {
+		s.volume(r.GetTo(), ids, depth+1)
+	}
 	for _, p := range v.GetPlexes() {
 		owner := fmt.Sprintf("volume %s, plex %d", v.GetName(), p.GetNumber())
 		s.area(p.GetSums(), owner+", checksums")

@@ -245,11 +245,12 @@ func (m *Machine) headerOf(d *device) *recordpb.DiskHeader {
 	}
 	g, name := m.memberOf(d)
 	switch {
+	case m.handsOff(d):
 	case m.phase == undoing && m.plan == nil:
 		h.Group, h.GroupName, h.DiskName, h.Level, h.Lock = nil, "", "", 0, nil
 	case g != nil:
 		h.Group, h.GroupName, h.DiskName, h.Level, h.Lock = g.GetId(), g.GetName(), name, g.GetLevel(), m.lock
-	case m.phase == idle && m.settled && !m.unsure:
+	case m.Settled():
 		// Out of the group, and a majority of the copies know.
 		h.Group, h.GroupName, h.DiskName, h.Level, h.Lock = nil, "", "", 0, nil
 	}

@@ -245,6 +245,7 @@ func (g *Group) rejoin(scan *Scan, want *recordpb.Group) map[string]error {
 		switch {
 		case d.Err != nil, g.closed(), g.machine.Takes(&d.Found):
 		case d.GroupID() != g.id && !slices.Contains(members(want), d.Disk):
+		case diskgroup.InTransit(want, d.Disk) && !slices.Contains(members(want), d.Disk):
 		case d.Cluster && d.version < g.version: // S3
 		case g.busy[d.Path], g.worked[d.Disk] > scan.works && g.Standing(d.Disk).Err != nil: // S2
 		default:
