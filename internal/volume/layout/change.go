@@ -23,12 +23,16 @@ func below(v *recordpb.Volume) []*recordpb.Volume {
 		}
 	}
 	if parts == nil {
-		return []*recordpb.Volume{v}
+		parts = []*recordpb.Volume{v}
+	}
+	if to := v.GetRelayout().GetTo(); to != nil {
+		parts = append(parts, below(to)...)
 	}
 	return parts
 }
 
 // Parts are the volumes that have plexes with data: v itself, or, where it is layered, those below it.
+// During a relayout the parts of the new layout follow.
 func Parts(v *recordpb.Volume) []*recordpb.Volume { return below(v) }
 
 // Resize returns the volume with another length, rounded up to what its layout can hold. What it
@@ -38,12 +42,15 @@ func Resize(g *recordpb.Group, name string, length int64) (*recordpb.Volume, err
 	if v == nil {
 		return nil, fmt.Errorf("%w: group %s has no volume %s", ErrInvalid, g.Name, name)
 	}
+	if err := Steady(g, v); err != nil {
+		return nil, err
+	}
 	v = proto.CloneOf(v)
 	p, err := newPlan(v.Rules, v.Checksums, length)
 	if err != nil {
 		return nil, err
 	}
-	old := v.Length / int64(v.Rules.Columns)
+	old := columnLength(below(v)[0].Plexes[0].Columns[0])
 	s := newSpace(g)
 	for _, part := range below(v) {
 		if err := s.resize(g, v, part, p.column-old); err != nil {
@@ -57,7 +64,7 @@ func Resize(g *recordpb.Group, name string, length int64) (*recordpb.Volume, err
 // resize the columns of one part by delta bytes each.
 func (s *space) resize(g *recordpb.Group, whole, part *recordpb.Volume, delta int64) error {
 	columns := int64(len(part.Plexes[0].Columns))
-	length := part.Length + delta*columns
+	length := (columnLength(part.Plexes[0].Columns[0]) + delta) * columns
 	if most := int64(part.Region) * target.MaxRegions; part.Region != 0 && length > most {
 		return fmt.Errorf("%w: the maps of %s reach to %s, as long as it was when it was made: make a new volume for more", ErrInvalid, part.Name, Bytes(most))
 	}
@@ -192,6 +199,9 @@ func AddMirror(g *recordpb.Group, name string, disks, apart []string) (*recordpb
 	if v == nil {
 		return nil, fmt.Errorf("%w: group %s has no volume %s", ErrInvalid, g.Name, name)
 	}
+	if err := Steady(g, v); err != nil {
+		return nil, err
+	}
 	v = proto.CloneOf(v)
 	if len(disks) > 0 {
 		v.Rules.Disks = disks
@@ -272,6 +282,9 @@ func RemoveMirror(g *recordpb.Group, name string, number uint32) (*recordpb.Volu
 	v := Find(g, name)
 	if v == nil {
 		return nil, fmt.Errorf("%w: group %s has no volume %s", ErrInvalid, g.Name, name)
+	}
+	if err := Steady(g, v); err != nil {
+		return nil, err
 	}
 	v = proto.CloneOf(v)
 	found, moving := false, false

@@ -25,7 +25,9 @@ func Check(g *recordpb.Group) error {
 	c.say(invalid(diskgroup.Check(g)))
 	for _, v := range g.Volumes {
 		c.volume(v, v, 0)
+		c.relayout(v)
 	}
+	c.transfer()
 	return errors.Join(c.faults...)
 }
 
@@ -116,7 +118,7 @@ func (c *checker) plex(whole, v *recordpb.Volume, p *recordpb.Plex, depth int) {
 		}
 		total += n
 	}
-	if total != v.Length {
+	if total < v.Length || total > v.Length && len(p.Columns) == 1 { // a relayout leaves slack in a stripe
 		c.errorf("%s has %d bytes, the volume %d", by, total, v.Length)
 	}
 }

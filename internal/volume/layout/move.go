@@ -38,7 +38,7 @@ func Settle(g *recordpb.Group) {
 				case i < 0:
 					p.Replaces = 0
 				case p.State == active:
-					if part == v && v.ReadPolicy == fmt.Sprintf("prefer:%d", part.Plexes[i].Number) {
+					if len(below(v)) == 1 && v.ReadPolicy == fmt.Sprintf("prefer:%d", part.Plexes[i].Number) {
 						v.ReadPolicy = fmt.Sprintf("prefer:%d", p.Number)
 					}
 					part.Plexes, p.Replaces = slices.Delete(part.Plexes, i, i+1), 0
@@ -48,9 +48,13 @@ func Settle(g *recordpb.Group) {
 			}
 		}
 	}
+	before := len(g.Disks)
 	g.Disks = slices.DeleteFunc(g.Disks, func(d *recordpb.Disk) bool {
 		return d.Leaving && !slices.ContainsFunc(g.Volumes, func(v *recordpb.Volume) bool { return UsesDisk(v, d.Id) })
 	})
+	if len(g.Disks) < before {
+		pruneRules(g)
+	}
 }
 
 // Exchange puts another device in the place of a disk that works, under its name. The disk gets another one, and goes when all that it has is copied. here says which
@@ -128,7 +132,7 @@ func empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) 
 func (s *space) move(g *recordpb.Group, whole, part *recordpb.Volume, p *recordpb.Plex, disks []*disk, home string) error {
 	disks = fitting(slices.Clone(disks), blockSize(g, whole))
 	var free []*bucket
-	for _, b := range buckets(s.disks, whole.Rules.GetApart()) {
+	for _, b := range buckets(s.disks, rulesFor(whole, part).GetApart()) {
 		if slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool { return q != p && !pair(p, q) && b.holds(q) }) {
 			continue
 		}
@@ -147,7 +151,7 @@ func (s *space) move(g *recordpb.Group, whole, part *recordpb.Volume, p *recordp
 	found, ok := s.placePlexes(free, want, 1)
 	if !ok {
 		s.undo(mark)
-		return refusal(free, want, 1, whole.Rules.GetApart())
+		return refusal(free, want, 1, rulesFor(whole, part).GetApart())
 	}
 	next := found[0].plex(freeNumber(part), temp, p.StripeUnit)
 	next.Replaces, next.Home = p.Number+1, home
@@ -248,12 +252,13 @@ func GoHome(g *recordpb.Group, name string) (*recordpb.Group, error) {
 // RenameDisk changes the name of a disk of g wherever it is written.
 func RenameDisk(g *recordpb.Group, d *recordpb.Disk, name string) {
 	for _, v := range g.Volumes {
-		for i, rule := range v.Rules.GetDisks() {
-			if strings.TrimPrefix(rule, "!") == d.Name {
-				v.Rules.Disks[i] = strings.TrimSuffix(rule, d.Name) + name
-			}
-		}
 		for _, part := range below(v) {
+			rules := rulesFor(v, part).GetDisks()
+			for i, rule := range rules {
+				if strings.TrimPrefix(rule, "!") == d.Name {
+					rules[i] = strings.TrimSuffix(rule, d.Name) + name
+				}
+			}
 			for _, p := range part.Plexes {
 				if p.Home == d.Name {
 					p.Home = name

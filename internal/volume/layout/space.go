@@ -144,6 +144,9 @@ func walk(v *recordpb.Volume, visit func(*recordpb.Subdisk)) {
 	for _, p := range v.Plexes {
 		walkPlex(p, visit)
 	}
+	if to := v.GetRelayout().GetTo(); to != nil {
+		walk(to, visit)
+	}
 }
 
 func walkPlex(p *recordpb.Plex, visit func(*recordpb.Subdisk)) {

@@ -16,7 +16,7 @@ func Table(g *recordpb.Group, v *recordpb.Volume) (*tablepb.Table, error) {
 	if l := v.Limits; l != nil {
 		t.Limits = &tablepb.Limits{Iops: l.Iops, Bandwidth: l.Bandwidth, Burst: l.Burst}
 	}
-	root, err := volumeTarget(v, v)
+	root, err := treeTarget(v)
 	if err != nil {
 		return nil, fmt.Errorf("volume %s: %w", t.Name, err)
 	}
@@ -41,7 +41,7 @@ func volumeTarget(whole, v *recordpb.Volume) (*tablepb.Target, error) {
 		if len(v.Plexes) != 1 {
 			return nil, fmt.Errorf("%s has %d plexes and no maps", v.Name, len(v.Plexes))
 		}
-		return plexTarget(whole, v.Plexes[0])
+		return plexTarget(whole, v.Plexes[0], v.Length)
 	}
 	m := &tablepb.Mirror{Id: v.Id, Region: v.Region, Checksums: v.Checksums, CopyRate: whole.CopyRate, CopyPaused: whole.CopyPaused}
 	var err error
@@ -49,7 +49,7 @@ func volumeTarget(whole, v *recordpb.Volume) (*tablepb.Target, error) {
 		return nil, err
 	}
 	for _, p := range v.Plexes {
-		data, err := plexTarget(whole, p)
+		data, err := plexTarget(whole, p, v.Length)
 		if err != nil {
 			return nil, err
 		}
@@ -91,7 +91,7 @@ func ReadPolicy(s string) (tablepb.ReadPolicy, uint32, error) {
 	return 0, 0, fmt.Errorf("%w: read policy %q; there are select, round and prefer:NUMBER", ErrInvalid, s)
 }
 
-func plexTarget(whole *recordpb.Volume, p *recordpb.Plex) (*tablepb.Target, error) {
+func plexTarget(whole *recordpb.Volume, p *recordpb.Plex, length int64) (*tablepb.Target, error) {
 	var columns []*tablepb.Target
 	for _, c := range p.Columns {
 		var parts []*tablepb.Target
@@ -111,11 +111,11 @@ func plexTarget(whole *recordpb.Volume, p *recordpb.Plex) (*tablepb.Target, erro
 	if len(columns) == 1 {
 		return columns[0], nil
 	}
-	length := int64(0)
+	stripe := &tablepb.Stripe{Columns: columns, Unit: p.StripeUnit, Slack: -length}
 	for _, c := range columns {
-		length += c.Length
+		stripe.Slack += c.Length
 	}
-	return &tablepb.Target{Length: length, Kind: &tablepb.Target_Stripe{Stripe: &tablepb.Stripe{Columns: columns, Unit: p.StripeUnit}}}, nil
+	return &tablepb.Target{Length: length, Kind: &tablepb.Target_Stripe{Stripe: stripe}}, nil
 }
 
 func areaTarget(subdisks []*recordpb.Subdisk) *tablepb.Target {
