@@ -41,6 +41,8 @@ type Options struct {
 	RunDir string
 	// OnlyFiles: do not look at the machine's block devices. For tests and labs.
 	OnlyFiles bool
+	// Health of disks. Unset: SMART and the kernel are asked, unless OnlyFiles.
+	Health manager.Health
 	// Devices is the directory in which block devices of volumes have their links. Empty: /dev/holdfast.
 	Devices string
 	Log     *slog.Logger
@@ -114,7 +116,7 @@ func (v *vold) connect(others *peers) error {
 		Env:  session.Env{Scheduler: v.loop.Scheduler, Date: time.Now, NewID: disks.NewID, Log: v.Log},
 		Host: host, InCluster: alone == nil, Shared: shared,
 		StateDir: v.StateDir, RunDir: v.RunDir, DeviceDir: v.Devices, FileSystems: machine,
-		Machine: machine, Tools: machine, Iod: iod, Monitor: clusterd, Peers: others,
+		Machine: machine, Tools: machine, Iod: iod, Monitor: clusterd, Peers: others, Health: v.health(),
 		Event: func(code, message string) { event(&v1.AuditRequest{Event: code, Object: message}) },
 	})
 	v.services = v.newServices(audited(v.Log, event))

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/iod"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 )
 
 const iodVariable = "HOLDFAST_TEST_IOD" // run directory
@@ -52,6 +53,8 @@ type host struct {
 	groups  v1.DiskGroupServiceClient
 	volumes v1.VolumeServiceClient
 	tasks   v1.TaskServiceClient
+	moves   v1.MoveServiceClient
+	health  manager.Health
 	iod     *exec.Cmd
 	cancel  context.CancelFunc
 	ended   chan error
@@ -67,6 +70,7 @@ func newHostIn(t testing.TB, dir string) *host {
 	}}}
 	h.disks, h.groups = v1.NewDiskServiceClient(client, "http://vold"), v1.NewDiskGroupServiceClient(client, "http://vold")
 	h.volumes, h.tasks = v1.NewVolumeServiceClient(client, "http://vold"), v1.NewTaskServiceClient(client, "http://vold")
+	h.moves = v1.NewMoveServiceClient(client, "http://vold")
 	h.startIod()
 	h.startVold()
 	t.Cleanup(func() {
@@ -95,7 +99,10 @@ func (h *host) startVold() {
 	h.cancel, h.ended = cancel, make(chan error, 1)
 	log := slog.New(slog.NewTextHandler(h.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	go func() {
-		h.ended <- Run(ctx, Options{StateDir: filepath.Join(h.dir, "state"), RunDir: filepath.Join(h.dir, "run"), OnlyFiles: true, Devices: filepath.Join(h.dir, "dev"), Log: log})
+		h.ended <- Run(ctx, Options{
+			StateDir: filepath.Join(h.dir, "state"), RunDir: filepath.Join(h.dir, "run"), OnlyFiles: true,
+			Devices: filepath.Join(h.dir, "dev"), Log: log, Health: h.health,
+		})
 	}()
 	h.answers(filepath.Join(h.dir, "run", SocketName))
 }

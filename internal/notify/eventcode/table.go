@@ -174,8 +174,11 @@ var Table = []Code{
 	{"user.deleted", one(information), "A user was deleted; its certificates are refused from now on.", ""},
 	{"user.set", one(information), "A user was added, or has other roles.", ""},
 
-	{"volume.disk-failing", one(warning), "A disk answers with errors again and again. Nothing new is put on it.",
+	{"volume.disk-failing", one(warning),
+		"A disk answers with errors again and again, or SMART predicts its failure. Nothing new is put on it.",
 		"Replace it: `holdfast dg replace-disk`."},
+	{"volume.evacuating", one(warning), "A volume is being copied away from a failing disk.",
+		"When `holdfast task list` is empty, remove the disk: `holdfast dg remove-disk`."},
 	{"volume.slow", one(warning), "A copy takes ten times as long as another one, and is read last.",
 		"`holdfast volume show` names its disk: check that."},
 	{"volume.spare", one(warning), "Spare disks take over from copies that are out of service.",

@@ -57,7 +57,9 @@ func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
 		return g.idle[string(t.Volume)] != "" && g.lacking(c.next, t.Volume) != ""
 	})
 	err = g.m.iod.remove(ctx, c.gone, force)
-	kept := func(id []byte) bool { return volumeByID(c.next, id) != nil }
+	kept := func(id []byte) bool {
+		return volumeByID(c.next, id) != nil || volumeByID(c.next.Transfer.GetCargo(), id) != nil
+	}
 	if KindOf(err) == Lost && !slices.ContainsFunc(c.gone, kept) {
 		err = nil // nobody misses the last writes of a volume that is deleted
 	}

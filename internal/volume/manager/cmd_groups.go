@@ -179,6 +179,10 @@ func (s groupService) Set(ctx context.Context, q *v1.SetDiskGroupRequest) (*v1.S
 		return nil, err
 	}
 	err = g.edit(ctx, byCaller(ctx, "dg set"), false, func(next *recordpb.Group) error {
+		if q.EvacuateFailing != nil {
+			next.EvacuateFailing = *q.EvacuateFailing
+			g.stirred++
+		}
 		if q.NoAutoimport != nil {
 			next.NoAutoimport = *q.NoAutoimport
 		}

@@ -218,6 +218,9 @@ func (s groupService) Destroy(
 		return nil, err
 	}
 	defer s.Lock(&g.change)()
+	if err := noTransfer(g.Config()); err != nil {
+		return nil, err
+	}
 	if n := len(g.Config().Volumes); n > 0 && !q.Force {
 		return nil, refused("disk group %s has %d volumes: delete them first, or --force", q.Name, n)
 	}

@@ -48,6 +48,9 @@ func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []
 			add("recover", part.Name, part.Length-min(n, part.Length), part.Length, rate)
 		}
 	}
+	if r := v.Relayout; r != nil {
+		add("relayout", v.Name, relaid(v, live), v.Length, live.GetRelayout().GetRate()).Started = r.Started
+	}
 	if t := scrubOf(g, v.Name); t != nil {
 		s := scrubState(v, live)
 		if t.Paused {
@@ -112,6 +115,9 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 			}
 			if !q.Abort {
 				return v, nil
+			}
+			if t.Kind == "relayout" {
+				return v, turn(v, true)
 			}
 			if t.Kind != "copy" {
 				return nil, refused("copies of %s differ since a crash: that is mended to the end", t.Volume)

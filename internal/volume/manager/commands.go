@@ -72,6 +72,7 @@ func repeatable[Q, R proto.Message](run func(context.Context, Q) (R, error)) com
 
 func (m *Manager) commands() []command {
 	d, g, v, t := diskService{m}, groupService{m}, volumeService{m}, taskService{m}
+	moves := moveService{m}
 	return []command{
 		repeatable(d.List), once(d.Init), once(d.Clear), once(d.Identify), once(d.Share),
 		once(fileSystemService{m}.Resize), once(fileSystemService{m}.Fit),
@@ -87,6 +88,8 @@ func (m *Manager) commands() []command {
 		once(v.Unexport), once(v.ChangeSet),
 
 		repeatable(t.List), once(t.Set),
+		once(moves.Relayout), repeatable(moves.Evacuate), repeatable(moves.ReportDisk),
+		once(moves.Transfer), repeatable(moves.RecoverTransfer),
 	}
 }
 

@@ -30,6 +30,7 @@ type Config struct {
 
 	Machine Machine
 	Tools   Tools
+	Health  Health
 	Iod     Iod
 	// Monitor is clusterd's MonitorService.
 	Monitor Service

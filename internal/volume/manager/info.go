@@ -52,7 +52,7 @@ func describe(g *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) *v
 	info := &v1.VolumeInfo{
 		Group: g.Name, Name: v.Name, Id: hex.EncodeToString(v.Id), Size: v.Length, Layout: v.Rules.GetLayout(),
 		ReadPolicy: cmp.Or(v.ReadPolicy, "select"), Comment: v.Comment, Tags: v.Tags, ReadOnly: v.ReadOnly,
-		Users: usersOf(v),
+		Users: usersOf(v), Relayout: relayoutInfo(v),
 	}
 	if l := v.Limits; l != nil {
 		burst := durationpb.New(time.Duration(l.Burst) * time.Millisecond)
@@ -122,6 +122,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 				part.Name, d.Length, d.Offset, d.Plexes))
 		}
 	}
+	j.judgeRelayout(v, live)
 	if info.Lost > 0 {
 		j.degraded = true
 		j.say("%d blocks are damaged on all copies: restore the files that are there from a backup (%s)",
@@ -266,6 +267,10 @@ func groupInfo(g *recordpb.Group) *v1.DiskGroupInfo {
 	m := &v1.DiskGroupInfo{
 		Name: g.Name, Id: ondisk.IDOf(g.Id).String(), Disks: int32(len(g.Disks)), Volumes: int32(len(g.Volumes)),
 		Generation: g.Generation, NoAutoimport: g.NoAutoimport, Level: g.Level,
+		EvacuateFailing: g.EvacuateFailing,
+	}
+	if err := noTransfer(g); err != nil {
+		m.Conditions = append(m.Conditions, err.Error())
 	}
 	for _, d := range g.Disks {
 		m.Size += d.PublicLength

@@ -73,6 +73,7 @@ func (m *Manager) Start() {
 	m.Go(m.cluster.keepAbandoning)
 	m.autoimport(m.life)
 	m.Go(m.keepImporting)
+	m.Go(m.keepCheckingHealth)
 	m.Go(m.cluster.keepFollowing)
 }
 

@@ -37,6 +37,8 @@ func (g *group) heard(volume string, e *iodpb.Event) {
 			g.m.announce("volume.slow", "plex %d of %s takes ten times as long as another one, and is read last",
 				k.PlexSlow.Plex, volume)
 		}
+	case *iodpb.Event_RelayoutReady:
+		g.stirred++
 	case *iodpb.Event_DiskFailed:
 		g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error).hurtUsers = mediumError(k.DiskFailed.Error)
 	default:

@@ -40,7 +40,7 @@ func findPlex(g *recordpb.Group, mirror []byte, number uint32) (*recordpb.Volume
 }
 
 func volumeByID(g *recordpb.Group, id []byte) *recordpb.Volume {
-	for _, v := range g.Volumes {
+	for _, v := range g.GetVolumes() {
 		if bytes.Equal(v.Id, id) {
 			return v
 		}

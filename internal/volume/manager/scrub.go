@@ -68,6 +68,9 @@ func (s volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1
 	}
 	unlock := s.Lock(&g.scrubbing)
 	err = g.edit(ctx, byCaller(ctx, "volume scrub "+v.Name), false, func(next *recordpb.Group) error {
+		if err := layout.Steady(next, volumeByID(next, v.Id)); err != nil {
+			return err
+		}
 		switch t := scrubOf(next, v.Name); {
 		case t == nil:
 			t = &recordpb.Task{Kind: "scrub", Volume: v.Name, Started: timestamppb.New(s.Date())}

@@ -40,7 +40,9 @@ func (g *group) keepTending() {
 }
 
 func (g *group) tend(ctx context.Context) error {
-	return errors.Join(g.recoverDisks(ctx), g.restoreMaps(ctx), g.settle(ctx), g.relieve(ctx), g.tendScrubs(ctx))
+	return errors.Join(g.recoverDisks(ctx), g.restoreMaps(ctx), g.settle(ctx), g.relieve(ctx),
+		g.evacuateFailing(ctx), g.tendRelayouts(ctx), g.tendScrubs(ctx),
+		g.resumeTransfer(cause{"vold", "a transfer of disks was interrupted"}, false))
 }
 
 // troubled: a disk is missing or has failed, or a copy waits for one.

@@ -1,0 +1,141 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.EvacuateResponse, error) {
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	answer := &v1.EvacuateResponse{}
+	plan := func(next *recordpb.Group) error {
+		wish := layout.Evacuation{From: q.From, To: q.To, Remove: q.Remove}
+		wish.Volumes = layout.WithCompanions(next, q.Volumes, len(q.From) > 0)
+		changed, moves, err := wish.Plan(next, g.has)
+		for _, m := range moves {
+			answer.Moves = append(answer.Moves, &v1.PlexMove{
+				Volume: next.Name + "/" + m.Volume.Name, Part: m.Part.Name, Plex: m.From.Number,
+				From: diskNames(next, m.From), To: diskNames(next, m.To), Size: m.Part.Length,
+			})
+		}
+		return replaced(next)(changed, err)
+	}
+	action := "disk evacuate " + strings.Join(q.From, " ")
+	if len(q.Volumes) > 0 {
+		action = "volume move " + strings.Join(q.Volumes, " ")
+	}
+	if q.DryRun {
+		return answer, plan(proto.CloneOf(g.Config()))
+	}
+	return answer, g.edit(ctx, byCaller(ctx, action), false, plan)
+}
+
+// evacuateFailing disks, if the group allows it. Each volume moves on its own: one that finds no room holds no other
+// back.
+func (g *group) evacuateFailing(ctx context.Context) error {
+	c := g.Config()
+	var faults []error
+	for _, d := range c.Disks {
+		for _, v := range c.Volumes {
+			if c.EvacuateFailing && d.Failing && layout.UsesDisk(v, d.Id) {
+				faults = append(faults, g.rescue(ctx, v.Name, d.Name))
+			}
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// rescue a volume from a failing disk.
+func (g *group) rescue(ctx context.Context, volume, disk string) error {
+	wish := layout.Evacuation{From: []string{disk}, Volumes: []string{volume}, Spares: true}
+	if _, moves, err := wish.Plan(g.Config(), g.has); len(moves) == 0 {
+		return err
+	}
+	what := fmt.Sprintf("volume %s/%s leaves disk %s, which is failing", g.Config().Name, volume, disk)
+	err := g.edit(ctx, cause{"vold", what}, false, func(next *recordpb.Group) error {
+		changed, _, err := wish.Plan(next, g.has)
+		return replaced(next)(changed, err)
+	})
+	if err == nil {
+		g.m.announce("volume.evacuating", "%s", what)
+	}
+	return err
+}
+
+func (s moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*v1.ReportDiskResponse, error) {
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	if err := words(q.Reason, nil); err != nil || q.Reason == "" {
+		return nil, invalid("a reason is one line of printable characters, of 1 to %d bytes", maxWords)
+	}
+	c := g.Config()
+	i := slices.IndexFunc(c.Disks, func(d *recordpb.Disk) bool { return ondisk.IDOf(d.Id).String() == q.Disk })
+	if i < 0 {
+		return nil, notFound("group %s has no disk with the identity %q", c.Name, q.Disk)
+	}
+	if d := c.Disks[i]; !d.Failing {
+		what := fmt.Sprintf("disk %s of group %s is failing: %s", d.Name, c.Name, q.Reason)
+		err = g.edit(ctx, byCaller(ctx, what), false, func(next *recordpb.Group) error {
+			if d := diskByID(next, d.Id); d != nil {
+				d.Failing = true
+			}
+			return nil
+		})
+		if g.stirred++; err == nil {
+			s.announce("volume.disk-failing", "%s", what)
+		}
+	}
+	return &v1.ReportDiskResponse{}, err
+}
+
+// Health is what a machine knows about its disks beside their answers to Holdfast's requests.
+type Health struct {
+	// Failing returns the reasons, by path, why some of the devices are about to fail. Nil: nobody is asked.
+	Failing func(ctx context.Context, paths []string) map[string]string
+	Every   time.Duration
+}
+
+// keepCheckingHealth of this machine's disks. It reports to whichever node has their group, until that has answered.
+func (m *Manager) keepCheckingHealth() {
+	owed := map[ondisk.ID]string{}
+	for m.Health.Failing != nil && m.Sleep(m.life, m.Health.Every) {
+		var paths []string
+		own := slices.DeleteFunc(m.set.LookAt(m.life, m.Machine.Paths()), func(d *session.Device) bool {
+			return d.Err != nil || d.Own || !d.Taken()
+		})
+		for _, d := range own {
+			paths = append(paths, d.Path)
+		}
+		reasons := m.Health.Failing(m.life, paths)
+		for _, d := range own {
+			if why := reasons[d.Path]; why != "" {
+				owed[d.Disk] = why
+			}
+			if owed[d.Disk] == "" {
+				continue
+			}
+			q := &v1.ReportDiskRequest{Group: d.GroupID().String(), Disk: d.Disk.String(), Reason: owed[d.Disk]}
+			_, err := m.Do(m.life, Caller{Name: "vold"}, q)
+			if m.report(err, "a disk is failing, and its group has not recorded that", "path", d.Path) == nil {
+				delete(owed, d.Disk)
+			}
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// moveService is the MoveService of the API.
+type moveService struct{ *Manager }
+
+func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.RelayoutResponse, error) {
+	g, v, err := s.find(q.Volume)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.GetRate() < 0:
+		return nil, invalid("a rate is 0 (no limit) or more")
+	case q.Reverse && (proto.Size(q.Rules) > 0 || q.Step != 0):
+		return nil, invalid("--reverse returns to the layout that the volume had, and takes no other")
+	}
+	action, plan := "relayout", func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+		if q.Rate != nil {
+			v.CopyRate = *q.Rate
+		}
+		if q.Reverse {
+			return v, turn(v, !v.Relayout.GetReverse())
+		}
+		return g.planRelayout(next, v, q)
+	}
+	if q.DryRun {
+		if v, err = plan(proto.CloneOf(g.Config()), proto.CloneOf(v)); err != nil {
+			return nil, err
+		}
+		info := describe(g.Config(), v, nil)
+		info.Conditions = []string{"nothing was changed: --dry-run"}
+		return &v1.RelayoutResponse{Volume: info}, nil
+	}
+	if q.Reverse {
+		action += " --reverse"
+	}
+	info, err := volumeService(s).change(ctx, q.Volume, action, false, plan)
+	g.stirred++
+	return &v1.RelayoutResponse{Volume: info}, err
+}
+
+func (g *group) planRelayout(c *recordpb.Group, v *recordpb.Volume, q *v1.RelayoutRequest) (*recordpb.Volume, error) {
+	if err := needLevel(c, 2, "relayout"); err != nil {
+		return nil, err
+	}
+	switch name := c.Name + "/" + v.Name; {
+	case v.Stopped || !startable(v) || g.idle[string(v.Id)] != "":
+		return nil, refused("volume %s is not served: holdfast volume start %s", v.Name, name)
+	case scrubOf(c, v.Name) != nil:
+		return nil, refused("volume %s is being scrubbed: wait, or holdfast task abort scrub:%s", v.Name, name)
+	}
+	v, err := layout.Relayout(g.without(c, nil), v, rulesOf(q.Rules), q.Step, g.m.newID)
+	if err != nil {
+		return nil, err
+	}
+	v.Relayout.Started, v.CopyPaused = timestamppb.New(g.m.Date()), false
+	volumeByID(c, v.Id).Relayout = v.Relayout // its space is taken
+	log, err := layout.RelayoutLog(g.without(c, nil), v, g.m.newID)
+	if log != nil {
+		log.Started = v.Relayout.Started
+		volumeByID(c, v.Tracking.Log).Relayout = log
+	}
+	return v, err
+}
+
+// turn a volume's relayout in a direction.
+func turn(v *recordpb.Volume, reverse bool) error {
+	if v.Relayout == nil || layout.Goal(v) == v.Relayout.Border {
+		return refused("no relayout of volume %s is under way: start one to the layout that you want", v.Name)
+	}
+	v.Relayout.Reverse, v.CopyPaused = reverse, false
+	return nil
+}
+
+// tendRelayouts records the steps that iod has copied.
+func (g *group) tendRelayouts(ctx context.Context) error {
+	var faults []error
+	for _, v := range g.Config().Volumes {
+		if v.Relayout != nil {
+			faults = append(faults, g.advance(ctx, v.Id))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+func (g *group) advance(ctx context.Context, volume []byte) error {
+	defer g.m.Lock(&g.change)()
+	state, err := g.m.iod.state(ctx)
+	c := g.Config()
+	v, live := volumeByID(c, volume), volumeState(state, volume)
+	if err != nil || v.GetRelayout() == nil {
+		return err
+	}
+	decided, err := layout.Table(c, v)
+	last := layout.Goal(v) == v.Relayout.Border
+	ready := err == nil && live.GetRelayout().GetReady() && same(live.Table, decided)
+	if !ready && (!last || live != nil) { // the last step copies nothing, and so needs no data path
+		return err
+	}
+	why := cause{"vold", progress}
+	if last {
+		why.action = "relayout of " + v.Name + " has ended"
+		defer func() { g.misaligned++ }() // the volume may have waited for disks that it needs no more
+	}
+	return g.amend(ctx, why, state, func(next *recordpb.Group) { layout.Advance(volumeByID(next, volume)) })
+}
+
+// relaid is how many bytes of a volume are where its relayout takes them.
+func relaid(v *recordpb.Volume, live *iodpb.VolumeState) int64 {
+	done := v.Relayout.Border
+	if v.Relayout.Reverse {
+		done = v.Length - done
+	}
+	return min(done+live.GetRelayout().GetCopied(), v.Length)
+}
+
+func relayoutInfo(v *recordpb.Volume) *v1.RelayoutInfo {
+	r := v.Relayout
+	if r == nil {
+		return nil
+	}
+	rules := func(r *recordpb.Rules) *v1.VolumeRules {
+		return &v1.VolumeRules{
+			Layout: r.GetLayout(), Mirrors: r.GetMirrors(), Columns: r.GetColumns(), StripeUnit: r.GetStripeUnit(),
+			Disks: r.GetDisks(), Apart: r.GetApart(),
+		}
+	}
+	return &v1.RelayoutInfo{From: rules(v.Rules), To: rules(r.To.Rules), Moved: r.Border, Reverse: r.Reverse}
+}
+
+func (j *verdict) judgeRelayout(v *recordpb.Volume, live *iodpb.VolumeState) {
+	r := v.Relayout
+	if r == nil {
+		return
+	}
+	way := fmt.Sprintf("from %s to %s", layout.Describe(v.Rules), layout.Describe(r.To.Rules))
+	if r.Reverse {
+		way = "back to " + layout.Describe(v.Rules)
+	}
+	j.syncing = true
+	j.say("relayout %s: %d %% done", way, 100*relaid(v, live)/v.Length)
+	if why := live.GetRelayout().GetError(); why != "" {
+		j.degraded = true
+		j.say("the relayout repeats a step that has failed: %s. Repair the disk, overwrite damaged blocks, or go "+
+			"back with --reverse", why)
+	}
+}
