@@ -43,18 +43,23 @@ func (a *app) diskGroupCommand() *cobra.Command {
 		Short: "Create, import and repair disk groups"},
 		a.dgList(), a.dgShow(), a.dgDraw(), a.dgCreate(), a.dgImport(), a.dgDeport(), a.dgDestroy(), a.dgRename(),
 		a.dgUpgrade(),
+		a.dgSplit(), a.dgMove(), a.dgJoin(), a.dgRecover(),
 		a.dgMaster(), a.dgSet(), a.dgHistory(), a.dgAddDisk(), a.dgRemoveDisk(), a.dgReplaceDisk(), a.dgSetDisk())
 }
 
 func (a *app) dgSet() *cobra.Command {
-	var auto bool
+	var auto, evacuate bool
 	c := a.withOutput(&cobra.Command{
 		Use: "set GROUP", Short: "Change how this machine treats a disk group", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
 		Example: "  holdfast dg set data --autoimport=false",
 	})
 	c.Flags().BoolVar(&auto, "autoimport", true, "import it automatically after a reboot")
+	c.Flags().BoolVar(&evacuate, "evacuate-failing", false, "move data off failing disks automatically")
 	c.RunE = a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 		q := &v1.SetDiskGroupRequest{Name: args[0]}
+		if c.Flags().Changed("evacuate-failing") {
+			q.EvacuateFailing = &evacuate
+		}
 		if c.Flags().Changed("autoimport") {
 			no := !auto
 			q.NoAutoimport = &no

@@ -108,7 +108,7 @@ called NODE:PATH. A disk group over disks of several nodes survives the loss of 
 	})
 	share.Flags().BoolVar(&stop, "stop", false, "no longer")
 	return grouped(&cobra.Command{Use: "disk", Short: "Prepare and share the disks that hold volumes"}, list, init,
-		clearDisk, identify, share)
+		clearDisk, identify, share, a.diskEvacuate())
 }
 
 // paths completes names of files.

@@ -153,6 +153,9 @@ func writeTarget(w io.Writer, t *tablepb.Target, indent string, disks map[string
 			fmt.Fprintf(w, "%s  plex %d, %s\n", indent, p.GetNumber(), word(p.GetState()))
 			writeTarget(w, p.GetData(), indent+"    ", disks)
 		}
+	case *tablepb.Target_Relayout:
+		line("relayout, %s; the second layout has %s", size(t.GetLength()), size(k.Relayout.GetBorder()))
+		below([]*tablepb.Target{k.Relayout.GetFrom(), k.Relayout.GetTo()})
 	case *tablepb.Target_Missing:
 		line("%s missing: %s", size(t.GetLength()), k.Missing.GetReason())
 	default:

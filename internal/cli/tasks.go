@@ -50,7 +50,8 @@ func (a *app) taskCommand() *cobra.Command {
 	return grouped(&cobra.Command{Use: "task", Short: "Follow and control copies and scrubs of volumes"}, list, watch,
 		set("pause", "Pause a task, even across restarts", &v1.SetTaskRequest{Paused: &on}),
 		set("resume", "Resume a paused task", &v1.SetTaskRequest{Paused: &off}), rateCommand,
-		set("abort", "Cancel a scrub, or detach the plex that is being copied to", &v1.SetTaskRequest{Abort: true}))
+		set("abort", "Cancel a scrub, reverse a relayout, or detach the plex that is being copied to",
+			&v1.SetTaskRequest{Abort: true}))
 }
 
 func writeTasks(w io.Writer, tasks []*v1.TaskInfo) {
@@ -81,20 +82,7 @@ func (a *app) watchTasks(ctx context.Context, v *volumes, volume string) error {
 	p := &progress{a: a}
 	defer p.end()
 	for stream.Receive() {
-		var lines []string
-		for _, t := range stream.Msg().GetTasks() {
-			line := fmt.Sprintf("%s %s %s of %s", t.GetId(), t.GetVolume(), percent(t), size(t.GetTotal()))
-			if t.GetRate() > 0 {
-				line += fmt.Sprintf(", %s/s", size(t.GetRate()))
-			}
-			if left := span(t.GetLeft()); left != "" {
-				line += ", " + left + " left"
-			}
-			lines = append(lines, line)
-		}
-		if len(lines) > 0 {
-			p.show(strings.Join(lines, "; "))
-		}
+		p.showTasks(stream.Msg().GetTasks())
 	}
 	if err := stream.Err(); err != nil && !errors.Is(err, io.EOF) {
 		return v.failed(err)
@@ -102,4 +90,21 @@ func (a *app) watchTasks(ctx context.Context, v *volumes, volume string) error {
 	p.end()
 	_, err = fmt.Fprintln(a.Out, "nothing is under way")
 	return err
+}
+
+func (p *progress) showTasks(tasks []*v1.TaskInfo) {
+	var lines []string
+	for _, t := range tasks {
+		line := fmt.Sprintf("%s %s %s of %s", t.GetId(), t.GetVolume(), percent(t), size(t.GetTotal()))
+		if t.GetRate() > 0 {
+			line += fmt.Sprintf(", %s/s", size(t.GetRate()))
+		}
+		if left := span(t.GetLeft()); left != "" {
+			line += ", " + left + " left"
+		}
+		lines = append(lines, line)
+	}
+	if len(lines) > 0 {
+		p.show(strings.Join(lines, "; "))
+	}
 }

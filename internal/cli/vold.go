@@ -22,6 +22,7 @@ type volumes struct {
 
 	snapshots v1.SnapshotServiceClient
 
+	moves   v1.MoveServiceClient
 	disks   v1.DiskServiceClient
 	groups  v1.DiskGroupServiceClient
 	volumes v1.VolumeServiceClient
@@ -53,6 +54,7 @@ func (a *app) dialVolumes() (*volumes, error) {
 		snapshots: v1.NewSnapshotServiceClient(h, base),
 
 		client:  &client{address: address, start: "volumes need holdfast volumed on their machine; in a cluster a resource of type VolumeDaemon starts it"},
+		moves:   v1.NewMoveServiceClient(h, base),
 		disks:   v1.NewDiskServiceClient(h, base),
 		groups:  v1.NewDiskGroupServiceClient(h, base),
 		volumes: v1.NewVolumeServiceClient(h, base),

@@ -19,6 +19,7 @@ import (
 func (a *app) volumeCommand() *cobra.Command {
 	return grouped(&cobra.Command{Use: "volume", Short: "Manage mirrored, striped and checksummed volumes"},
 		a.volumeList(), a.volumeShow(), a.volumeCreate(), a.volumeDelete(), a.volumeStart(), a.volumeStop(), a.volumeResize(), a.volumeSet(),
+		a.volumeRelayout(), a.volumeMove(),
 		a.volumeAttach(), a.volumeDetach(), a.volumeExport(), a.volumeUnexport(), a.volumeScrub(), a.volumeLargest(), a.volumeClusterCommand())
 }
 

@@ -31,6 +31,8 @@ var manual = []struct {
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
 	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk"}},
 	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-disk-group"}},
+	{"relayout", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/move-data"}},
+	{"split", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/split-disk-group"}},
 }
 
 // TestManual follows the manual as a reader would. Each command must succeed and print the lines shown below it.
