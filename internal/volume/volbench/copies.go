@@ -92,13 +92,7 @@ func copies(ctx context.Context, o options) error {
 		}
 		return until(func(s target.MirrorState) bool { return !s.Scrub.Running })
 	}
-	plain := func() error {
-		out, err := exec.CommandContext(ctx, "qemu-img", "convert", "-n", "-f", "raw", "-O", "raw", "-t", "none", "-T", "none", "-m", "8", "-W", "-S", "0", paths[0], paths[1]+".copy").CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("qemu-img: %w: %s", err, out)
-		}
-		return nil
-	}
+	plain := func() error { return plainCopy(ctx, paths[0], paths[1]+".copy") }
 	if err := fill(ctx, paths[1]+".copy", o.size); err != nil {
 		return err
 	}
@@ -141,4 +135,14 @@ func copies(ctx context.Context, o options) error {
 		fmt.Fprintf(table, "%s\t%.0f\t%.2f\t\n", w.name, rates[i][len(rates[i])/2], rates[i][len(rates[i])/2]/rates[0][len(rates[0])/2])
 	}
 	return table.Flush()
+}
+
+// plainCopy of a file, past the page cache and with 8 requests at a time.
+func plainCopy(ctx context.Context, from, to string) error {
+	out, err := exec.CommandContext(ctx, "qemu-img", "convert", "-n", "-f", "raw", "-O", "raw", "-t", "none",
+		"-T", "none", "-m", "8", "-W", "-S", "0", from, to).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("qemu-img: %w: %s", err, out)
+	}
+	return nil
 }

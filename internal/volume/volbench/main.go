@@ -110,6 +110,11 @@ func run(ctx context.Context, o options) error {
 			return err
 		}
 	}
+	if o.groups.MatchString("moves") {
+		if err := moves(ctx, o); err != nil {
+			return err
+		}
+	}
 	if o.groups.MatchString("copies") {
 		if err := copies(ctx, o); err != nil {
 			return err
