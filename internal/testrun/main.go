@@ -46,6 +46,7 @@ var plain = map[string]string{
 	"internal/cluster/witness":   "one goroutine by design, like the simulator",
 	"internal/group/planner":     "a function of one goroutine (rule A2)",
 	"internal/volume/target":     "one goroutine by design (rule A2)",
+	"internal/volume/snapshot":   "one goroutine by design (rule A2)",
 	"internal/volume/diskgroup":  "one goroutine by design (rule A2)",
 	"internal/cluster/guard":     "one goroutine by design (rule A2)",
 	"internal/cluster/state":     "one goroutine by design (rule A2)",

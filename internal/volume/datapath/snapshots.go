@@ -32,6 +32,9 @@ func (b *batch) takeMoments(q *iodpb.PrepareRequest, then func()) {
 			then()
 		}
 	})
+	// The work before the hold delays no user, so the hold gets its whole time.
+	limit := b.limit.At - b.p.Loop.Now()
+	b.taking.Held = func() { b.p.Loop.Set(&b.limit, b.p.Loop.Now()+limit) }
 }
 
 func (p *Path) snapshotsChanged(id snapshot.ID) {

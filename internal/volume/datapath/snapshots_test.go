@@ -117,6 +117,19 @@ func TestNoSnapshotIfOneSourceHangs(t *testing.T) {
 	}
 }
 
+func TestHungCacheHoldsNoSource(t *testing.T) {
+	b, q := twoSources(t)
+	b.loop.RunFor(time.Second)
+	b.disks[4].Hung = true
+	if err := b.Prepare(q, 0, func(error) {}); err != nil {
+		t.Fatal(err)
+	}
+	b.count(250)
+	if b.loop.RunFor(time.Second); b.counted(0) != 250 {
+		t.Error("the sources are held")
+	}
+}
+
 func TestTablesDoNotWaitForTheCache(t *testing.T) {
 	b, q := twoSources(t)
 	if err := b.decide(q); err != nil {
@@ -135,7 +148,8 @@ func TestLogStopsAfterItsSource(t *testing.T) {
 	}
 	b.count(1)
 	unused := func(*Volume) error { return nil }
-	if err := b.await(func(done func(error)) error { return b.Remove(volumesOf(q), unused, withdraw, done) }); err != nil {
+	err := b.await(func(done func(error)) error { return b.Remove(volumesOf(q), unused, withdraw, done) })
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, d := range b.disks {

@@ -217,7 +217,8 @@ func decodeBatch(p []byte, salt uint32) *batch {
 	b.end = b.at + 1
 	for i := range n {
 		from := p[batchHead+i*recordSize:]
-		b.add(record{block: int64(order.Uint64(from) >> 16), kind: from[1], sectors: from[0], sum: order.Uint32(from[8:])})
+		number := int64(order.Uint64(from) >> 16)
+		b.add(record{block: number, kind: from[1], sectors: from[0], sum: order.Uint32(from[8:])})
 	}
 	return b
 }

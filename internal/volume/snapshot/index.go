@@ -164,7 +164,9 @@ func (c *cache) lookup(entries []entry) error {
 	var below func(n node, level uint8, entries []entry) error
 	below = func(n node, level uint8, entries []entry) error {
 		if level > 0 {
-			return c.descend(n, entries, func(_ int, child node, its []entry) error { return below(child, level-1, its) })
+			return c.descend(n, entries, func(_ int, child node, its []entry) error {
+				return below(child, level-1, its)
+			})
 		}
 		for j := range entries {
 			e := &entries[j]

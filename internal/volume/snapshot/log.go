@@ -49,6 +49,7 @@ type log struct {
 	start, head  int64
 	previous     uint32
 	batches      []*batch
+	ready        int // the first batches, whose old blocks are saved
 	records      int
 	index        map[int64]*record // the last of each block
 	// flushed: all before is durable. gap: a flush has failed, so a replay may end anywhere before.
@@ -200,6 +201,9 @@ func (l *log) Completed(r *block.Request) {
 	})
 	if durable != nil {
 		l.endFlushed(durable)
+	}
+	if len(l.waiting) > 1 && l.waiting[0].user.End()-l.waiting[0].logged > longest { // others need not wait for its end
+		l.waiting = append(l.waiting[1:], l.waiting[0])
 	}
 }
 

@@ -139,6 +139,9 @@ func (s *source) reconcile() {
 
 // A Taking is moments of several volumes at one instant.
 type Taking struct {
+	// Held is told when the hold begins; nil: nobody.
+	Held func()
+
 	set      *Set
 	sources  []*source
 	moments  [][]*tablepb.Moment
@@ -227,7 +230,9 @@ func (t *Taking) take() error {
 	if err := t.each(t.approach); err != nil {
 		return err
 	}
-	t.holding = true
+	if t.holding = true; t.Held != nil {
+		t.Held()
+	}
 	for _, s := range t.sources {
 		s.holds++
 	}
@@ -265,8 +270,13 @@ func (t *Taking) approach(s *source, moments []*tablepb.Moment) error {
 		return errors.New("it is still being filled or restored: wait for that")
 	}
 	if anySaved(moments) {
-		if _, err := s.awaitCache(time.Second); err != nil {
+		c, err := s.awaitCache(patience)
+		if err != nil {
 			return err
+		}
+		// A cache that hangs must show that before anybody is held.
+		if err := c.commit(func(*commit) error { return c.flush(c.volume.home) }); err != nil {
+			return fmt.Errorf("the snapshot cache fails: %w", err)
 		}
 	}
 	s.awaitBypassed()

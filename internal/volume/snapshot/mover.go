@@ -24,9 +24,11 @@ const (
 func (s *Set) round() int { return max(s.Memory/4/page/(s.moving+1), 1) }
 
 // due: the mover has no reason to wait for more.
-func (l *log) due() bool {
-	used := l.head - l.start
-	return l.hurry > 0 || l.full || l.records >= l.window/2 || used >= min(l.pages/4, int64(l.source.round()))
+func (l *log) due() bool { return l.ready > 0 || l.enough(l.start, l.records) }
+
+// enough: so many records from a position on are worth a round.
+func (l *log) enough(from int64, records int) bool {
+	return l.hurry > 0 || l.full || records >= l.window/2 || l.head-from >= min(l.pages/4, int64(l.source.round()))
 }
 
 // mover empties the log, for as long as the source lives.
@@ -54,52 +56,81 @@ func (s *source) sendHome() error {
 	return nil
 }
 
-// move the first batches home. Each step can be repeated.
+// move the first batches home, and meanwhile save for those that follow. Each step can be repeated.
 func (s *source) move() error {
-	l, begun := &s.log, s.Loop.Now()
-	n, last := l.pick(s.round())
+	l, begun, most := &s.log, s.Loop.Now(), s.round()
 	s.moving++
 	defer func() { s.moving-- }()
-	if err := s.save(last); err != nil { // S3
+	if l.ready == 0 {
+		n := l.pick(0, most)
+		if err := s.save(lastRecords(l.batches[:n])); err != nil { // S3
+			return err
+		}
+		l.ready = n
+	}
+	n, moved := l.ready, int64(0)
+	for _, b := range l.batches[:n] {
+		moved += int64(len(b.records))
+	}
+	next := 0
+	if len(l.batches) > n && l.enough(l.batches[n].at, l.records-int(moved)) {
+		next = l.pick(n, most)
+	}
+	now, later := lastRecords(l.batches[:n]), lastRecords(l.batches[n:n+next])
+	err := s.all(func() error { return s.goHome(n, now) }, func() error {
+		if s.save(later) != nil {
+			next = 0 // the next round meets the error again
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
-	if err := cmp.Or(s.changes.write(), s.note()); err != nil { // S7, S5
-		return err
-	}
-	end := l.batches[n-1]
-	if err := s.durably(func() error { return s.writeHome(last, end.end) }, s.flushHome); err != nil {
-		return err
-	}
-	if end.end > s.header.Start {
-		s.header.Start, s.header.Previous = end.end, end.sum
-		s.edits++
-	}
-	if err := s.note(); err != nil {
-		return err
-	}
-	for i := 0; s.saving && i < len(last); i++ {
-		s.saved.add(last[i].block)
-	}
-	records := l.records
-	l.retire(n)
-	if moved := int64(records - l.records); moved >= maxRecords/2 {
+	if l.ready = next; moved >= maxRecords/2 {
 		rate := moved * int64(time.Second) / int64(s.Loop.Now()-begun+1)
 		l.window = int(min(max(rate, maxRecords), l.pages))
 	}
 	return nil
 }
 
-// pick the first n batches, and the last record of each block in them, by block.
-func (l *log) pick(most int) (n int, last []*record) {
-	for _, b := range l.batches {
-		// After an error the header may say more than the index: what it has passed goes home together again.
-		if n > 0 && b.end > l.source.header.Start && max(int(b.end-l.start), len(last)+len(b.records)) > most {
+// goHome writes the records of the first n batches, whose old blocks are saved, and retires them.
+func (s *source) goHome(n int, records []*record) error {
+	if err := s.all(s.changes.write, s.note); err != nil { // S7, S5
+		return err
+	}
+	last := s.log.batches[n-1]
+	if err := s.durably(func() error { return s.writeHome(records, last.end) }, s.flushHome); err != nil {
+		return err
+	}
+	s.header.Start, s.header.Previous = last.end, last.sum
+	s.edits++
+	if err := s.note(); err != nil {
+		return err
+	}
+	for i := 0; s.saving && i < len(records); i++ {
+		s.saved.add(records[i].block)
+	}
+	s.log.retire(n)
+	return nil
+}
+
+// pick returns how many batches from the given one on make a round.
+func (l *log) pick(from, most int) (n int) {
+	for _, b := range l.batches[from:] {
+		if most -= 1 + len(b.records); n > 0 && most < 0 {
 			break
 		}
+		n++
+	}
+	return n
+}
+
+// lastRecords of each block in some batches, by block.
+func lastRecords(batches []*batch) (last []*record) {
+	for _, b := range batches {
 		for i := range b.records {
 			last = append(last, &b.records[i])
 		}
-		n++
 	}
 	seen := make(map[int64]bool, len(last))
 	slices.Reverse(last)
@@ -108,7 +139,7 @@ func (l *log) pick(most int) (n int, last []*record) {
 		return superseded
 	})
 	slices.SortFunc(last, func(a, b *record) int { return cmp.Compare(a.block, b.block) })
-	return n, last
+	return last
 }
 
 // save what records will overwrite, or break the moments. Only the source's own disks make it fail.
@@ -254,7 +285,7 @@ func (s *source) writeHome(records []*record, end int64) error {
 func (l *log) salvage(lost *record, sectors uint8, to []byte, data func(*record) []byte) (found uint8) {
 	if !lost.damaged {
 		lost.damaged = true
-		_ = l.source.lapsed(fmt.Errorf("a write to byte %d is lost in the snapshot log: %w", lost.block*page, errDamaged))
+		_ = l.source.lapsed(fmt.Errorf("the snapshot log lost a write at %d: %w", lost.block*page, errDamaged))
 	}
 	for _, b := range l.batches {
 		for i := range b.records {

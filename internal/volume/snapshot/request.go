@@ -65,9 +65,7 @@ func (o *op) begin() {
 	case r.Op == block.Write || r.Op == block.Zero:
 		o.write()
 	case r.Op == block.Flush && s.log.unflushed():
-		s.spawn(func() {
-			o.end(s.together(2, func(i int) error { return [...]func() error{s.log.flush, s.flushHome}[i]() }))
-		})
+		s.spawn(func() { o.end(s.all(s.log.flush, s.flushHome)) })
 	case r.Op == block.Read && s.log.has(r):
 		s.spawn(func() { o.end(s.readPages(r, s.log.readThrough)) })
 	case r.Op == block.Status && s.log.has(r):

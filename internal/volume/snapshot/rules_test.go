@@ -74,7 +74,8 @@ func TestSlowReadAtHome(t *testing.T) {
 	then, d := w.content("v"), w.disks["v"]
 	w.snapshot("s", "v")
 	d.Latency = time.Minute
-	r := &block.Request{Op: block.Read, Length: page, Data: make([]byte, page), Owner: completion(func(*block.Request) {})}
+	r := &block.Request{Op: block.Read, Length: page, Data: make([]byte, page)}
+	r.Owner = completion(func(*block.Request) {})
 	w.volume("s").Submit(r)
 	w.loop.RunFor(time.Second)
 	d.Latency = time.Millisecond
@@ -187,6 +188,100 @@ func TestFailedFlushOfTheLogKeepsWhatWasFlushed(t *testing.T) {
 	w.expect("v", now)
 }
 
+// S6.
+func TestFailedBatchOverwritesNoLaterWrite(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	w.snapshot("s", "v")
+	w.write("v", 0, page)
+	w.settle()
+	d := w.disks["v.log"]
+	d.Fault = func(r *block.Request) error { d.Put(r.Data, r.Offset); d.Fault = nil; return block.ErrIO }
+	if w.do("v", block.Request{Op: block.Zero, Length: 2 * page}) == nil {
+		t.Fatal("the write has not failed")
+	}
+	want := w.write("v", 0, page)
+	if w.crash(false); !slices.Equal(w.content("v")[:page], want) {
+		t.Error("the failed write has won")
+	}
+}
+
+// S6: a user who repeats a torn write must not mend the chain to batches that were given up.
+func TestCutOffBatchesStayCutOff(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	w.snapshot("s", "v")
+	then, torn := w.content("v"), w.write("v", 0, page)
+	w.write("v", page, page)
+	at := w.volume("v").source.log.offset(1)
+	for _, data := range [][]byte{zeroPage[:], torn} {
+		w.disks["v.log"].Put(data, at)
+		w.crash(false)
+		w.expect("v", then)
+	}
+}
+
+// S8.
+func TestSlowReadKeepsItsPages(t *testing.T) {
+	w := newWorld(t, 1, mib, minCache)
+	w.snapshot("s", "v")
+	want, d := w.write("s", 0, page), w.disks["cache"]
+	d.Latency = time.Minute
+	r := &block.Request{Op: block.Read, Length: page, Data: make([]byte, page)}
+	r.Owner = completion(func(*block.Request) {})
+	w.volume("s").Submit(r)
+	w.loop.RunFor(time.Second)
+	d.Latency = time.Millisecond
+	for range minCache / page {
+		w.write("s", 0, page)
+	}
+	if w.loop.RunFor(time.Minute); r.Err != nil || !slices.Equal(r.Data, want) {
+		t.Errorf("the page was used again too early: %v", r.Err)
+	}
+}
+
+// freeze has writes to some pages of v's log fail without a trace, until thaw.
+func (w *world) freeze(from, to int64) (thaw func()) {
+	d := w.disks["v.log"]
+	was := d.Save()[from*page : to*page]
+	d.Fault = func(r *block.Request) error {
+		if r.Op == block.Write && from*page <= r.Offset && r.Offset < to*page {
+			return block.ErrIO
+		}
+		return nil
+	}
+	return func() { d.Fault = nil; d.Put(was, from*page) }
+}
+
+// S5.
+func TestNoHomeChangesBeforeBrokenIsDurable(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	then := w.content("v")
+	w.snapshot("s", "v")
+	thaw := w.freeze(0, 2*headerPages)
+	w.disks["cache"].Fault = func(*block.Request) error { return block.ErrGone }
+	if w.do("v", block.Request{Op: block.Zero, Length: mib}) == nil {
+		t.Error("a write succeeds although the source's own disk fails")
+	}
+	w.crash(false)
+	w.disks["cache"].Fault = nil
+	thaw()
+	w.expect("s", then)
+}
+
+// S9.
+func TestNoWriteBeforeItsRegionHasLeftThePlan(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	w.snapshot("s", "v")
+	w.fill("v", point("s", 0))
+	f := &w.volume("v").source.fill
+	w.run("the plan", f.planned)
+	w.freeze(f.plan.at, f.plan.at+f.plan.pages)
+	for range 2 {
+		if w.do("v", block.Request{Op: block.Zero, Length: page}) == nil {
+			t.Error("a write is acknowledged that a restart would restore over")
+		}
+	}
+}
+
 // S7, R 5.06.
 func TestChanges(t *testing.T) {
 	w := newWorld(t, 1, mib, 2*mib)
@@ -270,6 +365,37 @@ func TestDeletingFreesSpace(t *testing.T) {
 	}
 }
 
+func TestLongZeroingHoldsUpNoWrite(t *testing.T) {
+	w := newWorld(t, 1, 4*mib, 6*mib)
+	w.snapshot("s", "v")
+	zeroed := false
+	owner := completion(func(*block.Request) { zeroed = true })
+	w.volume("v").Submit(&block.Request{Op: block.Zero, Offset: page, Length: 3 * mib, Owner: owner})
+	if w.write("v", 0, page); zeroed {
+		t.Error("the write has waited for it")
+	}
+	w.run("the zeroing", func() bool { return zeroed })
+}
+
+func TestSourceGrows(t *testing.T) {
+	w := newWorld(t, 1, mib, 2*mib)
+	w.tables["v"].Root.Length = 3 * page
+	w.crash(true)
+	short, first := w.content("v"), w.snapshot("short", "v")
+	w.tables["v"].Root.Length = mib
+	w.apply()
+	long, second := w.content("v"), w.snapshot("long", "v")
+	w.write("v", mib-page, page)
+	w.settle()
+	w.crash(true)
+	w.expect("short", short)
+	w.expect("long", long)
+	got := append(w.changes("v", first), w.changes("v", second)...)
+	if want := []Range{{3 * page, mib - 3*page}, {mib - 2*page, 2 * page}}; !slices.Equal(got, want) {
+		t.Errorf("changes %v, want %v", got, want)
+	}
+}
+
 func TestLaterWritesGoStraightHome(t *testing.T) {
 	w := newWorld(t, 1, mib, 2*mib)
 	w.snapshot("s", "v")
@@ -338,7 +464,8 @@ func TestRot(t *testing.T) {
 		now := w.write("v", 0, w.length)
 		w.settle()
 		w.expect("v", now)
-		if b, err := w.read("s", 0, w.length); err == nil && !slices.Equal(b, then) || err != nil && slot < overhead(1) {
+		b, err := w.read("s", 0, w.length)
+		if err == nil && !slices.Equal(b, then) || err != nil && slot < overhead(1) {
 			t.Errorf("rot in page %d: wrong data, or %v", slot, err)
 		}
 	}

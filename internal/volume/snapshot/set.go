@@ -98,6 +98,11 @@ func (s *Set) together(n int, f func(i int) error) (first error) {
 	return first
 }
 
+// all runs steps side by side.
+func (s *Set) all(steps ...func() error) error {
+	return s.together(len(steps), func(i int) error { return steps[i]() })
+}
+
 // served is a volume that has a table; nil: none.
 func (s *Set) served(id []byte) *Volume {
 	if len(id) == len(ID{}) {

@@ -129,7 +129,7 @@ func (w *world) run(what string, so func() bool) {
 	blown := func() bool { return w.fuse > 0 && w.writes >= w.fuse }
 	if !w.loop.RunUntil(func() bool { return blown() || so() }, 2*time.Minute) {
 		w.Helper()
-		w.Fatalf("waiting in vain for %s; v: %v; cache: %v", what, w.volume("v").State(), w.volume("cache").CacheState())
+		w.Fatalf("no end of %s; v: %v; cache: %v", what, w.volume("v").State(), w.volume("cache").CacheState())
 	}
 	if blown() {
 		panic(crashed{})
@@ -142,7 +142,8 @@ func (w *world) settle() {
 		c := w.volume("cache").cache
 		return c.loaded && !c.review && !c.header.Sweeping && !c.committing.Held() &&
 			!slices.ContainsFunc(w.set.sources, func(s *source) bool {
-				return !s.loaded || s.review || s.edits != s.durable || !s.log.empty() || !s.fill.planned() || s.fill.active()
+				return !s.loaded || s.review || s.edits != s.durable || !s.log.empty() ||
+					!s.fill.planned() || s.fill.active()
 			})
 	})
 }
@@ -220,7 +221,8 @@ func (w *world) take(name string, saved bool) uint64 {
 }
 
 func (w *world) show(name, of string, moment uint64) {
-	w.table(name, &tablepb.Target{Length: w.tables[of].Root.Length, Kind: &tablepb.Target_View{View: point(of, moment)}})
+	view := &tablepb.Target_View{View: point(of, moment)}
+	w.table(name, &tablepb.Target{Length: w.tables[of].Root.Length, Kind: view})
 	w.apply()
 }
 
@@ -293,7 +295,7 @@ func (w *world) audit() {
 		counted += r.Saved + r.Written
 	}
 	if found.used != c.space.used || blocks != counted {
-		w.Fatalf("the index has %d pages and %d blocks; bitmaps say %d, rows %d", found.used, blocks, c.space.used, counted)
+		w.Fatalf("%d pages and %d blocks; bitmaps say %d, rows %d", found.used, blocks, c.space.used, counted)
 	}
 	for i, g := range found.groups {
 		if !bytes.Equal(g.bits, c.space.groups[i].bits) {

@@ -30,13 +30,14 @@ const (
 	afterSnapshot  = "snapshot deleted"
 )
 
-// snapshotJobs write the same blocks in each run, each block once.
+// snapshotJobs write the same blocks in each run, each block once. They end with a flush, so that no run leaves its
+// work to the next one.
 var snapshotJobs = []struct {
 	name, arguments string
 	// share of the volume that is written, as a divisor, in requests of so many KiB
 	share, kib int
 }{
-	{"rw1", "--rw=randwrite --iodepth=1", 32, 4},
+	{"rw1", "--rw=randwrite --iodepth=1", 64, 4},
 	{"rw32", "--rw=randwrite --iodepth=32", 6, 4},
 	{"sw", "--rw=write --iodepth=4", 3, 1024},
 }
@@ -61,7 +62,7 @@ func snapshots(ctx context.Context, o options) error {
 		}
 		requests := o.used() << 10 / j.share / j.kib
 		once := job{name: j.name, arguments: fmt.Sprintf(
-			"%s --bs=%dk --number_ios=%d --time_based=0 --runtime=0 --norandommap=0 --randrepeat=1",
+			"%s --bs=%dk --number_ios=%d --time_based=0 --runtime=0 --norandommap=0 --randrepeat=1 --end_fsync=1",
 			j.arguments, j.kib, requests)}
 		ours, theirs := map[string][]result{}, map[string][]result{}
 		for range o.repeats {
@@ -171,7 +172,8 @@ func (s *snapshotted) load(layer bool, moments ...uint64) error {
 	loaded := make(chan error, 1)
 	resume := func(err error) {
 		if err == nil {
-			_, err = s.path.Resume(&iodpb.ResumeRequest{Volumes: [][]byte{s.volume.Volume, s.log.Volume, s.cache.Volume}})
+			all := [][]byte{s.volume.Volume, s.log.Volume, s.cache.Volume}
+			_, err = s.path.Resume(&iodpb.ResumeRequest{Volumes: all})
 		}
 		loaded <- err
 	}
