@@ -71,7 +71,7 @@ func (f *fill) work() {
 	urgent := func() bool { return s.over() || !f.planned() || len(f.waiting) > 0 }
 	for next := time.Duration(0); ; {
 		s.until(func() bool { return urgent() || f.active() && !s.wanted.Fill.Paused })
-		if wanted := s.wanted; next > s.Loop.Now() {
+		if wanted := s.wanted; next > s.Loop.Now() && wanted.Fill.GetRate() > 0 {
 			s.within(next-s.Loop.Now(), func() bool { return urgent() || wanted != s.wanted })
 		}
 		wanted, begun, left := s.wanted.Fill, s.Loop.Now(), f.left
