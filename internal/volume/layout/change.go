@@ -22,7 +22,7 @@ func below(v *recordpb.Volume) []*recordpb.Volume {
 			}
 		}
 	}
-	if parts == nil {
+	if parts == nil && !borrows(v) {
 		parts = []*recordpb.Volume{v}
 	}
 	if to := v.GetRelayout().GetTo(); to != nil {
@@ -38,9 +38,9 @@ func Parts(v *recordpb.Volume) []*recordpb.Volume { return below(v) }
 // Resize returns the volume with another length, rounded up to what its layout can hold. What it
 // has stays where it is (Y3); a shorter one gives back space at the end of its columns.
 func Resize(g *recordpb.Group, name string, length int64) (*recordpb.Volume, error) {
-	v := Find(g, name)
-	if v == nil {
-		return nil, fmt.Errorf("%w: group %s has no volume %s", ErrInvalid, g.Name, name)
+	v, err := withPlexes(g, name)
+	if err != nil {
+		return nil, err
 	}
 	if err := Steady(g, v); err != nil {
 		return nil, err
@@ -195,9 +195,9 @@ func shorten(c *recordpb.Column, by int64) {
 // AddMirror returns the volume with one more plex, which lacks everything yet (TEMP). Rules that are
 // given replace the volume's: which disks, what stays apart.
 func AddMirror(g *recordpb.Group, name string, disks, apart []string) (*recordpb.Volume, error) {
-	v := Find(g, name)
-	if v == nil {
-		return nil, fmt.Errorf("%w: group %s has no volume %s", ErrInvalid, g.Name, name)
+	v, err := withPlexes(g, name)
+	if err != nil {
+		return nil, err
 	}
 	if err := Steady(g, v); err != nil {
 		return nil, err
@@ -279,9 +279,9 @@ func freeNumber(v *recordpb.Volume) uint32 {
 
 // RemoveMirror returns the volume without the plexes that have a number. The last one in service stays.
 func RemoveMirror(g *recordpb.Group, name string, number uint32) (*recordpb.Volume, error) {
-	v := Find(g, name)
-	if v == nil {
-		return nil, fmt.Errorf("%w: group %s has no volume %s", ErrInvalid, g.Name, name)
+	v, err := withPlexes(g, name)
+	if err != nil {
+		return nil, err
 	}
 	if err := Steady(g, v); err != nil {
 		return nil, err

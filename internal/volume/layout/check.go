@@ -24,7 +24,9 @@ func Check(g *recordpb.Group) error {
 	c := checker{group: g}
 	c.say(invalid(diskgroup.Check(g)))
 	for _, v := range g.Volumes {
-		c.volume(v, v, 0)
+		if c.snapshots(v); !borrows(v) {
+			c.volume(v, v, 0)
+		}
 		c.relayout(v)
 	}
 	c.transfer()

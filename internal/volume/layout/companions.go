@@ -13,24 +13,15 @@ import (
 
 // This file has what snapshots mean for moves: their logs, caches and schedules go along.
 
-func withID(g *recordpb.Group, id []byte) *recordpb.Volume {
-	for _, v := range g.Volumes {
-		if bytes.Equal(v.Id, id) {
-			return v
-		}
-	}
-	return nil
-}
-
 // WithCompanions adds to the names of volumes those of their logs, and perhaps those of their caches.
 func WithCompanions(g *recordpb.Group, names []string, caches bool) []string {
 	all := slices.Clone(names)
 	for _, name := range names {
 		t := Find(g, name).GetTracking()
-		if log := withID(g, t.GetLog()); log != nil {
+		if log := ByID(g, t.GetLog()); log != nil {
 			all = append(all, log.Name)
 		}
-		if cache := withID(g, t.GetCache()); cache != nil && caches {
+		if cache := ByID(g, t.GetCache()); cache != nil && caches {
 			all = append(all, cache.Name)
 		}
 	}
@@ -40,7 +31,7 @@ func WithCompanions(g *recordpb.Group, names []string, caches bool) []string {
 // RelayoutLog returns a plan for the log of a volume whose relayout begins; nil: it needs none. The log holds
 // acknowledged writes, so it gets the new layout's disks and copies. It loses no copy: the volume may go back.
 func RelayoutLog(g *recordpb.Group, v *recordpb.Volume, newID func() []byte) (*recordpb.Relayout, error) {
-	log, to := withID(g, v.Tracking.GetLog()), v.Relayout.To
+	log, to := ByID(g, v.Tracking.GetLog()), v.Relayout.To
 	if log == nil || to.Rules.Mirrors < v.Rules.GetMirrors() {
 		return nil, nil
 	}
@@ -81,7 +72,7 @@ func (s selection) widenBySnapshots() string {
 	for _, v := range s.g.Volumes {
 		t := v.Tracking
 		for _, id := range [][]byte{v.Snapshot.GetSource(), t.GetLog(), t.GetCache(), t.GetFill().GetFrom().GetVolume()} {
-			x := withID(s.g, id)
+			x := ByID(s.g, id)
 			if x == nil || s.volumes[x.Name] == s.volumes[v.Name] {
 				continue
 			}
@@ -102,8 +93,8 @@ func divideSchedules(g, cargo *recordpb.Group) {
 	for _, s := range all {
 		for _, side := range []*recordpb.Group{g, cargo} {
 			mine := proto.CloneOf(s)
-			mine.Volumes = slices.DeleteFunc(mine.Volumes, func(id []byte) bool { return withID(side, id) == nil })
-			if withID(side, s.Cache) == nil {
+			mine.Volumes = slices.DeleteFunc(mine.Volumes, func(id []byte) bool { return ByID(side, id) == nil })
+			if ByID(side, s.Cache) == nil {
 				mine.Cache = nil
 			}
 			ofSet := func(set *recordpb.VolumeSet) bool { return set.Name == s.VolumeSet }

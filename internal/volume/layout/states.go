@@ -46,7 +46,7 @@ func Change(old, next *recordpb.Group) error {
 			}
 		}
 	}
-	return nil
+	return changeSnapshots(old, next)
 }
 
 func change(old, next *recordpb.Volume, generation uint64) error {

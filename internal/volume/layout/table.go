@@ -16,6 +16,12 @@ func Table(g *recordpb.Group, v *recordpb.Volume) (*tablepb.Table, error) {
 	if l := v.Limits; l != nil {
 		t.Limits = &tablepb.Limits{Iops: l.Iops, Bandwidth: l.Bandwidth, Burst: l.Burst}
 	}
+	t.Snapshots, t.Cache = snapshotsTable(g, v), cacheTable(g, v)
+	if borrows(v) {
+		var err error
+		t.Root, err = borrowedTarget(g, v)
+		return t, err
+	}
 	root, err := treeTarget(v)
 	if err != nil {
 		return nil, fmt.Errorf("volume %s: %w", t.Name, err)

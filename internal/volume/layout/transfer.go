@@ -91,7 +91,7 @@ func (s selection) add(name string) error {
 func (s selection) addVolume(v *recordpb.Volume) {
 	s.volumes[v.Name] = true
 	walk(v, func(sd *recordpb.Subdisk) { s.disks[nameOf(s.g, sd.Disk)] = true })
-	if log := withID(s.g, v.Tracking.GetLog()); log != nil {
+	if log := ByID(s.g, v.Tracking.GetLog()); log != nil {
 		s.addVolume(log)
 	}
 }
