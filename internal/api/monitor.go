@@ -131,7 +131,8 @@ func (s *monitorServer) Audit(ctx context.Context, req *connect.Request[v1.Audit
 	by := &statepb.Audit{Who: m.GetWho(), From: caller.From, Procedure: m.GetProcedure(), Object: m.GetObject()}
 	e := outcome(by, m.GetFailure())
 	switch code := m.GetEvent(); code {
-	case "volume.disk-failing", "volume.slow", "volume.spare":
+	case "volume.disk-failing", "volume.slow", "volume.spare",
+		"snapshot.broken", "snapshot.cache-full", "snapshot.missed":
 		e = &v1.Event{Severity: v1.Severity_SEVERITY_WARNING, Code: code, Message: audit.Line(m.GetObject())}
 	}
 	e.TimeMs = m.GetTimeMs()

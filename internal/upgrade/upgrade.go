@@ -35,6 +35,9 @@ func (c Cluster) unwell() (why []string) {
 	}
 	for _, g := range c.Shared {
 		for _, v := range g.GetVolumes() {
+			if v.GetRole() == "snapshot" && len(v.GetPlexes()) == 0 {
+				continue // its cache and its source have the copies
+			}
 			if s := v.GetState(); s != v1.VolumeState_VOLUME_STATE_HEALTHY && s != v1.VolumeState_VOLUME_STATE_STOPPED {
 				why = append(why, fmt.Sprintf("not all copies of volume %s/%s are complete", v.GetGroup(), v.GetName()))
 			}

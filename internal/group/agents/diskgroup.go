@@ -115,6 +115,9 @@ func (v volumes) unserved(ctx context.Context, name string) (why error) {
 		return plain(err)
 	}
 	for _, x := range all.Msg.Volumes {
+		if x.Role != "" { // a cache that is served helps no application
+			continue
+		}
 		switch x.State {
 		case v1.VolumeState_VOLUME_STATE_STOPPED:
 		case v1.VolumeState_VOLUME_STATE_FAILED:
@@ -170,7 +173,7 @@ func runDiskGroup(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		problems := g.Conditions
 		if all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name})); err == nil {
 			for _, x := range all.Msg.Volumes {
-				if how := ailing[x.State]; how != "" {
+				if how := ailing[x.State]; how != "" && x.Role != "snapshot" {
 					problems = append(problems, "volume "+x.Name+" "+how)
 				}
 			}

@@ -161,6 +161,13 @@ var Table = []Code{
 	{"rotation.started", one(information), "The next generation of a key or of the authority is handed out.", ""},
 	{"rotation.switching", one(information), "All nodes have the next generation and begin to use it.", ""},
 
+	{"snapshot.broken", one(warning), "A snapshot has lost its content, so that its source could go on.",
+		"Delete or refresh it. `holdfast snapshot cache list` shows whether its cache needs more room."},
+	{"snapshot.cache-full", one(warning), "A cache of snapshots is filling up, and can't grow.",
+		"Delete snapshots, raise the limit with `holdfast snapshot cache set`, or add a disk."},
+	{"snapshot.missed", one(warning), "A schedule could not take its snapshots. It keeps trying.",
+		"`holdfast snapshot schedule list` says why."},
+
 	{"timers.changed", either(information, warning),
 		"The cluster chose another peerinact. As a warning: even its longest choice is too short.",
 		"`holdfast explain peerinact` names the node that needs it. Check that machine and its links."},

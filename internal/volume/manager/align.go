@@ -69,11 +69,16 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	var first, late []*tablepb.Table // what somebody uses waits for no others
 	for _, t := range want {
 		now, v := volumeState(state, t.Volume), volumeByID(config, t.Volume)
+		if len(now.GetExports()) > 0 && replaces(v, now.Table) { // decided after its command had given up: V15
+			if err := g.evict(ctx, v.Id, true); err != nil {
+				return err
+			}
+		}
 		switch {
 		case now != nil && same(now.Table, t):
 		case now == nil && g.lacking(config, v.Id) != "":
 			idle[string(v.Id)] = missingDisk(g.lacking(config, v.Id))
-		case v.Attached || len(v.Users) > 0:
+		case v.Attached || len(v.Users) > 0, v.Tracking != nil || offered(config, v) != nil: // or may read through
 			first = append(first, t)
 		default:
 			late = append(late, t)

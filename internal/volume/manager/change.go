@@ -126,7 +126,7 @@ func (g *group) draft(f edit) (*draft, error) {
 // decide a draft: V1.
 func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 	iod := g.m.iod
-	err := iod.prepare(ctx, c.tables)
+	err := iod.prepare(ctx, c.tables, layout.NewMoments(c.old, c.next)...)
 	if g.noteSpoiler(err); err == nil {
 		err = g.commit(ctx, c.next, why)
 	}

@@ -28,6 +28,9 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 			if v.Stopped || !startable(v) {
 				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
 			}
+			if err := offered(g.Config(), v); err != nil {
+				return nil, err
+			}
 			var err error
 			e, err = s.iod.exportDevice(ctx, v.Id, s.linkOf(g.Config(), v), q.ReadOnly)
 			if KindOf(err) == NotFound {
@@ -61,6 +64,9 @@ func (s volumeService) Detach(ctx context.Context, q *v1.DetachVolumeRequest) (*
 func (s volumeService) Export(ctx context.Context, q *v1.ExportVolumeRequest) (*v1.ExportVolumeResponse, error) {
 	g, v, err := s.find(q.Volume)
 	if err != nil {
+		return nil, err
+	}
+	if err := offered(g.Config(), v); err != nil {
 		return nil, err
 	}
 	l := &recordpb.Listener{

@@ -51,6 +51,10 @@ func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []
 	if r := v.Relayout; r != nil {
 		add("relayout", v.Name, relaid(v, live), v.Length, live.GetRelayout().GetRate()).Started = r.Started
 	}
+	if v.Tracking.GetFill().GetFrom() != nil && v.Snapshot.GetBroken() == "" {
+		left, total := fillProgress(v, live)
+		add(fillKind(v), v.Name, total-left, total, 0)
+	}
 	if t := scrubOf(g, v.Name); t != nil {
 		s := scrubState(v, live)
 		if t.Paused {
@@ -118,6 +122,9 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 			}
 			if t.Kind == "relayout" {
 				return v, turn(v, true)
+			}
+			if t.Kind == fillKind(v) {
+				return nil, refused("half a %s would leave a mix of two states: it can only be paused", t.Kind)
 			}
 			if t.Kind != "copy" {
 				return nil, refused("copies of %s differ since a crash: that is mended to the end", t.Volume)

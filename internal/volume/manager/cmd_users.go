@@ -35,6 +35,9 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 				v.Users = others
 				return v, nil
 			}
+			if err := offered(g.Config(), v); err != nil {
+				return nil, err
+			}
 			switch {
 			case v.Stopped || !startable(v):
 				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)

@@ -149,12 +149,15 @@ func (s volumeService) change(
 }
 
 func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*v1.DeleteVolumeResponse, error) {
+	if g, v, _ := s.find(q.Volume); v.GetSnapshot() != nil {
+		_, err := snapshotService(s).Delete(ctx,
+			&v1.DeleteSnapshotsRequest{Group: g.Config().Name, Snapshots: []string{v.Name}, Force: q.Force})
+		return &v1.DeleteVolumeResponse{}, err
+	}
 	_, err := s.change(ctx, q.Volume, "delete", q.Force,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			for _, set := range next.VolumeSets {
-				if slices.Contains(set.Volumes, v.Name) {
-					return nil, refused("volume %s belongs to volume set %s: take it out first", v.Name, set.Name)
-				}
+			if err := inNoSet(next, v); err != nil {
+				return nil, err
 			}
 			endScrub(next, v.Name)
 			return nil, nil

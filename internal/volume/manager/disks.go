@@ -33,6 +33,8 @@ type disk struct {
 	unopened uint64
 	// noticed: the session's failure on it has been seen.
 	noticed bool
+	// excused until then: the whole device has failed, and requests that have waited for it still end with errors.
+	excused time.Duration
 	suspicion
 }
 
@@ -201,6 +203,11 @@ func (g *group) away(c *recordpb.Group, p *recordpb.Plex) string {
 
 // lacking names a disk without which a volume can't be served; "": none.
 func (g *group) lacking(c *recordpb.Group, volume []byte) string {
+	for _, p := range layout.Borrowed(c, volumeByID(c, volume)) {
+		if name := g.away(c, p); name != "" {
+			return name
+		}
+	}
 	for _, part := range layout.Parts(volumeByID(c, volume)) {
 		for _, p := range part.Plexes {
 			if name := g.away(c, p); name != "" && inUse(p.State) {

@@ -22,4 +22,7 @@
 //	     three times, and was there all the time.
 //	V12  The end of the lease ends all shared groups here, and all use of other nodes' volumes.
 //	V13  A bad disk is alone. No decision that I/O waits for waits for a disk to be scanned or opened.
+//	V14  A log is in force before its volume's first moment, and stays until a table without it is. Records name all
+//	     unfinished work on snapshots, so any master ends it.
+//	V15  Nobody keeps a volume open while it gets other content: all ways to it end before, and return after.
 package manager

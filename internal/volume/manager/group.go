@@ -27,6 +27,8 @@ type group struct {
 	// resizing are the identities of volumes whose file systems are being resized.
 	resizing []string
 
+	snapshots snapshotWork
+
 	// disks by identity.
 	disks map[string]*disk
 	// refused devices by path: they are here, and must not be used.
@@ -84,6 +86,7 @@ func (g *group) start() {
 	})
 	g.m.Until(g.life, func() bool { return tried })
 	g.m.Go(g.keepTending)
+	g.m.Go(g.keepSnapshots)
 }
 
 // drop a group that has ended.

@@ -50,7 +50,8 @@ func (m *Manager) look(ctx context.Context, groups ...*group) (s sight) {
 // describe a volume by its records and iod's state, without judging it.
 func describe(g *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) *v1.VolumeInfo {
 	info := &v1.VolumeInfo{
-		Group: g.Name, Name: v.Name, Id: hex.EncodeToString(v.Id), Size: v.Length, Layout: v.Rules.GetLayout(),
+		Group: g.Name, Name: v.Name, Id: hex.EncodeToString(v.Id), Size: v.Length, Role: roleOf(v),
+		Layout:     cmp.Or(v.Rules.GetLayout(), roleOf(v)),
 		ReadPolicy: cmp.Or(v.ReadPolicy, "select"), Comment: v.Comment, Tags: v.Tags, ReadOnly: v.ReadOnly,
 		Users: usersOf(v), Relayout: relayoutInfo(v),
 	}
@@ -135,6 +136,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 			j.say("a copy has failed, and writes wait until the group has recorded that: %s", why)
 		}
 	}
+	failure := g.judgeSnapshots(&j, v, s.state)
 	info.State = v1.VolumeState_VOLUME_STATE_FAILED
 	switch decided, _ := layout.Table(c, v); { // it was checked before it was decided
 	case !startable(v):
@@ -149,6 +151,8 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 		j.say("it can't be served: %s", cmp.Or(g.idle[string(v.Id)], "the data path is about to begin"))
 	case g.onlyOn(c, v) != "":
 		j.say("%s, and no complete copy is elsewhere: the volume goes on when it is back", missingDisk(g.onlyOn(c, v)))
+	case failure != "":
+		j.say("%s", failure)
 	case j.degraded:
 		info.State = v1.VolumeState_VOLUME_STATE_DEGRADED
 	case j.syncing:
@@ -173,6 +177,7 @@ func (g *group) judgePlex(j *verdict, v, part *recordpb.Volume, p *recordpb.Plex
 	gone := g.gone(c, p)
 	late := diskOf(c, p, func(d *recordpb.Disk) bool { return g.Standing(ondisk.IDOf(d.Id)).Late })
 	switch {
+	case layout.Lent(c, v, p):
 	case !inUse(p.State):
 		reason := cmp.Or(p.Reason, "by hand")
 		if p.State == plexStale && gone != "" && !p.BeginAgain {

@@ -85,11 +85,13 @@ func (d *dataPath) open(ctx context.Context, disk *iodpb.Disk) error {
 	return err
 }
 
-func (d *dataPath) prepare(ctx context.Context, tables []*tablepb.Table) error {
+func (d *dataPath) prepare(ctx context.Context, tables []*tablepb.Table, moments ...uint64) error {
 	if len(tables) == 0 {
 		return nil
 	}
-	return tell(ctx, d, &iodpb.PrepareRequest{Tables: tables, HoldLimit: uint32(holdLimit / time.Millisecond)})
+	return tell(ctx, d, &iodpb.PrepareRequest{
+		Tables: tables, HoldLimit: uint32(holdLimit / time.Millisecond), Moments: moments,
+	})
 }
 
 func (d *dataPath) resume(ctx context.Context, tables []*tablepb.Table, abort bool) error {

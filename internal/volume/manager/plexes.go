@@ -39,8 +39,11 @@ func (g *group) heard(volume string, e *iodpb.Event) {
 		}
 	case *iodpb.Event_RelayoutReady:
 		g.stirred++
+	case *iodpb.Event_SnapshotsChanged:
+		g.snapshots.news++
 	case *iodpb.Event_DiskFailed:
-		g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error).hurtUsers = mediumError(k.DiskFailed.Error)
+		d := g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error)
+		d.hurtUsers = mediumError(k.DiskFailed.Error) && g.m.Now() >= d.excused
 	default:
 		g.misaligned++
 	}

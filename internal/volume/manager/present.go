@@ -33,6 +33,9 @@ func (g *group) present(ctx context.Context) error {
 		if volumeState(state, v.Id) == nil || g.life.Err() != nil {
 			return
 		}
+		if offered(g.Config(), v) != nil || replaces(v, volumeState(state, v.Id).Table) {
+			return // V15
+		}
 		if err := g.presentOne(ctx, v, state); err != nil {
 			faults = append(faults, fmt.Errorf("volume %s can't be presented: %v", v.Name, err))
 		}

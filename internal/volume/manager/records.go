@@ -39,14 +39,7 @@ func findPlex(g *recordpb.Group, mirror []byte, number uint32) (*recordpb.Volume
 	return nil, nil
 }
 
-func volumeByID(g *recordpb.Group, id []byte) *recordpb.Volume {
-	for _, v := range g.GetVolumes() {
-		if bytes.Equal(v.Id, id) {
-			return v
-		}
-	}
-	return nil
-}
+func volumeByID(g *recordpb.Group, id []byte) *recordpb.Volume { return layout.ByID(g, id) }
 
 func disksOf(g *recordpb.Group) (ids [][]byte) {
 	for _, d := range g.Disks {
@@ -143,6 +136,9 @@ func served(g *recordpb.Group) ([]*tablepb.Table, error) {
 
 // startable: each part of the volume has a complete copy.
 func startable(v *recordpb.Volume) bool {
+	if v.Snapshot.GetPhase() == layout.BreakingOff {
+		return false
+	}
 	return !slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool {
 		return !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.State == plexActive })
 	})

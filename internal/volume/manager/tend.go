@@ -67,6 +67,7 @@ func (g *group) recoverDisks(ctx context.Context) error {
 	g.Quiet(ctx)
 	for _, r := range g.Config().Disks {
 		if g.Standing(ondisk.IDOf(r.Id)).Err != nil {
+			g.disk(r.Id).excused = g.m.Now() + holdLimit
 			g.disk(r.Id).hurtUsers = false // the whole device has failed, and may only have been away
 		}
 	}

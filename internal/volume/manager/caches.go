@@ -1,0 +1,166 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+const (
+	// cacheHighWater is the percentage of a cache in use at which it grows, or is reported if it can't.
+	cacheHighWater = 70
+	// cacheStep is the least that a cache begins with and grows by, while the group has room.
+	cacheStep = 32 << 20
+)
+
+func (s snapshotService) CreateCache(ctx context.Context, q *v1.CreateCacheRequest) (*v1.CreateCacheResponse, error) {
+	return &v1.CreateCacheResponse{}, s.exclusively(ctx, q.Group, func(g *group) error {
+		return g.edit(ctx, byCaller(ctx, "snapshot cache create "+q.Name), false, func(next *recordpb.Group) error {
+			v, err := g.addCache(next, layout.Spec{Name: q.Name, Length: q.Size, Rules: rulesOf(q.Rules)})
+			if err != nil {
+				return err
+			}
+			return cmp.Or(g.trusted(next, v), setCacheLimit(v, q.Limit))
+		})
+	})
+}
+
+func (s snapshotService) SetCache(ctx context.Context, q *v1.SetCacheRequest) (*v1.SetCacheResponse, error) {
+	return &v1.SetCacheResponse{}, s.exclusively(ctx, q.Group, func(g *group) error {
+		return g.edit(ctx, byCaller(ctx, "snapshot cache set "+q.Name), false, func(next *recordpb.Group) error {
+			v, err := namedCache(next, q.Name)
+			if err != nil {
+				return err
+			}
+			return setCacheLimit(v, q.Limit)
+		})
+	})
+}
+
+func setCacheLimit(v *recordpb.Volume, limit int64) error {
+	if limit != 0 && limit < v.Length || limit > layout.MaxCache {
+		return invalid("the limit of cache %s lies between its size, %s, and %s",
+			v.Name, layout.Bytes(v.Length), layout.Bytes(layout.MaxCache))
+	}
+	v.Cache.Limit = limit
+	return nil
+}
+
+func namedCache(c *recordpb.Group, name string) (*recordpb.Volume, error) {
+	if v := layout.Find(c, name); v.GetCache() != nil {
+		return v, nil
+	}
+	return nil, notFound("group %s has no cache %q; holdfast snapshot cache list has all", c.Name, name)
+}
+
+func (g *group) addCache(next *recordpb.Group, spec layout.Spec) (*recordpb.Volume, error) {
+	spec.NoChecksums = true // a cache has its own for each block
+	v, err := layout.Create(g.without(next, nil), spec, g.m.newID)
+	if err != nil {
+		return nil, fmt.Errorf("cache %s: %w", spec.Name, err)
+	}
+	v.Cache, next.Volumes = &recordpb.Cache{}, append(next.Volumes, v)
+	return v, nil
+}
+
+// trusted refuses a cache that one more fault would end: a snapshot there only looks like a way back.
+func (g *group) trusted(c *recordpb.Group, cache *recordpb.Volume) error {
+	bad := func(d *recordpb.Disk) bool { return d.Failing || g.missing(d.Id) }
+	good := func(p *recordpb.Plex) bool { return p.State == plexActive && diskOf(c, p, bad) == nil }
+	for _, part := range layout.Parts(cache) {
+		if !slices.ContainsFunc(part.Plexes, good) {
+			return refused("cache %s has complete copies only on disks that are failing or missing: put a cache or "+
+				"a mirror of it on other disks (holdfast snapshot cache create, holdfast plex add)", cache.Name)
+		}
+	}
+	return nil
+}
+
+// chooseCache for a source: the one that it uses, the one that is named, one of the group's, or a new one.
+func (g *group) chooseCache(next *recordpb.Group, source *recordpb.Volume, name string) (err error) {
+	cache := volumeByID(next, source.Tracking.Cache)
+	fit := func(v *recordpb.Volume) bool {
+		return v.Cache != nil && g.trusted(next, v) == nil && len(layout.Cached(next, v)) < layout.MaxCached
+	}
+	switch i := slices.IndexFunc(next.Volumes, fit); {
+	case cache != nil && name != "" && name != cache.Name:
+		return refused("the snapshots of %s are in cache %s, and all of them use one", source.Name, cache.Name)
+	case cache != nil:
+	case name != "":
+		cache, err = namedCache(next, name)
+	case i >= 0:
+		cache = next.Volumes[i]
+	default:
+		length := min(max(source.Length/10, min(cacheStep, 2*source.Length)), layout.MaxCache)
+		cache, err = g.addCache(next, layout.Like(next, source, layout.FreeName(next, next.Name, "cache"), length))
+		if err != nil {
+			return fmt.Errorf("%w; holdfast snapshot cache create makes a smaller one", err)
+		}
+		cache.Cache.Automatic = true
+	}
+	if err != nil {
+		return err
+	}
+	source.Tracking.Cache = cache.Id
+	return g.trusted(next, cache)
+}
+
+func (g *group) resizeCache(next *recordpb.Group, cache *recordpb.Volume, length int64) error {
+	grown, err := layout.Resize(g.without(next, cache), cache.Name, length)
+	if err == nil {
+		overwrite(cache, grown)
+	}
+	return err
+}
+
+func crowded(live *iodpb.CacheState) bool {
+	return live.GetReady() && (live.Full || live.Used*100 >= live.Size*cacheHighWater)
+}
+
+// growCache by half, or by as much of that as its limit and the disks allow.
+func (g *group) growCache(next *recordpb.Group, cache *recordpb.Volume) error {
+	room := layout.CacheLimit(next, cache) - cache.Length
+	for by := min(max(cache.Length/2, cacheStep), room); by >= layout.Unit; by /= 2 {
+		if g.resizeCache(next, cache, cache.Length+by) == nil {
+			cache.Cache.Stuck = false
+			return nil
+		}
+	}
+	cache.Cache.Stuck = true
+	return nil
+}
+
+// tendCaches grows those that are filling up, and reports those that can't grow.
+func (g *group) tendCaches(ctx context.Context) error {
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	var faults []error
+	for _, v := range g.Config().Volumes {
+		live, one := volumeState(state, v.Id), []*recordpb.Volume{v}
+		switch {
+		case v.Cache == nil, !live.GetCache().GetReady(), live.Table.Root.Length != v.Length:
+		case crowded(live.Cache):
+			faults = append(faults, g.upkeep(ctx, "cache "+v.Name+" is filling up", eachOf(one, g.growCache)))
+			if !v.Cache.Stuck && volumeByID(g.Config(), v.Id).GetCache().GetStuck() {
+				g.m.announce("snapshot.cache-full", "cache %s/%s has used %s of %s, and can't grow",
+					g.Config().Name, v.Name, layout.Bytes(live.Cache.Used), layout.Bytes(v.Length))
+			}
+		case v.Cache.Stuck:
+			faults = append(faults, g.upkeep(ctx, "cache "+v.Name+" has room again",
+				eachOf(one, func(_ *recordpb.Group, v *recordpb.Volume) error {
+					v.Cache.Stuck = false
+					return nil
+				})))
+		}
+	}
+	return errors.Join(faults...)
+}

@@ -1,0 +1,81 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// Diff joins the change maps of all that lies between two states: the source since the older one, and what was written
+// to the snapshots themselves.
+func (s snapshotService) Diff(ctx context.Context, q *v1.DiffSnapshotsRequest) (*v1.DiffSnapshotsResponse, error) {
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	from, to, points, err := between(g.Config(), q)
+	if err != nil {
+		return nil, err
+	}
+	if q.Offset < 0 || q.Offset >= to.Length {
+		return nil, invalid("offset %d lies outside of %s", q.Offset, to.Name)
+	}
+	all := []*iodpb.Range{{Offset: from.Length, Length: to.Length - from.Length}} // what it has grown by
+	end := to.Length
+	for _, p := range points {
+		if q.Offset >= from.Length {
+			break
+		}
+		changes := &iodpb.ChangesRequest{Volume: p.Volume, Since: p.Moment, Offset: q.Offset}
+		r, err := ask[*iodpb.ChangesResponse](ctx, s.iod, changes)
+		if err != nil {
+			return nil, err
+		}
+		all, end = append(all, r.Ranges...), min(end, cmp.Or(r.Next, end))
+	}
+	return &v1.DiffSnapshotsResponse{Ranges: union(all, q.Offset, end), Next: end % to.Length, Size: to.Length}, nil
+}
+
+func between(
+	c *recordpb.Group, q *v1.DiffSnapshotsRequest,
+) (from, to *recordpb.Volume, points []*recordpb.Point, _ error) {
+	list, err := namedSnapshots(c, []string{q.From})
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	from, to = list[0], layout.SourceOf(c, list[0])
+	if q.To == "" || q.To == to.Name {
+		return from, to, divergence(from), nil
+	}
+	if list, err = namedSnapshots(c, []string{q.From, q.To}); err != nil {
+		return nil, nil, nil, err
+	}
+	if to = list[1]; !bytes.Equal(from.Snapshot.Source, to.Snapshot.Source) {
+		return nil, nil, nil, invalid("%s and %s are snapshots of different volumes", from.Name, to.Name)
+	}
+	return from, to, append(divergence(from), divergence(to)...), nil
+}
+
+// union of ranges, in order, as far as they lie between begin and end.
+func union(all []*iodpb.Range, begin, end int64) (list []*v1.ChangedRange) {
+	slices.SortFunc(all, func(a, b *iodpb.Range) int { return cmp.Compare(a.Offset, b.Offset) })
+	for _, r := range all {
+		from, to := max(r.Offset, begin), min(r.Offset+r.Length, end)
+		switch {
+		case from >= to:
+			continue
+		case from == begin && len(list) > 0:
+			list[len(list)-1].Length += to - from
+		default:
+			list = append(list, &v1.ChangedRange{Offset: from, Length: to - from})
+		}
+		begin = to
+	}
+	return list
+}

@@ -1,0 +1,135 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+func (s snapshotService) Restore(
+	ctx context.Context, q *v1.RestoreSnapshotsRequest,
+) (*v1.RestoreSnapshotsResponse, error) {
+	m := &v1.RestoreSnapshotsResponse{}
+	return m, s.withSnapshots(ctx, q, "restore", func(g *group, list []*recordpb.Volume, why cause) error {
+		r := &restoration{g: g, snapshots: list, state: s.look(ctx, g).state}
+		if err := r.assess(m); err != nil {
+			return err
+		}
+		if uses := g.uses(ctx, list); len(uses) > 0 {
+			return refused("%s, and must not change during the restore; unmount and detach first", few(uses))
+		}
+		for _, use := range g.uses(ctx, r.sources) {
+			m.Risks = append(m.Risks, use+", where all reads and writes would fail")
+		}
+		r.undo = &taking{
+			CreateSnapshotsRequest: &v1.CreateSnapshotsRequest{ReadOnly: true, Comment: "the state before a restore"},
+			g:                      g, kind: layout.SpaceOptimised, suffix: "undo-" + s.timeLabel(),
+		}
+		if !q.NoUndo {
+			r.undo.sources = r.sources
+		}
+		p := snapshotPlan{
+			why: why, equip: r.equip, apply: r.apply, evicted: slices.Concat(list, r.sources), force: q.Force,
+		}
+		if _, err := g.rehearse(p); err != nil || q.DryRun {
+			return err
+		}
+		if len(m.Risks) > 0 && !q.Force {
+			return refused("%s. Change that first, or accept it with --force", strings.Join(m.Risks, "; "))
+		}
+		err := g.carryOut(ctx, p)
+		m.Undo = volumeNames(r.undo.taken)
+		return err
+	})
+}
+
+// A restoration gives sources the content of snapshots, all in one change.
+type restoration struct {
+	g     *group
+	state *iodpb.StateResponse
+	// sources and differ, the bytes to copy, are in the order of the snapshots.
+	snapshots, sources []*recordpb.Volume
+	differ             []int64
+	undo               *taking
+}
+
+func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
+	c := r.g.Config()
+	for _, v := range r.snapshots {
+		info, source := r.g.snapshotInfo(v, r.state), layout.SourceOf(c, v)
+		switch {
+		case info.State != "ready":
+			return refused("snapshot %s is %s: %s", v.Name, info.State,
+				cmp.Or(info.Reason, "holdfast task watch shows how far that is"))
+		case r.g.unavailable(source, r.state) != "":
+			return refused("%s", r.g.unavailable(source, r.state))
+		case slices.Contains(m.Sources, source.Name) || slices.Contains(volumeNames(r.snapshots), source.Name):
+			return invalid("volume %s takes part in two of these restores: do one after the other", source.Name)
+		case source.ReadOnly:
+			return refused("volume %s is read-only: holdfast volume set changes that", source.Name)
+		}
+		if has, had := layout.Copies(c, v), layout.Copies(c, source); has < had {
+			m.Risks = append(m.Risks, fmt.Sprintf("%s has %d copies, and until the restore ends it would depend on "+
+				"%s, which has %d", source.Name, had, v.Name, has))
+		}
+		differ := min(v.Length, info.Changed+info.Written)
+		r.sources, r.differ = append(r.sources, source), append(r.differ, differ)
+		m.Sources, m.Bytes = append(m.Sources, source.Name), m.Bytes+differ
+	}
+	return nil
+}
+
+// equip makes room for all that the restore overwrites and other snapshots need.
+func (r *restoration) equip(next *recordpb.Group) error {
+	if err := r.undo.equip(next); err != nil {
+		return err
+	}
+	needs := map[string]int64{}
+	for i, v := range r.snapshots {
+		source := layout.SourceOf(next, v)
+		other := func(s *recordpb.Volume) bool { return s.Name != v.Name && layout.Saved(s) && s.Snapshot.Broken == "" }
+		if len(r.undo.sources) > 0 || slices.ContainsFunc(layout.SnapshotsOf(next, source), other) {
+			needs[string(source.Tracking.Cache)] += r.differ[i]
+		}
+	}
+	for _, cache := range next.Volumes {
+		if needs[string(cache.Id)] == 0 {
+			continue
+		}
+		need := needs[string(cache.Id)] + volumeState(r.state, cache.Id).GetCache().GetUsed()
+		need += need/8 + layout.Unit // the cache's own records
+		if need > layout.CacheLimit(next, cache) || need > cache.Length && r.g.resizeCache(next, cache, need) != nil {
+			return refused("cache %s needs %s to keep what the restore overwrites, and can't grow so far: raise its "+
+				"limit (holdfast snapshot cache set), add a disk, or delete the other snapshots and use --no-undo",
+				cache.Name, layout.Bytes(need))
+		}
+	}
+	return nil
+}
+
+func (r *restoration) apply(next *recordpb.Group) error {
+	if err := r.undo.apply(next); err != nil {
+		return err
+	}
+	return eachOf(r.snapshots, func(next *recordpb.Group, v *recordpb.Volume) error {
+		source := layout.SourceOf(next, v)
+		if err := cmp.Or(steady(next, source), steady(next, v)); err != nil {
+			return err
+		}
+		fill := &recordpb.Fill{Id: r.g.m.newMoment(), From: &recordpb.Point{Volume: v.Id}, Since: divergence(v)}
+		for _, undo := range r.undo.taken {
+			if layout.SourceOf(next, undo) == source {
+				fill.Undo = undo.Snapshot.Moment
+			}
+		}
+		source.Tracking.Fill = fill
+		return nil
+	})(next)
+}

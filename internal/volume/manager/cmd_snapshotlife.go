@@ -1,0 +1,197 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// A snapshotsRequest names snapshots of one group.
+type snapshotsRequest interface {
+	GetGroup() string
+	GetSnapshots() []string
+}
+
+// withSnapshots runs a command on the snapshots that a request names.
+func (s snapshotService) withSnapshots(
+	ctx context.Context, q snapshotsRequest, verb string, f func(*group, []*recordpb.Volume, cause) error,
+) error {
+	return s.exclusively(ctx, q.GetGroup(), func(g *group) error {
+		list, err := namedSnapshots(g.Config(), q.GetSnapshots())
+		if err != nil {
+			return err
+		}
+		return f(g, list, byCaller(ctx, "snapshot "+verb+" "+few(q.GetSnapshots())))
+	})
+}
+
+func (s snapshotService) Delete(
+	ctx context.Context, q *v1.DeleteSnapshotsRequest,
+) (*v1.DeleteSnapshotsResponse, error) {
+	err := s.withSnapshots(ctx, q, "delete", func(g *group, list []*recordpb.Volume, why cause) error {
+		state := s.look(ctx, g).state
+		apply := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+			source := layout.SourceOf(next, v)
+			stuck := cmp.Or(volumeState(state, source.Id).GetSnapshots().GetFill().GetError(), g.idle[string(v.Id)])
+			switch {
+			case stuck != "" && layout.Restoring(next, v):
+				if !q.Force {
+					return refused("%s is being restored from %s, and that can't go on: %s; --force gives it up, "+
+						"and leaves the volume half restored", source.Name, v.Name, stuck)
+				}
+				source.Tracking.Fill = nil
+				source.Stopped = offered(next, source) == nil // nobody may use the mix unawares
+			case q.Force && v.Snapshot.Phase == layout.Reattaching:
+				source.Tracking.Fill, v.Snapshot.Phase = nil, 0
+			}
+			return deleteSnapshot(next, v)
+		})
+		return g.carryOut(ctx, snapshotPlan{why: why, apply: apply, evicted: list, force: q.Force})
+	})
+	return &v1.DeleteSnapshotsResponse{}, err
+}
+
+// deleteSnapshot from the records. One that has snapshots of its own only gives up its name and its users.
+func deleteSnapshot(next *recordpb.Group, v *recordpb.Volume) error {
+	if err := cmp.Or(offered(next, v), inNoSet(next, v)); err != nil {
+		return err
+	}
+	if len(layout.SnapshotsOf(next, v)) == 0 {
+		return dropSnapshot(next, v)
+	}
+	endScrub(next, v.Name)
+	v.Name, v.Snapshot.Phase, v.Snapshot.Schedule = layout.FreeName(next, v.Name, "deleted"), layout.Deleted, ""
+	v.Attached, v.Listeners, v.Stopped = false, nil, false
+	return nil
+}
+
+func dropSnapshot(next *recordpb.Group, v *recordpb.Volume) error {
+	if source := layout.SourceOf(next, v); v.Snapshot.Kind == layout.BrokenOff {
+		without, err := layout.RemoveMirror(next, source.Name, v.Snapshot.Plex)
+		if err != nil {
+			return err
+		}
+		overwrite(source, without)
+	}
+	dropVolume(next, v)
+	return nil
+}
+
+func inNoSet(c *recordpb.Group, v *recordpb.Volume) error {
+	for _, set := range c.VolumeSets {
+		if slices.Contains(set.Volumes, v.Name) {
+			return refused("volume %s belongs to volume set %s: take it out first", v.Name, set.Name)
+		}
+	}
+	return nil
+}
+
+// childless refuses a snapshot whose content other snapshots still need.
+func childless(c *recordpb.Group, v *recordpb.Volume) error {
+	if children := layout.SnapshotsOf(c, v); len(children) > 0 {
+		return refused("snapshot %s has snapshots of its own: delete them first (%s)",
+			v.Name, few(volumeNames(children)))
+	}
+	return nil
+}
+
+func (s snapshotService) Refresh(
+	ctx context.Context, q *v1.RefreshSnapshotsRequest,
+) (*v1.RefreshSnapshotsResponse, error) {
+	m := &v1.RefreshSnapshotsResponse{}
+	return m, s.withSnapshots(ctx, q, "refresh", func(g *group, list []*recordpb.Volume, why cause) error {
+		equip := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+			if v.Snapshot.Kind == layout.BrokenOff {
+				return refused("snapshot %s is a mirror: holdfast snapshot reattach %s/%[1]s, and break it off again",
+					v.Name, next.Name)
+			}
+			return g.chooseCache(next, layout.SourceOf(next, v), "")
+		})
+		err := g.carryOut(ctx, snapshotPlan{why: why, equip: equip, apply: eachOf(list, g.refresh), evicted: list})
+		if err == nil {
+			m.Snapshots = g.snapshotInfos(ctx, list)
+		}
+		return err
+	})
+}
+
+func (g *group) refresh(next *recordpb.Group, v *recordpb.Volume) error {
+	source, since := layout.SourceOf(next, v), divergence(v)
+	if err := cmp.Or(offered(next, v), childless(next, v), steady(next, source)); err != nil {
+		return err
+	}
+	if g.stamp(v.Snapshot); v.Snapshot.Kind == layout.SpaceOptimised {
+		if v.Length = source.Length; v.Tracking != nil { // its log may still have writes to the old content
+			return stale("the last snapshot of %s is still being deleted: try again", v.Name)
+		}
+		return nil
+	}
+	if v.Tracking.Fill != nil || v.Length != source.Length {
+		since = nil // no map names what it lacks
+	}
+	if v.Length != source.Length {
+		grown, err := layout.Resize(g.without(next, v), v.Name, source.Length)
+		if err != nil {
+			return err
+		}
+		overwrite(v, grown)
+	}
+	v.Snapshot.Own = g.m.newMoment()
+	from := &recordpb.Point{Volume: source.Id, Moment: v.Snapshot.Moment}
+	v.Tracking.Fill = &recordpb.Fill{Id: v.Snapshot.Own, From: from, Since: since}
+	return nil
+}
+
+// Reattach has the source rewrite, with its own content, the regions that were written on the snapshot. Its mirror
+// then knows all that the plex lacks, and tidySnapshots lets the plex return.
+func (s snapshotService) Reattach(
+	ctx context.Context, q *v1.ReattachSnapshotsRequest,
+) (*v1.ReattachSnapshotsResponse, error) {
+	m := &v1.ReattachSnapshotsResponse{}
+	return m, s.withSnapshots(ctx, q, "reattach", func(g *group, list []*recordpb.Volume, why cause) error {
+		for _, v := range list {
+			m.Sources = append(m.Sources, layout.SourceOf(g.Config(), v).Name)
+		}
+		apply := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+			if v.Snapshot.Kind != layout.BrokenOff {
+				return refused("snapshot %s never was a mirror: holdfast snapshot refresh updates it", v.Name)
+			}
+			source := layout.SourceOf(next, v)
+			if err := cmp.Or(offered(next, v), childless(next, v), inNoSet(next, v), steady(next, source)); err != nil {
+				return err
+			}
+			v.Snapshot.Phase, v.Attached, v.Listeners, v.Stopped = layout.Reattaching, false, nil, false
+			source.Tracking.Fill = &recordpb.Fill{
+				Id: s.newMoment(), From: &recordpb.Point{Volume: source.Id}, Since: divergence(v)[1:],
+			}
+			return nil
+		})
+		state := s.look(ctx, g).state
+		for _, v := range list {
+			if why := g.unavailable(v, state); why != "" {
+				return refused("snapshot %s can't be reattached now: %s", v.Name, why)
+			}
+		}
+		return g.carryOut(ctx, snapshotPlan{why: why, apply: apply, evicted: list})
+	})
+}
+
+func (s snapshotService) Dissociate(
+	ctx context.Context, q *v1.DissociateSnapshotsRequest,
+) (*v1.DissociateSnapshotsResponse, error) {
+	err := s.withSnapshots(ctx, q, "dissociate", func(g *group, list []*recordpb.Volume, why cause) error {
+		return g.edit(ctx, why, false, eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+			if v.Snapshot.Kind != layout.FullSized {
+				return refused("snapshot %s has no disks of its own: take a snapshot of it with --kind full", v.Name)
+			}
+			err := steady(next, v)
+			v.Snapshot = nil
+			return err
+		}))
+	})
+	return &v1.DissociateSnapshotsResponse{}, err
+}

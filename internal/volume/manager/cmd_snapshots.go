@@ -1,0 +1,255 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// kindNames by [recordpb.SnapshotKind].
+var kindNames = []string{layout.SpaceOptimised: "space-optimised", layout.FullSized: "full", layout.BrokenOff: "mirror"}
+
+func (m *Manager) timeLabel() string { return m.Date().UTC().Format("20060102T150405Z") }
+
+func (s snapshotService) Create(
+	ctx context.Context, q *v1.CreateSnapshotsRequest,
+) (*v1.CreateSnapshotsResponse, error) {
+	m := &v1.CreateSnapshotsResponse{}
+	return m, s.exclusively(ctx, q.Group, func(g *group) error {
+		t, err := g.newTaking(q)
+		if err != nil {
+			return err
+		}
+		why := byCaller(ctx, "volume snapshot "+few(volumeNames(t.sources)))
+		if err := g.carryOut(ctx, snapshotPlan{why: why, equip: t.equip, apply: t.apply}); err != nil {
+			return err
+		}
+		if t.kind == layout.BrokenOff {
+			if err := t.confirm(ctx, why); err != nil {
+				return err
+			}
+		}
+		m.Snapshots = g.snapshotInfos(ctx, t.taken)
+		return nil
+	})
+}
+
+func volumeNames(volumes []*recordpb.Volume) (names []string) {
+	for _, v := range volumes {
+		names = append(names, v.Name)
+	}
+	return names
+}
+
+// A taking is a request for snapshots of some sources at one moment.
+type taking struct {
+	*v1.CreateSnapshotsRequest
+	g       *group
+	kind    recordpb.SnapshotKind
+	sources []*recordpb.Volume
+	// suffix of names that the request leaves open.
+	suffix string
+	// taken by the last apply, in the order of the sources.
+	taken []*recordpb.Volume
+}
+
+func (g *group) newTaking(q *v1.CreateSnapshotsRequest) (*taking, error) {
+	kind := recordpb.SnapshotKind(slices.Index(kindNames, cmp.Or(q.Kind, kindNames[layout.SpaceOptimised])))
+	switch {
+	case kind < 0:
+		return nil, invalid("kind %q: there are space-optimised, full and mirror", q.Kind)
+	case kind != layout.FullSized && proto.Size(q.Rules) > 0:
+		return nil, invalid("only a snapshot of --kind full has a layout and disks of its own")
+	case kind != layout.BrokenOff && q.Plex != nil:
+		return nil, invalid("only a snapshot of --kind mirror takes a plex")
+	case kind == layout.BrokenOff && q.Cache != "":
+		return nil, invalid("a snapshot of --kind mirror needs no cache")
+	}
+	sources, err := sourcesOf(g.Config(), q.Sources)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Names)) {
+		if !slices.Contains(volumeNames(sources), name) {
+			return nil, invalid("a name is given for the snapshot of %q, which is none of the sources", name)
+		}
+	}
+	t := &taking{CreateSnapshotsRequest: q, g: g, kind: kind, sources: sources, suffix: g.m.timeLabel()}
+	return t, words(q.Comment, nil)
+}
+
+func sourcesOf(c *recordpb.Group, q *v1.SnapshotSources) ([]*recordpb.Volume, error) {
+	switch some, set := len(q.GetVolumes()) > 0, q.GetVolumeSet() != ""; {
+	case some && set, q.GetAll() == (some || set):
+		return nil, invalid("name either volumes, a volume set, or the whole group")
+	case some:
+		return named(c, q.Volumes)
+	case set && findSet(c, q.VolumeSet) == nil:
+		return nil, notFound("group %s has no volume set %q; holdfast volset list has all", c.Name, q.VolumeSet)
+	case set:
+		return named(c, findSet(c, q.VolumeSet).Volumes)
+	}
+	all := slices.DeleteFunc(slices.Clone(c.Volumes), func(v *recordpb.Volume) bool {
+		return v.Stopped || roleOf(v) != ""
+	})
+	if len(all) == 0 {
+		return nil, refused("group %s has no volume that is started", c.Name)
+	}
+	return all, nil
+}
+
+// steady refuses a volume that can't get a moment now.
+func steady(c *recordpb.Group, v *recordpb.Volume) error {
+	name := c.Name + "/" + v.Name
+	switch {
+	case v.Relayout != nil:
+		return refused("volume %s is being relaid: wait for that (holdfast task watch %[1]s)", name)
+	case v.Stopped || !startable(v):
+		return refused("volume %s is not served: holdfast volume start %[1]s", name)
+	case v.Snapshot.GetBroken() != "":
+		return refused("snapshot %s is broken: %s", name, v.Snapshot.Broken)
+	case v.Tracking.GetFill() != nil:
+		return refused("a %s of volume %s is under way: wait for it (holdfast task watch %[2]s)", fillKind(v), name)
+	}
+	return offered(c, v)
+}
+
+func (t *taking) equip(next *recordpb.Group) error {
+	return eachOf(t.sources, func(next *recordpb.Group, v *recordpb.Volume) error {
+		if err := steady(next, v); err != nil {
+			return err
+		}
+		if err := t.g.track(next, v); err != nil || t.kind == layout.BrokenOff {
+			return err
+		}
+		return t.g.chooseCache(next, v, t.Cache)
+	})(next)
+}
+
+// track the changes of a volume: it gets a log, unless it has one.
+func (g *group) track(next *recordpb.Group, v *recordpb.Volume) error {
+	if v.Tracking != nil {
+		return nil
+	}
+	log, err := layout.NewLog(g.without(next, nil), v, g.m.newID)
+	if err == nil {
+		next.Volumes, v.Tracking = append(next.Volumes, log), &recordpb.Tracking{Log: log.Id}
+	}
+	return err
+}
+
+func (t *taking) apply(next *recordpb.Group) error {
+	t.taken = nil
+	return eachOf(t.sources, t.take)(next)
+}
+
+func (t *taking) take(next *recordpb.Group, source *recordpb.Volume) (err error) {
+	g, name := t.g, layout.FreeName(next, source.Name, t.suffix)
+	if t.Label != "" {
+		name = source.Name + "." + t.Label
+	}
+	name = cmp.Or(t.Names[source.Name], name)
+	if layout.Find(next, name) != nil {
+		return refused("group %s has a volume %s already: choose another name", next.Name, name)
+	}
+	if err := cmp.Or(layout.CheckName("snapshot", name), steady(next, source)); err != nil {
+		return err
+	}
+	v := &recordpb.Volume{Name: name, Id: g.m.newID(), Length: source.Length}
+	s := &recordpb.Snapshot{Source: source.Id, Kind: t.kind}
+	g.stamp(s)
+	fill := &recordpb.Fill{Id: g.m.newMoment()}
+	switch t.kind {
+	case layout.FullSized:
+		fill.From = &recordpb.Point{Volume: source.Id, Moment: s.Moment}
+		v, err = t.place(next, source, name)
+	case layout.BrokenOff:
+		s.Phase = layout.BreakingOff
+		s.Plex, err = t.breakOff(next, source)
+	}
+	if err != nil {
+		return err
+	}
+	v.Snapshot, v.BlockSize, v.ReadOnly, v.Comment = s, layout.BlockSize(next, source), t.ReadOnly, t.Comment
+	next.Volumes, t.taken = append(next.Volumes, v), append(t.taken, v)
+	if t.kind == layout.SpaceOptimised {
+		return nil
+	}
+	if err := g.track(next, v); err != nil {
+		return err
+	}
+	s.Own, v.Tracking.Fill = fill.Id, fill
+	return nil
+}
+
+// place a full-sized snapshot.
+func (t *taking) place(next *recordpb.Group, source *recordpb.Volume, name string) (*recordpb.Volume, error) {
+	spec := layout.Like(next, source, name, source.Length)
+	if proto.Size(t.Rules) > 0 {
+		spec.Rules = rulesOf(t.Rules)
+	}
+	v, err := layout.Create(t.g.without(next, nil), spec, t.g.m.newID)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("a full-sized snapshot of %s: %w", source.Name, err)
+	case v.Length != source.Length:
+		return nil, invalid("the %s of %s can't be dealt evenly to these columns: choose others",
+			layout.Bytes(source.Length), source.Name)
+	case v.BlockSize > layout.BlockSize(next, source):
+		return nil, refused("the free disks have larger blocks than %s: name others with --disk", source.Name)
+	}
+	return v, nil
+}
+
+// breakOff takes a complete copy of the source out of service, and returns its number.
+func (t *taking) breakOff(next *recordpb.Group, source *recordpb.Volume) (uint32, error) {
+	parts := layout.Parts(source)
+	switch copies := layout.Copies(next, source); {
+	case len(parts) == 0 || copies < 2:
+		return 0, refused("volume %s has no second complete copy: holdfast plex add %s/%[1]s, and wait for it",
+			source.Name, next.Name)
+	case copies == 2 && !t.Force:
+		return 0, refused("volume %s would keep only one copy: holdfast plex add %s/%[1]s first, or use --force",
+			source.Name, next.Name)
+	case layout.Moving(&recordpb.Group{Volumes: []*recordpb.Volume{source}}):
+		return 0, refused("volume %s is being moved: wait for that (holdfast task watch)", source.Name)
+	}
+	unfit := func(p *recordpb.Plex) bool {
+		return p.State != plexActive || t.g.away(next, p) != "" || t.Plex != nil && *t.Plex != p.Number
+	}
+	var best []*recordpb.Plex
+	for _, p := range parts[0].Plexes {
+		all := layout.Numbered(source, p.Number)
+		if len(all) == len(parts) && !slices.ContainsFunc(all, unfit) && (best == nil || p.Number > best[0].Number) {
+			best = all
+		}
+	}
+	if best == nil {
+		return 0, refused("volume %s has no such plex that is complete: holdfast volume show %s/%[1]s lists them",
+			source.Name, next.Name)
+	}
+	for _, p := range best {
+		p.State, p.Reason = plexOffline, "broken off as a snapshot"
+	}
+	return best[0].Number, nil
+}
+
+// confirm that mirrors have left their sources at the moment. If the hold ran out first, they have taken later
+// writes. Mirrors that are not confirmed return to their sources, also after a crash.
+func (t *taking) confirm(ctx context.Context, why cause) error {
+	if t.g.behind != nil {
+		return stale("the data path did not detach the mirror in time, so there is no snapshot: try again")
+	}
+	return t.g.edit(ctx, why, false, eachOf(t.taken, func(_ *recordpb.Group, v *recordpb.Volume) error {
+		v.Snapshot.Phase = 0
+		return nil
+	}))
+}

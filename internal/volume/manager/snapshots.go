@@ -1,0 +1,278 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// snapshotLevel is the level of disk groups that has snapshots.
+const snapshotLevel = 2
+
+type snapshotService struct{ *Manager }
+
+func (s snapshotService) commands() []command {
+	return []command{
+		repeatable(s.List), repeatable(s.Diff), repeatable(s.SetCache),
+		once(s.Create), once(s.Delete), once(s.Refresh), once(s.Restore), once(s.Reattach), once(s.Dissociate),
+		once(s.CreateCache), once(s.SetSchedule), once(s.DeleteSchedule),
+	}
+}
+
+// exclusively runs a command that takes several changes. Nothing tidies up between them, and what it leaves unused
+// is gone before it returns.
+func (s snapshotService) exclusively(ctx context.Context, name string, f func(g *group) error) error {
+	g, err := s.group(name)
+	if err != nil {
+		return err
+	}
+	if err := needLevel(g.Config(), snapshotLevel, "a snapshot"); err != nil {
+		return err
+	}
+	defer s.Lock(&g.snapshots.busy)()
+	_ = g.tidySnapshots(ctx) // a fill that has just ended must not refuse the command; keepSnapshots reports errors
+	err = f(g)
+	_ = g.tidySnapshots(ctx)
+	return err
+}
+
+// A snapshotPlan is a change that iod can only make with logs and caches in force. So it takes two: V14.
+type snapshotPlan struct {
+	why cause
+	// equip gives volumes their logs and caches, and apply does the rest. Both change nothing but the records.
+	equip, apply edit
+	// evicted volumes lose their users, who must not be there unless force.
+	evicted []*recordpb.Volume
+	force   bool
+}
+
+// rehearse a plan on a copy of the records, so that a refusal of its second change leaves nothing of the first.
+func (g *group) rehearse(p snapshotPlan) (*draft, error) {
+	return g.draft(func(next *recordpb.Group) error {
+		if p.equip != nil {
+			if err := p.equip(next); err != nil {
+				return err
+			}
+		}
+		return p.apply(next)
+	})
+}
+
+// carryOut a plan. The caller has g.snapshots.busy.
+func (g *group) carryOut(ctx context.Context, p snapshotPlan) error {
+	rehearsed, err := g.rehearse(p)
+	if rehearsed == nil {
+		return err
+	}
+	if uses := g.uses(ctx, p.evicted); len(uses) > 0 && !p.force {
+		return refused("%s; unmount and detach first", strings.Join(uses, "; "))
+	}
+	if p.equip != nil {
+		if err := g.edit(ctx, cause{p.why.actor, progress}, false, p.equip); err != nil {
+			return err
+		}
+		// This waits also for another node, and for a schedule: neither repeats the command.
+		own := context.WithValue(ctx, requestKey{}, request{until: g.m.Now() + iodPatience})
+		if err := g.m.patiently(own, func() error { return g.readyFor(ctx, rehearsed) }); err != nil {
+			return err
+		}
+	}
+	err = g.edit(ctx, p.why, p.force, func(next *recordpb.Group) error {
+		if err := p.apply(next); err != nil {
+			return err
+		}
+		for _, v := range p.evicted {
+			if len(volumeByID(g.Config(), v.Id).GetUsers()) > 0 && !p.force {
+				return refused("a node has attached %s meanwhile", v.Name)
+			}
+			if err := g.evict(ctx, v.Id, p.force); err != nil {
+				return err
+			}
+			if v := volumeByID(next, v.Id); v != nil {
+				v.Users = nil
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		g.misaligned++ // what was evicted is presented again
+	}
+	return err
+}
+
+// readyFor says why iod can't take the moments of a change yet.
+func (g *group) readyFor(ctx context.Context, change *draft) error {
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	moments := layout.NewMoments(change.old, change.next)
+	for _, s := range layout.Snapshots(change.next) {
+		source := layout.SourceOf(g.Config(), s)
+		if source == nil || !slices.Contains(moments, s.Snapshot.Moment) {
+			continue
+		}
+		live := volumeState(state, source.Id)
+		why := cmp.Or(g.unavailable(source, state), g.brokenBy(source, state))
+		if why == "" && layout.Saved(s) {
+			why = g.unavailable(volumeByID(g.Config(), source.Tracking.GetCache()), state)
+		}
+		recovers := func(m *iodpb.MirrorState) bool { return m.Recovering > 0 }
+		if why == "" && s.Snapshot.Kind == layout.BrokenOff && slices.ContainsFunc(live.Mirrors, recovers) {
+			why = "its copies are being compared after a crash"
+		}
+		if why != "" {
+			return passing{refused("no snapshot of %s can be taken now: %s", source.Name, why)}
+		}
+	}
+	return nil
+}
+
+// uses says who has some volumes open.
+func (g *group) uses(ctx context.Context, volumes []*recordpb.Volume) (list []string) {
+	if len(volumes) == 0 {
+		return nil
+	}
+	state := g.m.look(ctx, g).state
+	var infos []*v1.VolumeInfo
+	for _, v := range volumes {
+		infos = append(infos, describe(g.Config(), v, volumeState(state, v.Id)))
+	}
+	g.m.Machine.CountUsers(infos)
+	for _, v := range infos {
+		for _, u := range v.Users {
+			list = append(list, fmt.Sprintf("%s is in use on node %s", v.Name, u.Node))
+		}
+		for _, e := range v.Exports {
+			if e.Clients > 0 && e.Address != lent {
+				list = append(list, fmt.Sprintf("%s is in use at %s", v.Name, e.Address))
+			}
+		}
+	}
+	return list
+}
+
+// evict ends all ways to a volume, and with them what the kernel has cached of it: V15. The caller has g.change.
+func (g *group) evict(ctx context.Context, id []byte, force bool) error {
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	if holds(state.Left, id) && volumeState(state, id) == nil {
+		if !force {
+			return refused("a block device of the volume waits for its disks: --force ends it")
+		}
+		return g.m.iod.remove(ctx, [][]byte{id}, true)
+	}
+	for _, e := range volumeState(state, id).GetExports() {
+		if err := g.m.iod.unexport(ctx, id, e, force || e.Address == lent); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaces says whether the records give a volume other content than the table in force does.
+func replaces(v *recordpb.Volume, live *tablepb.Table) bool {
+	if view := live.GetRoot().GetView(); view != nil && view.Moment != v.Snapshot.GetMoment() {
+		return true
+	}
+	f := v.Tracking.GetFill()
+	return live != nil && f.GetFrom() != nil && !bytes.Equal(f.From.Volume, v.Id) &&
+		f.Id != live.Snapshots.GetFill().GetId()
+}
+
+// offered refuses a volume that users must not have.
+func offered(c *recordpb.Group, v *recordpb.Volume) error {
+	if why := layout.Withheld(c, v); why != "" {
+		return refused("volume %s can't be used: %s", v.Name, why)
+	}
+	return nil
+}
+
+// named volumes of a group, each once.
+func named(c *recordpb.Group, names []string) (list []*recordpb.Volume, _ error) {
+	if len(names) == 0 {
+		return nil, invalid("no volume is named")
+	}
+	for _, name := range names {
+		switch v := layout.Find(c, name); {
+		case v == nil:
+			return nil, notFound("group %s has no volume %q; holdfast volume list %[1]s has all", c.Name, name)
+		case slices.Contains(list, v):
+			return nil, invalid("volume %s is named twice", name)
+		default:
+			list = append(list, v)
+		}
+	}
+	return list, nil
+}
+
+func namedSnapshots(c *recordpb.Group, names []string) ([]*recordpb.Volume, error) {
+	list, err := named(c, names)
+	for _, v := range list {
+		if v.Snapshot == nil {
+			return nil, invalid("volume %s is no snapshot; holdfast snapshot list %s has all", v.Name, c.Name)
+		}
+	}
+	return list, err
+}
+
+// eachOf makes an edit of one that changes a volume.
+func eachOf(volumes []*recordpb.Volume, f func(next *recordpb.Group, v *recordpb.Volume) error) edit {
+	return func(next *recordpb.Group) error {
+		for _, was := range volumes {
+			v := volumeByID(next, was.Id)
+			if v == nil {
+				return notFound("volume %s was deleted meanwhile", was.Name)
+			}
+			if err := f(next, v); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// overwrite a record in place, so that pointers to it stay valid.
+func overwrite(v, with *recordpb.Volume) {
+	proto.Reset(v)
+	proto.Merge(v, with)
+}
+
+func dropVolume(next *recordpb.Group, v *recordpb.Volume) {
+	endScrub(next, v.Name)
+	next.Volumes = slices.DeleteFunc(next.Volumes, func(x *recordpb.Volume) bool { return x == v })
+}
+
+func (m *Manager) newMoment() uint64 { return binary.BigEndian.Uint64(m.newID()) | 1 }
+
+// stamp a snapshot with a new moment. Snapshots of one change get one generation, which is higher than that of all
+// others, also of those that have come from another group.
+func (g *group) stamp(s *recordpb.Snapshot) {
+	s.Moment, s.Taken, s.Broken = g.m.newMoment(), timestamppb.New(g.m.Date()), ""
+	s.Generation = g.Config().Generation + 1
+	for _, v := range g.Config().Volumes {
+		s.Generation = max(s.Generation, v.Snapshot.GetGeneration()+1)
+	}
+}
+
+// divergence are the points since which a snapshot and its source have changed.
+func divergence(s *recordpb.Volume) []*recordpb.Point {
+	return []*recordpb.Point{
+		{Volume: s.Snapshot.Source, Moment: s.Snapshot.Moment}, {Volume: s.Id, Moment: s.Snapshot.Own},
+	}
+}

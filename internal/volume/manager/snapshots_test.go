@@ -1,0 +1,82 @@
+package manager
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+func TestLevelWaitsForAllNodes(t *testing.T) {
+	for protocol, want := range []uint32{1, 1, 2} {
+		view := &v1.ClusterView{Protocol: uint32(protocol)}
+		m, g := &Manager{Config: Config{InCluster: true}, cluster: &cluster{view: view}}, &recordpb.Group{}
+		if err := m.setLevel(g, 0); err != nil || g.Level != want {
+			t.Errorf("protocol %d: a new group has level %d: %v", protocol, g.Level, err)
+		}
+		if err := m.setLevel(g, 2); (err == nil) != (want == 2) {
+			t.Errorf("protocol %d: upgrade: %v", protocol, err)
+		}
+	}
+}
+
+func TestScheduleTurns(t *testing.T) {
+	r := &recordpb.Schedule{Every: 60, Last: timestamppb.New(time.Unix(1000, 0))}
+	for now, want := range map[int64]int64{1059: 0, 1061: 1060, 1610: 1600, 990: 0, 500: 500} {
+		if turn, due := turnOf(r, time.Unix(now, 0)); due != (want != 0) || due && turn.Unix() != want {
+			t.Errorf("at %d: turn %d, due %v", now, turn.Unix(), due)
+		}
+	}
+}
+
+func TestRetention(t *testing.T) {
+	c := &recordpb.Group{}
+	for i, x := range [][4]string{
+		{"manual", "v"}, {"daily", "v", "d"}, {"other", "w", "h"}, {"old", "v", "h"}, {"new", "v", "h"},
+		{"broken", "v", "h", "the cache is full"},
+	} {
+		s := &recordpb.Snapshot{Generation: uint64(i), Source: []byte(x[1]), Schedule: x[2], Broken: x[3]}
+		c.Volumes = append(c.Volumes, &recordpb.Volume{Name: x[0], Snapshot: s})
+	}
+	got := volumeNames(expired(c, &recordpb.Schedule{Name: "h", Keep: 1}))
+	if !slices.Equal(got, []string{"broken", "old"}) {
+		t.Errorf("expired: %v", got)
+	}
+}
+
+func TestUnionOfRanges(t *testing.T) {
+	var all []*iodpb.Range
+	for _, r := range [][2]int64{{40, 99}, {0, 20}, {12, 2}, {20, 5}, {30, -8}} {
+		all = append(all, &iodpb.Range{Offset: r[0], Length: r[1]})
+	}
+	var got []int64
+	for _, r := range union(all, 10, 50) {
+		got = append(got, r.Offset, r.Length)
+	}
+	if !slices.Equal(got, []int64{10, 15, 40, 10}) {
+		t.Error(got)
+	}
+}
+
+func TestUnfitForSnapshots(t *testing.T) {
+	place := &recordpb.Area{Subdisks: []*recordpb.Subdisk{{Disk: []byte("d")}}}
+	plexes := []*recordpb.Plex{{State: plexActive, Map: place}}
+	source := &recordpb.Volume{Name: "v", Id: []byte("v"), Plexes: plexes, Tracking: &recordpb.Tracking{}}
+	c := &recordpb.Group{
+		Disks:   []*recordpb.Disk{{Id: []byte("d"), Failing: true}},
+		Volumes: []*recordpb.Volume{source, {Name: "c", Id: []byte("c"), Plexes: plexes, Cache: &recordpb.Cache{}}},
+	}
+	if err := new(group).chooseCache(c, source, "c"); err == nil || !strings.Contains(err.Error(), "failing") {
+		t.Errorf("a cache on the source's failing disk: %v", err)
+	}
+	source.Relayout = &recordpb.Relayout{}
+	if err := steady(c, source); err == nil || !strings.Contains(err.Error(), "being relaid") {
+		t.Errorf("a volume that is being relaid: %v", err)
+	}
+}
