@@ -86,6 +86,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		s.groupMetrics(all)
 	}
 	s.volumeMetrics(all)
+	s.snapshotMetrics(all)
 	for k, v := range all.values {
 		out <- prometheus.MustNewConstMetric(c.descs[k.name], typeOf(k.name), v, k.labels[:k.count]...)
 	}
@@ -212,6 +213,9 @@ func (s *survey) volumeMetrics(all samples) {
 		one.add("disk_group_missing_disks", float64(g.GetDisksMissing()))
 	}
 	for _, v := range s.volumes {
+		if v.GetRole() == "snapshot" && len(v.GetPlexes()) == 0 {
+			continue // one that breaks must not raise the alert of a lost volume
+		}
 		one := all.of(v.GetGroup() + "/" + v.GetName())
 		one.state("volume_state", v.GetState())
 		one.add("volume_size_bytes", float64(v.GetSize()))
@@ -239,6 +243,25 @@ func (s *survey) volumeMetrics(all samples) {
 		one.add("task_size_bytes", float64(t.GetTotal()))
 		one.add("task_done_bytes", float64(t.GetDone()))
 		one.flag("task_paused", t.GetPaused())
+	}
+}
+
+func (s *survey) snapshotMetrics(all samples) {
+	for _, x := range s.snapshots.GetSnapshots() {
+		one := all.of(x.Group+"/"+x.Name, x.Group+"/"+x.Source)
+		one.flag("snapshot_broken", x.State == "broken")
+		one.add("snapshot_used_bytes", float64(x.Used))
+		one.add("snapshot_changed_bytes", float64(x.Changed))
+		one.add("snapshot_timestamp_seconds", float64(x.Taken.GetSeconds()))
+	}
+	for _, c := range s.snapshots.GetCaches() {
+		one := all.of(c.Group + "/" + c.Name)
+		one.add("snapshot_cache_used_bytes", float64(c.Used))
+		one.add("snapshot_cache_size_bytes", float64(c.Size))
+		one.add("snapshot_cache_limit_bytes", float64(c.Limit))
+	}
+	for _, r := range s.snapshots.GetSchedules() {
+		all.of(r.Group+"/"+r.Name).flag("snapshot_schedule_failing", r.Failure != "")
 	}
 }
 

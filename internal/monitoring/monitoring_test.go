@@ -58,6 +58,11 @@ func sample(broken bool, minutes int64) *survey {
 	s.diskGroups = []*v1.DiskGroupInfo{{Name: "dg", Disks: 2, DisksMissing: int32(min(bad, 1))}}
 	s.volumes = append(s.volumes,
 		&v1.VolumeInfo{Group: "dg", Name: "db", State: volume, Healed: bad, Plexes: []*v1.PlexInfo{{}}})
+	s.snapshots = &v1.ListSnapshotsResponse{Snapshots: []*v1.SnapshotInfo{{}}, Schedules: []*v1.ScheduleInfo{{}},
+		Caches: []*v1.CacheInfo{{Used: bad, Size: 1}}}
+	if broken {
+		s.snapshots.Snapshots[0].State, s.snapshots.Schedules[0].Failure = "broken", "no space"
+	}
 	s.tasks = []*v1.TaskInfo{{Done: done}}
 	s.dataPath = &iodpb.StateResponse{Volumes: []*iodpb.VolumeState{{Table: &tablepb.Table{Name: "dg/db"}}},
 		Disks: []*iodpb.DiskState{{Path: `/dev/a "b"`, Counters: &iodpb.Counters{Errors: bad}}}}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,6 +45,7 @@ type survey struct {
 
 	diskGroups []*v1.DiskGroupInfo
 	volumes    []*v1.VolumeInfo
+	snapshots  *v1.ListSnapshotsResponse
 	tasks      []*v1.TaskInfo
 	dataPath   *iodpb.StateResponse
 }
@@ -113,6 +115,9 @@ func (s *survey) askVold(c *session, h *http.Client, url string) {
 	for _, g := range s.diskGroups { // by name: a list of all would ask the other nodes
 		list := ask(c, v1.NewVolumeServiceClient(h, url).List, &v1.ListVolumesRequest{Group: g.GetName()})
 		s.volumes = append(s.volumes, list.GetVolumes()...)
+	}
+	if slices.ContainsFunc(s.diskGroups, func(g *v1.DiskGroupInfo) bool { return g.GetLevel() > 1 }) {
+		s.snapshots = ask(c, v1.NewSnapshotServiceClient(h, url).List, &v1.ListSnapshotsRequest{Imported: true})
 	}
 	s.tasks = ask(c, v1.NewTaskServiceClient(h, url).List, &v1.ListTasksRequest{}).GetTasks()
 }

@@ -84,6 +84,16 @@ var table = []section{
 		{"disk_up", "1 if the disk is open."},
 		{"disk_size_bytes", "Size of the disk."},
 	}, ioMetrics("disk")...)},
+	{"Snapshots", "", "", []metric{
+		{"snapshot_broken snapshot source", "1 if its content is lost."},
+		{"snapshot_used_bytes snapshot source", "What it takes of its cache or disks."},
+		{"snapshot_changed_bytes snapshot source", "How much of the source has changed since."},
+		{"snapshot_timestamp_seconds snapshot source", "When it was taken."},
+		{"snapshot_cache_used_bytes cache", "What snapshots take of the cache."},
+		{"snapshot_cache_size_bytes cache", "Size of the cache."},
+		{"snapshot_cache_limit_bytes cache", "Size up to which it grows by itself."},
+		{"snapshot_schedule_failing schedule", "1 if the schedule's last turn has failed."},
+	}},
 	{"Tasks", "Copies, recoveries and scrubs, while they run.", "task kind volume", []metric{
 		{"task_size_bytes", "What the task has to do in all."},
 		{"task_done_bytes", "What it has done."},

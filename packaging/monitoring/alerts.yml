@@ -135,6 +135,26 @@ groups:
         annotations:
           summary: "Volume {{ $labels.volume }} lacks a copy"
           description: "Run holdfast volume show {{ $labels.volume }}."
+      - alert: HoldfastSnapshotBroken
+        expr: holdfast_snapshot_broken == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "Snapshot {{ $labels.snapshot }} has lost its content"
+          description: "Run holdfast snapshot list."
+      - alert: HoldfastSnapshotCacheFull
+        expr: holdfast_snapshot_cache_used_bytes > 0.7 * holdfast_snapshot_cache_size_bytes
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cache {{ $labels.cache }} is filling up, and does not grow"
+          description: "Run holdfast snapshot cache list."
+      - alert: HoldfastSnapshotsMissed
+        expr: holdfast_snapshot_schedule_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Schedule {{ $labels.schedule }} takes no snapshots"
+          description: "Run holdfast snapshot schedule list."
       - alert: HoldfastBlocksRepaired
         expr: increase(holdfast_volume_repaired_blocks_total[1h]) > 0
         labels: {severity: warning}
