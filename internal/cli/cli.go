@@ -102,6 +102,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 		a.applyCommand(), a.diffCommand(), a.exportCommand(), a.eventsCommand(), a.notifierCommand(), a.userCommand(), a.explainCommand(), a.simulateCommand(), a.operationCommand(),
 		a.diskCommand(), a.diskGroupCommand(), a.volumeCommand(), a.plexCommand(), a.volumeSetCommand(), a.taskCommand(), a.setupCommand(), a.versionCommand(),
 	)
+	root.AddCommand(a.snapshotsCommand())
 	root.AddCommand(a.metricsCommand(), a.doctorCommand(), a.supportBundleCommand())
 	root.AddCommand(a.fieldCommands()...)
 	root.AddCommand(a.upgradeCommand())

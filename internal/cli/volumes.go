@@ -18,6 +18,7 @@ import (
 
 func (a *app) volumeCommand() *cobra.Command {
 	return grouped(&cobra.Command{Use: "volume", Short: "Manage mirrored, striped and checksummed volumes"},
+		a.volumeSnapshot(), a.volumeDiff(),
 		a.volumeList(), a.volumeShow(), a.volumeCreate(), a.volumeDelete(), a.volumeStart(), a.volumeStop(), a.volumeResize(), a.volumeSet(),
 		a.volumeRelayout(), a.volumeMove(),
 		a.volumeAttach(), a.volumeDetach(), a.volumeExport(), a.volumeUnexport(), a.volumeScrub(), a.volumeLargest(), a.volumeClusterCommand())
@@ -103,6 +104,9 @@ func (a *app) volumeList() *cobra.Command {
 func writeVolumes(w io.Writer, list []*v1.VolumeInfo) {
 	rows := [][]string{{"VOLUME", "STATE", "SIZE", "LAYOUT", "DEVICE", "NOTE"}}
 	for _, v := range list {
+		if v.GetRole() == "log" && len(v.GetConditions()) == 0 {
+			continue
+		}
 		rows = append(rows, []string{v.GetGroup() + "/" + v.GetName(), word(v.GetState()), size(v.GetSize()), v.GetLayout(), blockDevice(v), strings.Join(v.GetConditions(), "; ")})
 	}
 	table(w, rows...)

@@ -28,6 +28,7 @@ var manual = []struct {
 	{"quorum", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/quorum"}},
 	{"arbiter", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/arbiter"}},
 	{"volumes", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/volumes"}},
+	{"snapshots", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/snapshots"}},
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
 	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk"}},
 	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-disk-group"}},

@@ -1,0 +1,370 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
+)
+
+// maxNamed is how many volumes a command on snapshots takes.
+const maxNamed = 1000
+
+func (a *app) snapshotsCommand() *cobra.Command {
+	return grouped(&cobra.Command{Use: "snapshot", Short: "List, restore and delete snapshots of volumes",
+		Long: `List, restore and delete snapshots of volumes. "holdfast volume snapshot" takes them.`},
+		a.snapshotList(), a.snapshotDelete(), a.snapshotRefresh(), a.snapshotRestore(), a.snapshotReattach(),
+		a.snapshotDissociate(), a.cacheCommand(), a.scheduleCommand())
+}
+
+// inOneGroup splits arguments of the form GROUP/NAME.
+func inOneGroup(args ...string) (group string, names []string, _ error) {
+	for _, arg := range args {
+		in, name, _ := strings.Cut(arg, "/")
+		switch {
+		case in == "" || name == "":
+			return "", nil, usage("%q: write GROUP/NAME", arg)
+		case group != "" && in != group:
+			return "", nil, usage("%s and %s are in different disk groups; one command acts on one", args[0], arg)
+		}
+		group, names = in, append(names, name)
+	}
+	return group, names, nil
+}
+
+// snapshotFlags are those of "volume snapshot".
+type snapshotFlags struct {
+	*v1.CreateSnapshotsRequest
+	set        string
+	every      time.Duration
+	keep, plex uint32
+	unit       sizeValue
+	wait       bool
+}
+
+func (a *app) volumeSnapshot() *cobra.Command {
+	o := &snapshotFlags{CreateSnapshotsRequest: &v1.CreateSnapshotsRequest{Rules: &v1.VolumeRules{}}}
+	c := a.withOutput(&cobra.Command{
+		Use: "snapshot [GROUP/VOLUME[=NAME]...]", Short: "Take snapshots of volumes at one moment",
+		Args: args(0, maxNamed), ValidArgsFunction: a.completeVolumes(volumeNames),
+		Long: `Take snapshots of volumes at one moment. Each is a volume that you can attach at once.
+It holds what its source would hold after a power cut.
+
+  space-optimised  keeps only overwritten blocks, in a cache that grows by itself
+  full             gets disks of its own, and fills them in the background
+  mirror           takes one of the source's copies, until you reattach it
+
+With --every and --keep the command also creates a schedule of read-only snapshots.`,
+		Example: `  holdfast volume snapshot data/db data/log --name monday
+  holdfast volume snapshot data/db=test --kind full --wait
+  holdfast volume snapshot --group data --name hourly --every 1h --keep 24`,
+	})
+	f := c.Flags()
+	f.StringVar(&o.set, "set", "", "all volumes of this volume set, GROUP/SET")
+	f.StringVar(&o.Group, "group", "", "all started volumes of this disk group")
+	f.StringVar(&o.Label, "name", "", "call the snapshots VOLUME.NAME (default: the time), or the schedule NAME")
+	f.StringVar(&o.Kind, "kind", "", "space-optimised (default), full or mirror")
+	f.BoolVar(&o.ReadOnly, "read-only", false, "refuse writes to the snapshots")
+	f.StringVar(&o.Cache, "cache", "", "name of the cache (default: one of the group's, or a new one)")
+	f.StringVar(&o.Comment, "comment", "", "for people")
+	f.Uint32Var(&o.plex, "plex", 0, "the mirror to break off (default: the last)")
+	f.BoolVar(&o.Force, "force", false, "break off a mirror even if only one copy is left")
+	f.BoolVar(&o.wait, "wait", false, "wait until full-sized snapshots are filled")
+	f.DurationVar(&o.every, "every", 0, "repeat this at an interval")
+	f.Uint32Var(&o.keep, "keep", 0, "with --every: how many snapshots of each volume to keep")
+	rulesFlags(c, o.Rules, &o.unit)
+	c.RunE = a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
+		if err := o.chooseSources(args); err != nil {
+			return err
+		}
+		if f.Changed("every") || f.Changed("keep") {
+			others := strings.Fields("kind comment plex force layout mirrors columns stripe-unit disk apart")
+			if slices.ContainsFunc(others, f.Changed) || len(o.Names) > 0 {
+				return usage("a schedule takes space-optimised snapshots and names them; it has --name and --cache")
+			}
+			return a.schedule(ctx, v, o)
+		}
+		if o.Rules.StripeUnit = uint32(o.unit); f.Changed("plex") {
+			o.Plex = &o.plex
+		}
+		m, err := call(ctx, v.client, v.snapshots.Create, o.CreateSnapshotsRequest)
+		if err != nil {
+			return err
+		}
+		return a.showTaken(ctx, v, m.GetSnapshots(), o.wait)
+	})
+	return c
+}
+
+func (o *snapshotFlags) chooseSources(args []string) error {
+	if some, set := len(args) > 0, o.set != ""; some && set || (o.Group != "") == (some || set) {
+		return usage("name either volumes, a volume set with --set, or a disk group with --group")
+	}
+	o.Sources, o.Names = &v1.SnapshotSources{All: o.Group != ""}, map[string]string{}
+	if o.set != "" {
+		args = []string{o.set}
+	}
+	group, names, err := inOneGroup(args...)
+	if err != nil {
+		return err
+	}
+	o.Group = cmp.Or(o.Group, group)
+	o.Cache = strings.TrimPrefix(o.Cache, o.Group+"/")
+	if o.set != "" {
+		o.Sources.VolumeSet = names[0]
+		return nil
+	}
+	for _, arg := range names {
+		source, name, named := strings.Cut(arg, "=")
+		if o.Sources.Volumes = append(o.Sources.Volumes, source); named {
+			o.Names[source] = name
+		}
+	}
+	return nil
+}
+
+func (a *app) schedule(ctx context.Context, v *volumes, o *snapshotFlags) error {
+	if o.every == 0 || o.keep == 0 {
+		return usage("a schedule needs both an interval and a number, as in --every 1h --keep 24")
+	}
+	m, err := call(ctx, v.client, v.snapshots.SetSchedule, &v1.SetScheduleRequest{
+		Group: o.Group, Name: cmp.Or(o.Label, "every-"+interval(o.every)), Sources: o.Sources,
+		Every: durationpb.New(o.every), Keep: o.keep, Cache: o.Cache,
+	})
+	if err != nil {
+		return err
+	}
+	return a.showTaken(ctx, v, m.GetSnapshots(), false)
+}
+
+// interval is "1h" for an hour.
+func interval(d time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+}
+
+// showTaken snapshots, at once or when they are filled.
+func (a *app) showTaken(ctx context.Context, v *volumes, list []*v1.SnapshotInfo, wait bool) error {
+	if wait && len(list) > 0 {
+		group, names := list[0].GetGroup(), namesOf(list)
+		if err := a.awaitCopies(ctx, v, group, names); err != nil {
+			return err
+		}
+		m, err := call(ctx, v.client, v.snapshots.List, &v1.ListSnapshotsRequest{Group: group})
+		if err != nil {
+			return err
+		}
+		list = slices.DeleteFunc(m.Snapshots, func(s *v1.SnapshotInfo) bool { return !slices.Contains(names, s.Name) })
+		for _, s := range list {
+			if s.State == "broken" {
+				return &failure{code: errcode.Conflict, message: "snapshot " + s.Name + " is broken: " + s.Reason,
+					next: "check holdfast snapshot cache list, then run holdfast snapshot refresh"}
+			}
+		}
+	}
+	return a.show("snapshots/1", &v1.ListSnapshotsResponse{Snapshots: list},
+		func(w io.Writer) { writeSnapshots(w, list) })
+}
+
+// awaitCopies into some volumes, with progress.
+func (a *app) awaitCopies(ctx context.Context, v *volumes, group string, names []string) error {
+	quiet := *a
+	quiet.Out = io.Discard
+	for _, name := range names {
+		if err := quiet.watchTasks(ctx, v, group+"/"+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *app) snapshotList() *cobra.Command {
+	return a.withOutput(&cobra.Command{
+		Use: "list [GROUP[/VOLUME]]", Short: "List snapshots with what they cost", Args: args(0, 1),
+		ValidArgsFunction: a.completeVolumes(diskGroupNames),
+		Long: `List snapshots, oldest first. USED is what one takes of its cache or disks. CHANGED is
+how much of the source has changed since, and so about what a restore copies.`,
+		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
+			group, name, _ := strings.Cut(strings.Join(args, ""), "/")
+			if name != "" {
+				if _, err := call(ctx, v.client, v.volumes.Show, &v1.ShowVolumeRequest{Volume: args[0]}); err != nil {
+					return err
+				}
+			}
+			m, err := call(ctx, v.client, v.snapshots.List, &v1.ListSnapshotsRequest{Group: group})
+			if err != nil {
+				return err
+			}
+			other := func(s *v1.SnapshotInfo) bool { return name != "" && s.Name != name && s.Source != name }
+			return a.showTaken(ctx, v, slices.DeleteFunc(m.Snapshots, other), false)
+		}),
+	})
+}
+
+func writeSnapshots(w io.Writer, list []*v1.SnapshotInfo) {
+	rows := [][]string{{"SNAPSHOT", "SOURCE", "KIND", "STATE", "TAKEN", "USED", "CHANGED", "NOTE"}}
+	for _, s := range list {
+		var notes []string
+		note := func(so bool, text string) {
+			if so {
+				notes = append(notes, text)
+			}
+		}
+		note(s.Reason != "", s.Reason)
+		note(s.Left > 0, size(s.Left)+" left")
+		note(s.Written > 0, size(s.Written)+" written")
+		note(s.ReadOnly, "read-only")
+		note(s.Schedule != "", "schedule "+s.Schedule)
+		rows = append(rows, []string{s.Group + "/" + s.Name, s.Source, s.Kind, s.State,
+			s.Taken.AsTime().Local().Format(time.DateTime), size(s.Used), size(s.Changed), strings.Join(notes, "; ")})
+	}
+	table(w, rows...)
+}
+
+func snapshotNames(ctx context.Context, v *volumes) (names []string) {
+	m, _ := call(ctx, v.client, v.snapshots.List, &v1.ListSnapshotsRequest{})
+	for _, s := range m.GetSnapshots() {
+		names = append(names, s.Group+"/"+s.Name)
+	}
+	return names
+}
+
+// onNames makes a command's work of one on names in a disk group.
+func (a *app) onNames(
+	do func(ctx context.Context, v *volumes, group string, names []string) error,
+) func(*cobra.Command, []string) error {
+	return a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
+		group, names, err := inOneGroup(args...)
+		if err != nil {
+			return err
+		}
+		return do(ctx, v, group, names)
+	})
+}
+
+func (a *app) onSnapshots(verb, short string) *cobra.Command {
+	return a.withOutput(&cobra.Command{Use: verb + " GROUP/SNAPSHOT...", Short: short, Args: args(1, maxNamed),
+		ValidArgsFunction: a.completeVolumes(snapshotNames)})
+}
+
+func (a *app) snapshotDelete() *cobra.Command {
+	c := a.onSnapshots("delete", "Delete snapshots and free their space")
+	force := c.Flags().Bool("force", false, "even if they are in use, or a restore that can't go on needs them")
+	c.RunE = a.onNames(func(ctx context.Context, v *volumes, group string, names []string) error {
+		q := &v1.DeleteSnapshotsRequest{Group: group, Snapshots: names, Force: *force}
+		if _, err := call(ctx, v.client, v.snapshots.Delete, q); err != nil {
+			return err
+		}
+		return a.did(group, "deleted: "+strings.Join(names, ", "))
+	})
+	return c
+}
+
+func (a *app) snapshotRefresh() *cobra.Command {
+	c := a.onSnapshots("refresh", "Replace the content of snapshots with that of their sources now")
+	wait := c.Flags().Bool("wait", false, "wait until full-sized snapshots are filled")
+	c.RunE = a.onNames(func(ctx context.Context, v *volumes, group string, names []string) error {
+		m, err := call(ctx, v.client, v.snapshots.Refresh, &v1.RefreshSnapshotsRequest{Group: group, Snapshots: names})
+		if err != nil {
+			return err
+		}
+		return a.showTaken(ctx, v, m.GetSnapshots(), *wait)
+	})
+	return c
+}
+
+func (a *app) snapshotReattach() *cobra.Command {
+	c := a.onSnapshots("reattach", "Return broken-off mirrors to their sources, copying only changes")
+	wait := c.Flags().Bool("wait", false, "wait until the mirrors are complete")
+	c.RunE = a.onNames(func(ctx context.Context, v *volumes, group string, names []string) error {
+		q := &v1.ReattachSnapshotsRequest{Group: group, Snapshots: names}
+		m, err := call(ctx, v.client, v.snapshots.Reattach, q)
+		if err == nil && *wait {
+			err = a.awaitCopies(ctx, v, group, m.Sources)
+		}
+		if err != nil {
+			return err
+		}
+		return a.did(group, "reattached: "+strings.Join(names, ", "))
+	})
+	return c
+}
+
+func (a *app) snapshotDissociate() *cobra.Command {
+	c := a.onSnapshots("dissociate", "Make ordinary volumes of full-sized snapshots")
+	c.RunE = a.onNames(func(ctx context.Context, v *volumes, group string, names []string) error {
+		q := &v1.DissociateSnapshotsRequest{Group: group, Snapshots: names}
+		if _, err := call(ctx, v.client, v.snapshots.Dissociate, q); err != nil {
+			return err
+		}
+		return a.did(group, "independent now: "+strings.Join(names, ", "))
+	})
+	return c
+}
+
+func (a *app) snapshotRestore() *cobra.Command {
+	q := &v1.RestoreSnapshotsRequest{}
+	c := a.onSnapshots("restore", "Give volumes the content of their snapshots")
+	c.Long = `Give volumes the content of their snapshots, all at one moment. Unmount them first.
+You can mount them again at once; the differences are copied in the background.
+
+The state before is kept as a snapshot, VOLUME.undo-TIME, until you delete it.`
+	c.Example = "  holdfast snapshot restore data/db.monday data/log.monday"
+	f := c.Flags()
+	f.BoolVar(&q.Force, "force", false, "cut off users of the volumes, and accept snapshots with fewer copies")
+	f.BoolVar(&q.NoUndo, "no-undo", false, "do not keep the state before")
+	f.BoolVar(&q.DryRun, "dry-run", false, "only show what would happen")
+	sure := f.Bool("yes", false, "with --force: do not ask")
+	wait := f.Bool("wait", false, "wait until all is copied")
+	c.RunE = a.onNames(func(ctx context.Context, v *volumes, group string, names []string) error {
+		q.Group, q.Snapshots = group, names
+		if q.Force && !*sure && !q.DryRun {
+			if err := a.confirmRestore(ctx, v, q); err != nil {
+				return err
+			}
+		}
+		m, err := call(ctx, v.client, v.snapshots.Restore, q)
+		if err == nil && *wait && !q.DryRun {
+			err = a.awaitCopies(ctx, v, group, m.Sources)
+		}
+		if err != nil {
+			return err
+		}
+		return a.show("restore/1", m, func(w io.Writer) {
+			what, risks := "Restored", ""
+			if q.DryRun {
+				what, risks = "Would restore", strings.Join(m.Risks, "\n\t")
+			}
+			pairs(w, [2]string{what, strings.Join(m.Sources, ", ")}, [2]string{"Differences", size(m.Bytes)},
+				[2]string{"State before", strings.Join(m.Undo, ", ")}, [2]string{"Risks", risks})
+		})
+	})
+	return c
+}
+
+// confirmRestore asks a person about the risks that --force accepts.
+func (a *app) confirmRestore(ctx context.Context, v *volumes, q *v1.RestoreSnapshotsRequest) error {
+	m, err := call(ctx, v.client, v.snapshots.Restore,
+		&v1.RestoreSnapshotsRequest{Group: q.Group, Snapshots: q.Snapshots, NoUndo: q.NoUndo, DryRun: true})
+	if q.Force = len(m.GetRisks()) > 0; !q.Force {
+		return err
+	}
+	if in, ok := a.In.(*os.File); ok && IsTerminal(in) {
+		fmt.Fprintf(a.Err, "%s.\nRestore anyway? Type yes: ", strings.Join(m.Risks, ".\n"))
+		if answer, _ := bufio.NewReader(in).ReadString('\n'); strings.TrimSpace(answer) == "yes" {
+			return nil
+		}
+	}
+	return &failure{code: errcode.Conflict, message: "nothing was restored", faults: m.Risks,
+		next: "change that first, or accept it with --force --yes"}
+}
