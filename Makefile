@@ -8,7 +8,7 @@ VOLUMES ?=
 DESTDIR ?=
 FROM ?= all
 
-.PHONY: build demo demo-web demo-volume test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
+.PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: package install test-install test-upgrade tidy-check
 
 build: ## bin/holdfast
@@ -25,6 +25,9 @@ demo: build ## a database on a mirror over the disks of two nodes, and one loses
 
 demo-web: build ## three nodes on this machine, a web service, a crash, the move; leaves the cluster to play with
 	./bin/holdfast lab demo-web
+
+demo-day2: build ## a database works while its volume is snapshotted, relaid, moved and grown; then it is restored
+	./bin/holdfast lab demo-day2
 
 demo-volume: build ## a mirrored volume on three disks; its daemons are killed, a disk fails and is replaced
 	./bin/holdfast lab demo-volume

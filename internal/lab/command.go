@@ -51,7 +51,8 @@ on loopback addresses.`,
 	root.PersistentFlags().StringVar(&c.name, "name", DefaultName, "name of the lab")
 	root.PersistentFlags().StringVar(&c.dir, "dir", "", "directory of the lab (default "+DefaultDir("NAME")+")")
 	root.AddCommand(c.up(), c.status(), c.down(), c.kill(), c.start(), c.cut(), c.heal(), c.pause(), c.resume(),
-		c.exec(), c.env(), c.logs(), c.demo(), c.demoWeb(), c.demoVolume(), c.bench(), c.drill())
+		c.exec(), c.env(), c.logs(), c.demo(), c.demoWeb(), c.demoVolume(),
+		c.demoDay2(), c.bench(), c.drill())
 	root.AddCommand(
 		&cobra.Command{Use: initCommand + " SPEC", Hidden: true, Args: cobra.ExactArgs(1),
 			RunE: func(_ *cobra.Command, args []string) error { return runInit(args[0]) }},
