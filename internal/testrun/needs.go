@@ -24,6 +24,13 @@ var programs = []need{
 	{"nginx", "nginx-light"},
 	{"ps", "procps"},
 	{"curl", "curl"},
+	{"runc", "runc"},
+	{"crun", "crun"},
+	{"podman", "podman"},
+	{"sshd", "openssh-server"},
+	{"sfdisk", "fdisk"},
+	{"genisoimage", "genisoimage"},
+	{"busybox", "busybox-static"},
 	{"fence_dummy", "fence-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
 	{"modprobe", "kmod"}, // of the agent Filesystem

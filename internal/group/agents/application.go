@@ -32,6 +32,7 @@ var applicationKind = kind{
 			{Name: "WorkDir", Kind: path, Default: "/", Description: "Directory to run them in."},
 			{Name: "Environment", Kind: text, Description: "Variables, NAME=value, separated by blanks. Nothing else is inherited."},
 			{Name: "StopWait", Kind: span, Default: "30s", Description: "Time that its processes are given to end before they are killed."},
+			insideAttribute,
 		},
 		Limits: &v1.Limits{
 			MonitorInterval: seconds(30), OfflineMonitorInterval: seconds(300), OnlineTimeout: seconds(300), OfflineTimeout: seconds(300),
@@ -39,7 +40,7 @@ var applicationKind = kind{
 		},
 	},
 	check: checkApplication,
-	run:   runApplication,
+	run:   mayRunInside(runApplication),
 }
 
 func checkApplication(a map[string]string) []error {
@@ -93,7 +94,7 @@ type application struct {
 }
 
 func runApplication(ctx context.Context, h *Host, c agent.Call) agent.Result {
-	app := application{place: place{h: h, group: c.Group, resource: c.Resource}, a: c.Attributes}
+	app := application{place: h.placeOf(c), a: c.Attributes}
 	var err1, err2, err3 error
 	app.env, err1 = variables(c.Attributes["Environment"])
 	app.files, err2 = pidFiles(c.Attributes["PidFiles"])
@@ -237,7 +238,7 @@ func (a application) running() (procs []process, missing string, err error) {
 	for _, argv := range a.commands {
 		is := func(st procStat) bool { return isCommand(st.Pid, argv) }
 		i := slices.IndexFunc(candidates, is)
-		if i < 0 {
+		if i < 0 && a.inside == "" {
 			// A start program may have had it started by somebody else, a service manager say.
 			if err := eachProcess(func(st procStat) {
 				if is(st) && isStranger(st.Pid) {

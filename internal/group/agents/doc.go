@@ -15,6 +15,8 @@
 //	H5  every call is answered, even one whose system call never returns
 //	H6  a companion (the program notify of an agent) runs only while resources of its type are watched; what it prints causes
 //	    notices, at most one a second for each resource, and nothing else
+//	H7  a container, and every service inside of it, runs below /holdfast-containers in a control group that
+//	    [Host.Protect] names
 //
 // The caller tells guard what [Host.Protect] returns before a group's first
 // call with Starts is run, and calls [Host.Release] when nothing of it runs.

@@ -25,6 +25,7 @@ const drillAction = "drill"
 // monitor, which runs on every node.
 var drills = map[string]func(ctx context.Context, a map[string]string, d *findings){
 	"Application":     drillApplication,
+	"Container":       drillContainer,
 	"CVMCluster":      drillVolumeDaemon,
 	"CVMVolDg":        drillVolumes,
 	"DiskGroup":       drillVolumes,
@@ -80,6 +81,9 @@ func (d *findings) missing(format string, args ...any) {
 // runDrill answers the action of a type that has a drill.
 func runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	d := &findings{h: h, key: key{c.Group, c.Resource}}
+	if name := c.Attributes["Inside"]; name != "" {
+		return agent.Result{Output: "its programs are those of container " + name + ", which has a drill of its own"}
+	}
 	drills[c.Type](ctx, c.Attributes, d)
 	if len(d.bad) > 0 {
 		return agent.Result{Err: strings.Join(d.bad, "; "), Output: strings.Join(append(d.bad, d.good...), "\n")}

@@ -45,6 +45,8 @@ type Options struct {
 type Host struct {
 	node, runDir string
 	cgroup       string
+	// cgroupTop is the root of the hierarchy in which that lies.
+	cgroupTop string
 	// direct: programs can be born in their control group; fresh are those in which they can.
 	direct bool
 	fresh  freshDirs
@@ -122,6 +124,7 @@ func NewHost(o Options) (*Host, error) {
 	if h.cgroup, why = findCgroup(o.Node, o.CgroupRoot); h.cgroup == "" {
 		h.log.Warn("services run without control groups: what leaves its session and clears its environment can't be found", "reason", why)
 	}
+	h.cgroupTop = findCgroupTop()
 	h.fresh.dirs = map[string]bool{}
 	h.direct = h.cgroup != "" && bornInside(h.cgroup)
 	h.ordinary = isOrdinary()
@@ -179,7 +182,8 @@ func (h *Host) undo() {
 			continue
 		}
 		h.log.Info("an unfinished online of an earlier engine is undone", "group", p.group, "resource", p.resource)
-		if err := errors.Join(p.kill(ctx), p.forgetRecord()); err != nil {
+		p.inside = p.record().Inside
+		if err := errors.Join(p.kill(ctx), p.killContainer(ctx), p.forgetRecord()); err != nil {
 			h.log.Error("an unfinished online can't be undone", "group", p.group, "resource", p.resource, "error", err)
 		}
 	}

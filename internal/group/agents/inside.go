@@ -29,6 +29,7 @@ func (p place) startInside(c invocation, service, careful bool) (*child, error) 
 	}
 	p.h.dirs.RLock()
 	defer p.h.dirs.RUnlock()
+	careful = careful && p.inside == "" // a container may have no shell
 	if p.h.direct && !careful && p.h.fresh.ensure(dir, service) {
 		fd, err := unix.Open(dir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		if err == nil {
@@ -45,7 +46,7 @@ func (p place) startInside(c invocation, service, careful bool) (*child, error) 
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("control group for %s: %w", p.resource, err)
 	}
-	if err := executable(c.argv[0]); err != nil {
+	if err := executable(c.argv[0]); err != nil && p.inside == "" {
 		return nil, err
 	}
 	var ends [2]int

@@ -38,29 +38,13 @@ type launch struct {
 // start runs l. The returned program has to be waited for and released, or handed over.
 func (p place) start(l launch, careful bool) (*child, error) {
 	c := invocation{argv: l.argv, dir: cmp.Or(l.dir, "/"), input: -1, log: -1, sys: syscall.SysProcAttr{Setsid: true}}
-	home := "/"
-	name := "root"
-	if l.user != "" {
-		cred, u, err := credential(l.user)
-		if err != nil {
-			return nil, err
-		}
-		name, home = u.Username, u.HomeDir
-		if os.Getuid() == 0 || u.Uid != strconv.Itoa(os.Getuid()) {
-			c.sys.Credential = cred
-		}
-	} else if u, err := user.Current(); err == nil {
-		name, home = u.Username, u.HomeDir
+	prepare := p.asNative
+	if p.inside != "" {
+		prepare = p.asGuest
 	}
-	mark := callVariable
-	if l.service {
-		mark = serviceVariable
+	if err := prepare(l, &c); err != nil {
+		return nil, err
 	}
-	c.env = environment([]string{
-		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8",
-		"HOME=" + home, "USER=" + name, "LOGNAME=" + name, "SHELL=/bin/sh",
-		"HOLDFAST_NODE=" + p.h.node, "HOLDFAST_GROUP=" + p.group, "HOLDFAST_RESOURCE=" + p.resource, mark + "=" + p.mark(),
-	}, l.env)
 	if l.service {
 		log, err := p.beginLog(l.argv[0])
 		if err != nil {
@@ -76,6 +60,9 @@ func (p place) start(l launch, careful bool) (*child, error) {
 	} else {
 		started, err = p.startInside(c, l.service, careful)
 	}
+	if err != nil && p.inside != "" {
+		return nil, fmt.Errorf("%s can't be run in container %s: %w", l.argv[0], p.inside, err)
+	}
 	if err != nil {
 		return nil, inWords(l.argv[0], err)
 	}
@@ -89,6 +76,41 @@ func (p place) start(l launch, careful bool) (*child, error) {
 		p.h.changed(p.group)
 	}
 	return started, nil
+}
+
+const defaultPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+// identity tells a program for whom it runs.
+func (p place) identity() []string {
+	return []string{"HOLDFAST_NODE=" + p.h.node, "HOLDFAST_GROUP=" + p.group, "HOLDFAST_RESOURCE=" + p.resource}
+}
+
+// asNative gives c the user and the environment of a program of the node.
+func (p place) asNative(l launch, c *invocation) error {
+	home := "/"
+	name := "root"
+	if l.user != "" {
+		cred, u, err := credential(l.user)
+		if err != nil {
+			return err
+		}
+		name, home = u.Username, u.HomeDir
+		if os.Getuid() == 0 || u.Uid != strconv.Itoa(os.Getuid()) {
+			c.sys.Credential = cred
+		}
+	} else if u, err := user.Current(); err == nil {
+		name, home = u.Username, u.HomeDir
+	}
+	mark := callVariable
+	if l.service {
+		mark = serviceVariable
+	}
+	c.env = environment([]string{
+		defaultPath, "LANG=C.UTF-8",
+		"HOME=" + home, "USER=" + name, "LOGNAME=" + name, "SHELL=/bin/sh",
+		mark + "=" + p.mark(),
+	}, append(p.identity(), l.env...))
+	return nil
 }
 
 // environment is base with more; of two with one name the later counts.

@@ -21,6 +21,7 @@ var packageScriptKind = kind{
 			{Name: "Environment", Kind: table, Description: "Variables, NAME=value, separated by blanks: PEV_ and what else it needs. SG_PACKAGE and SG_NODE are added."},
 			{Name: "NodeFailFast", Kind: flag, Default: "false", Description: "The node is reset when start ends with status 2 or has no end, or when stop has none (node_fail_fast_enabled)."},
 			{Name: "AbortHalt", Kind: flag, Default: "true", Description: "A stop that fails stops the halt of the package there until it succeeds (halt_aborted). If false the halt goes on, as that of a legacy package, and the package is not run elsewhere by itself."},
+			insideAttribute,
 		},
 		Limits: &v1.Limits{
 			MonitorInterval: seconds(60), OfflineMonitorInterval: seconds(300), OnlineTimeout: seconds(300), OfflineTimeout: seconds(300),
@@ -31,7 +32,7 @@ var packageScriptKind = kind{
 		"Any other status, or a timeout, rules out all nodes. After a failed start, the agent kills leftover " +
 		"processes and does not call stop. If clusterd dies during a start, it calls stop afterwards. " +
 		"run_script_timeout is OnlineTimeout, and halt_script_timeout is OfflineTimeout.",
-	run: runPackageScript,
+	run: mayRunInside(runPackageScript),
 }
 
 // packageScript is a resource of type PackageScript.
@@ -48,7 +49,7 @@ func runPackageScript(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		return failed(err)
 	}
 	s := packageScript{
-		place: place{h: h, group: c.Group, resource: c.Resource}, script: c.Attributes["Script"],
+		place: h.placeOf(c), script: c.Attributes["Script"],
 		env:      append([]string{"SG_PACKAGE=" + c.Group, "SG_NODE=" + h.node}, env...),
 		failFast: c.Attributes["NodeFailFast"] == "true", abort: c.Attributes["AbortHalt"] != "false",
 	}

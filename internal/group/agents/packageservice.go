@@ -24,6 +24,7 @@ var packageServiceKind = kind{
 			{Name: "ServiceFailFast", Kind: flag, Default: "false", Description: "The node is reset when the service has failed for good (service_fail_fast_enabled)."},
 			{Name: "Environment", Kind: table, Description: "Variables, NAME=value, separated by blanks. HOLDFAST_RESTARTS, the number of restarts in place so far, is added."},
 			{Name: "User", Kind: text, Description: "User to run it as; the user of the cluster's daemons if not given."},
+			insideAttribute,
 		},
 		Limits: &v1.Limits{
 			MonitorInterval: seconds(10), OfflineMonitorInterval: seconds(60), OnlineTimeout: seconds(60), OfflineTimeout: seconds(4500),
@@ -32,7 +33,7 @@ var packageServiceKind = kind{
 	},
 	notes: "service_restart is the resource's RestartLimit; a service that ends before its first monitor counts against OnlineRetryLimit, " +
 		"so set both. Restarts are counted within ConfInterval.",
-	run: runPackageService,
+	run: mayRunInside(runPackageService),
 }
 
 // service is a resource of type PackageService.
@@ -48,7 +49,7 @@ func runPackageService(ctx context.Context, h *Host, c agent.Call) agent.Result 
 		return failed(err)
 	}
 	s := service{failure: v1.Verdict_VERDICT_NOT_HERE, daemon: daemon{
-		place: place{h: h, group: c.Group, resource: c.Resource}, argv: argv, a: c.Attributes,
+		place: h.placeOf(c), argv: argv, a: c.Attributes,
 		env: append(slices.Clip(env), fmt.Sprintf("HOLDFAST_RESTARTS=%d", c.Restarts)), stopWait: duration(c.Attributes["HaltTimeout"]),
 	}}
 	if c.Attributes["ServiceFailFast"] == "true" {

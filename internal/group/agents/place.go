@@ -25,6 +25,8 @@ const (
 type place struct {
 	h               *Host
 	group, resource string
+	// inside names the container in which its programs run; empty: they run on the node.
+	inside string
 }
 
 // fileName makes a name that is safe as one component of a path, and differs for different names.
@@ -50,8 +52,16 @@ func (h *Host) groupDir(group string) string {
 	return filepath.Join(h.cgroup, fileName(group))
 }
 
-func (p place) serviceDir() string { return filepath.Join(p.h.groupDir(p.group), fileName(p.resource)) }
-func (p place) callDir() string    { return p.serviceDir() + ".call" }
+func (p place) serviceDir() string {
+	if p.inside != "" {
+		return filepath.Join(p.h.containerDir(p.inside), fileName(p.resource))
+	}
+	return filepath.Join(p.h.groupDir(p.group), fileName(p.resource))
+}
+
+func (p place) callDir() string {
+	return filepath.Join(p.h.groupDir(p.group), fileName(p.resource)+".call")
+}
 
 // mark is the value of serviceVariable or callVariable. The run directory tells clusters on one machine apart.
 func (p place) mark() string {

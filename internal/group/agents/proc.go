@@ -25,7 +25,7 @@ type process struct {
 type procStat struct {
 	process
 	parent, session int
-	zombie          bool
+	zombie, exiting bool
 }
 
 // readStat fails if there is no such process.
@@ -46,12 +46,14 @@ func readStat(pid int) (procStat, error) {
 	parent, err1 := strconv.Atoi(f[1])
 	session, err2 := strconv.Atoi(f[3])
 	start, err3 := strconv.ParseUint(f[19], 10, 64)
-	if err := errors.Join(err1, err2, err3); err != nil {
+	flags, err4 := strconv.ParseUint(f[6], 10, 64)
+	const exiting = 4 // PF_EXITING
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return procStat{}, err
 	}
 	return procStat{
 		process: process{Pid: pid, Start: start}, parent: parent, session: session,
-		zombie: f[0] == "Z" || f[0] == "X",
+		zombie: f[0] == "Z" || f[0] == "X", exiting: flags&exiting != 0,
 	}, nil
 }
 
@@ -87,6 +89,12 @@ func (p process) alive() bool {
 	}
 	st, err := readStat(p.Pid)
 	return err == nil && st.Start == p.Start && !st.zombie
+}
+
+// running: it has not begun to end. The first process of a container stays alive until all others are reaped.
+func (p process) running() bool {
+	st, err := readStat(p.Pid)
+	return err == nil && st.Start == p.Start && !st.exiting
 }
 
 // signal sends it a signal; never to another process that has got its pid since.
@@ -223,6 +231,9 @@ func exe(pid int) string {
 // earlier process of which another one has the number by now. Members of the service are none of those, nor is who was told from
 // them once: the times of files are those of a clock that may be set while the service runs.
 func (p place) fromPidFile(name string) (process, string, bool) {
+	if p.inside != "" {
+		return p.fromGuestPidFile(name)
+	}
 	b, err := os.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return process{}, fmt.Sprintf("%s does not exist", name), false

@@ -27,6 +27,7 @@ var processKind = kind{
 			{Name: "Environment", Kind: text, Description: "Variables, NAME=value, separated by blanks. Nothing else is inherited."},
 			{Name: "StopSignal", Kind: text, Default: "TERM", Description: "Signal that asks it to end. PostgreSQL waits for its clients after TERM, and does not after INT."},
 			{Name: "StopWait", Kind: span, Default: "30s", Description: "Time between that request and the kill."},
+			insideAttribute,
 		},
 		Limits: &v1.Limits{
 			MonitorInterval: seconds(10), OfflineMonitorInterval: seconds(60), OnlineTimeout: seconds(60), OfflineTimeout: seconds(120),
@@ -34,7 +35,7 @@ var processKind = kind{
 		},
 	},
 	check: checkProcess,
-	run:   runProcess,
+	run:   mayRunInside(runProcess),
 }
 
 func checkProcess(a map[string]string) []error {
@@ -70,7 +71,7 @@ func runProcess(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		return failed(err)
 	}
 	d := daemon{
-		place: place{h: h, group: c.Group, resource: c.Resource}, a: c.Attributes, env: env,
+		place: h.placeOf(c), a: c.Attributes, env: env,
 		argv: append([]string{c.Attributes["PathName"]}, args...), stopWait: duration(c.Attributes["StopWait"]),
 	}
 	switch c.Entry {

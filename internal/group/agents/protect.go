@@ -50,6 +50,8 @@ func (h *Host) Protect(group *v1.Group, types map[string]*v1.ResourceType) (*gua
 		case r.GetType() == ipKind.typ.GetName() || r.GetType() == ipMultiNICKind.typ.GetName():
 			// Without a card: on whichever it is.
 			out.Addresses = append(out.Addresses, a["Address"]+" "+a["Device"])
+		case r.GetType() == containerType && h.cgroupTop != "":
+			out.OtherCgroups = append(out.OtherCgroups, h.containerDir(r.GetName()))
 		case name != "":
 			err = h.protectUnit(out, unit{h: h, key: k, name: name})
 		case out.Cgroup == "":

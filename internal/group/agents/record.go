@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/atomicfile"
@@ -19,6 +20,11 @@ type record struct {
 	Session int     `json:"session,omitempty"`
 	// FileUntil: by then, on the clock of the machine since it was started, the service must have written its pid file.
 	FileUntil time.Duration `json:"fileUntil,omitempty"`
+	// Init is the first process of a container, and StopSignal asks it to end.
+	Init       process        `json:"init,omitzero"`
+	StopSignal syscall.Signal `json:"stopSignal,omitempty"`
+	// Inside is the container in which an online is under way.
+	Inside string `json:"inside,omitempty"`
 	// Forked: the program that was started has ended and left a daemon.
 	Forked bool `json:"forked,omitempty"`
 	// Starting: online is under way.
@@ -92,6 +98,9 @@ func (p place) readRecord() record {
 }
 
 func (p place) save(r record) error {
+	if r.Starting {
+		r.Inside = p.inside
+	}
 	b, err := json.Marshal(r)
 	if err != nil {
 		return err

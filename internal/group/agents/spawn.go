@@ -38,6 +38,8 @@ type invocation struct {
 	input int // a file; -1: nothing
 	log   int // a file that it prints to; -1: a pipe
 	sys   syscall.SysProcAttr
+	// within calls start where the program is to be born; nil: here.
+	within func(start func() error) error
 }
 
 // spawn starts a program. It has to be waited for and released, or handed over.
@@ -64,9 +66,17 @@ func spawn(c invocation) (*child, error) {
 	}
 	pidfd := -1
 	c.sys.PidFD = &pidfd
-	out.pid, err = syscall.ForkExec(c.argv[0], c.argv, &syscall.ProcAttr{
-		Dir: c.dir, Env: c.env, Files: []uintptr{uintptr(c.input), uintptr(c.log), uintptr(c.log)}, Sys: &c.sys,
-	})
+	start := func() (err error) {
+		files := []uintptr{uintptr(c.input), uintptr(c.log), uintptr(c.log)}
+		attr := &syscall.ProcAttr{Dir: c.dir, Env: c.env, Files: files, Sys: &c.sys}
+		out.pid, err = syscall.ForkExec(c.argv[0], c.argv, attr)
+		return err
+	}
+	if c.within != nil {
+		err = c.within(start)
+	} else {
+		err = start()
+	}
 	if err == nil && pidfd < 0 {
 		pidfd, err = unix.PidfdOpen(out.pid, 0)
 	}

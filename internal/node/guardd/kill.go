@@ -4,6 +4,7 @@ package guardd
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -82,7 +83,16 @@ func (s *stopper) stop(what *guard.Stop) (ended time.Duration, err error) {
 	})
 	for _, p := range what.Protected {
 		if p.GetCgroup() != "" {
-			try(p.GetGroup(), func() error { return killCgroup(p.GetCgroup(), deadline, done) })
+			try(p.GetGroup(), func() error {
+				err := killCgroup(p.GetCgroup(), deadline, done)
+				// Until it died, a container's runtime could move a process to where the kill had already passed.
+				for _, dir := range p.GetOtherCgroups() {
+					if left, _ := cgroupProcesses(dir); len(left) > 0 {
+						err = cmp.Or(err, killCgroup(dir, deadline, func() {}))
+					}
+				}
+				return err
+			})
 		}
 		for _, dir := range p.GetOtherCgroups() {
 			try(p.GetGroup(), func() error { return killCgroup(dir, deadline, done) })
