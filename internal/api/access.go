@@ -161,6 +161,8 @@ var permissions = map[string]permission{
 	"NotifierService/List": {guest, cluster},
 	"NotifierService/Test": {operator, cluster},
 
+	"MapService/Show": {guest, cluster},
+
 	"ExplainService/Group":     {guest, group},
 	"ExplainService/Resource":  {guest, group},
 	"ExplainService/Node":      {guest, someone},

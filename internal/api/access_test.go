@@ -16,7 +16,7 @@ import (
 // read, need no more than any role.
 func TestEveryProcedureHasAPermission(t *testing.T) {
 	seen := map[string]bool{}
-	var services []protoreflect.ServiceDescriptor
+	services := []protoreflect.ServiceDescriptor{v1.File_api_holdfast_v1_map_proto.Services().Get(0)}
 	for _, f := range []protoreflect.FileDescriptor{v1.File_api_holdfast_v1_services_proto, v1.File_api_holdfast_v1_fencing_proto, v1.File_api_holdfast_v1_notifiers_proto} {
 		for i := range f.Services().Len() {
 			services = append(services, f.Services().Get(i))

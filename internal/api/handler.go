@@ -49,6 +49,7 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(v1.NewEventServiceHandler(&eventServer{s}, opts...))
 	mux.Handle(v1.NewNotifierServiceHandler(&notifierServer{s}, opts...))
 	mux.Handle(v1.NewExplainServiceHandler(&explainServer{s}, opts...))
+	mux.Handle(v1.NewMapServiceHandler(&mapServer{s}, opts...))
 	mux.Handle(v1.NewSimulateServiceHandler(&simulateServer{s}, opts...))
 	mux.Handle(v1.NewOperationServiceHandler(&operationServer{s}, opts...))
 	mux.Handle(v1.NewMonitorServiceHandler(&monitorServer{server: s, news: make(chan struct{})}, opts...))

@@ -50,6 +50,7 @@ type client struct {
 	events     v1.EventServiceClient
 	notifiers  v1.NotifierServiceClient
 	explain    v1.ExplainServiceClient
+	maps       v1.MapServiceClient
 	simulate   v1.SimulateServiceClient
 	operations v1.OperationServiceClient
 }
@@ -78,6 +79,7 @@ func (a *app) dial() (*client, error) {
 		events:     v1.NewEventServiceClient(h, base),
 		notifiers:  v1.NewNotifierServiceClient(h, base),
 		explain:    v1.NewExplainServiceClient(h, base),
+		maps:       v1.NewMapServiceClient(h, base),
 		simulate:   v1.NewSimulateServiceClient(h, base),
 		operations: v1.NewOperationServiceClient(h, base),
 	}, nil
