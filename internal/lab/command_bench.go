@@ -25,6 +25,7 @@ func (c *commandLine) bench() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	cmd.AddCommand(c.benchContainers())
 	cmd.AddCommand(c.benchFailover(), c.benchDatabase(), c.benchResync(), c.benchStress(), c.benchOCF())
 	return cmd
 }
