@@ -103,7 +103,8 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 		a.diskCommand(), a.diskGroupCommand(), a.volumeCommand(), a.plexCommand(), a.volumeSetCommand(), a.taskCommand(), a.setupCommand(), a.versionCommand(),
 	)
 	root.AddCommand(a.snapshotsCommand())
-	root.AddCommand(a.metricsCommand(), a.doctorCommand(), a.supportBundleCommand())
+	root.AddCommand(a.guestCommand())
+	root.AddCommand(a.metricsCommand(), a.mapCommand(), a.doctorCommand(), a.supportBundleCommand())
 	root.AddCommand(a.fieldCommands()...)
 	root.AddCommand(a.upgradeCommand())
 	for _, c := range more {

@@ -10,9 +10,9 @@ import (
 // sections are the headings of the top-level help. Cobra lists every other command under "Additional Commands:".
 // Scripts find commands by the end of the heading, so each ends alike.
 var sections = []struct{ title, commands string }{
-	{"Status", "status explain events simulate operation doctor metrics support-bundle"},
+	{"Status", "status explain map events simulate operation doctor metrics support-bundle"},
 	{"Configuration", "setup upgrade apply diff export user notifier"},
-	{"Service", "group resource type package signal"},
+	{"Service", "group resource type package signal guest"},
 	{"Cluster", "cluster node link quorum lockdisk fence"},
 	{"Storage", "disk dg volume plex volset snapshot task inspect"},
 	{"Daemon", "guard clusterd volumed vold iod arbiter"},
