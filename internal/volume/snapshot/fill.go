@@ -100,7 +100,7 @@ func (f *fill) work() {
 		}
 		f.err, f.failed = err, wanted.GetId()
 		if s.admit(); err != nil {
-			s.within(retry, s.over)
+			s.within(retry, func() bool { return s.over() || len(f.waiting) > 0 })
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (f *fill) work() {
 // release the first n writes that wait.
 func (f *fill) release(n int, err error) {
 	for _, o := range f.waiting[:n] {
-		if err != nil {
+		if err != nil && f.unsettled(nil, o.user) != nil {
 			o.end(err)
 		} else {
 			o.begin()
@@ -241,8 +241,16 @@ func (f *fill) upcoming(rate int64) (regions []int64) {
 	return regions
 }
 
-// copy regions, and take them out of the plan.
+// copy regions, and take them out of the plan. One with a bad block keeps no others in there.
 func (f *fill) copy(from *tablepb.Point, regions []int64) error {
+	err := f.copyAll(from, regions)
+	if half := len(regions) / 2; half > 0 && errors.Is(err, block.ErrIO) && !errors.Is(err, ErrBroken) {
+		return cmp.Or(f.copy(from, regions[:half]), f.copy(from, regions[half:]))
+	}
+	return err
+}
+
+func (f *fill) copyAll(from *tablepb.Point, regions []int64) error {
 	s := f.source
 	size := int64(min(longest, s.Memory/16)) / page * page
 	var pieces []Range

@@ -66,6 +66,11 @@ func TestUnreadableBlockIsSavedAsSuch(t *testing.T) {
 	if rest, err := w.read("s", page, mib-page); err != nil || !slices.Equal(rest, then[page:]) {
 		t.Errorf("its neighbours are wrong: %v", err)
 	}
+	w.fill("v", point("s", 0))
+	w.loop.RunFor(10 * time.Second)
+	if f := w.volume("v").State().Fill; f.Left != 2*page || f.Error == "" {
+		t.Errorf("a restore leaves out more than that region, or does not say so: %v", f)
+	}
 }
 
 // S4.
