@@ -10,7 +10,7 @@
 //	S2  A moment is durable before it is decided, and outlives an abort. One that the log does not know is broken.
 //	S3  A home is overwritten only after its old block is durable in the cache.
 //	S4  What a view has read at home counts only if the block is still not saved when the answer is there.
-//	S5  A source never fails because of its cache, and waits for it only with a full log and for a limited time.
+//	S5  A source never fails because of its cache, and waits for it only for a limited time.
 //	    Before a home is overwritten unsaved, the log durably says that the moments are broken.
 //	S6  A write is acknowledged when the disks have it. While a replay would repeat a block, its writes take the log.
 //	S7  The change map names a region durably before its home is written. A damaged map says "changed".

@@ -70,7 +70,7 @@ func (f *fill) work() {
 	s := f.source
 	urgent := func() bool { return s.over() || !f.planned() || len(f.waiting) > 0 }
 	for next := time.Duration(0); ; {
-		s.until(func() bool { return urgent() || f.active() && !s.wanted.Fill.Paused })
+		s.until(func() bool { return urgent() || f.active() && !s.wanted.Fill.Paused && !s.log.lenient })
 		if wanted := s.wanted; next > s.Loop.Now() && wanted.Fill.GetRate() > 0 {
 			s.within(next-s.Loop.Now(), func() bool { return urgent() || wanted != s.wanted })
 		}
@@ -137,7 +137,7 @@ func (f *fill) makePlan(wanted *tablepb.Fill) error {
 		}
 		f.plan.reset(length)
 		f.plan.extend(length)
-		if err := cmp.Or(f.differences(wanted.Since, length), s.cover()); err != nil {
+		if err := cmp.Or(f.differences(wanted, length), s.cover()); err != nil {
 			return err
 		}
 		for r := range int64(len(f.plan.values)) {
@@ -189,9 +189,14 @@ func (f *fill) deviceOf(v *Volume) device {
 }
 
 // differences puts into the plan what has changed since any of the points.
-func (f *fill) differences(since []*tablepb.Point, length int64) error {
-	if len(since) == 0 {
+func (f *fill) differences(wanted *tablepb.Fill, length int64) error {
+	s, since := f.source, wanted.Since
+	known := func() bool {
+		return !slices.ContainsFunc(since, func(p *tablepb.Point) bool { return !s.ready(p.Volume) })
+	}
+	if len(since) == 0 || !s.within(patience, known) { // users are held, and copying too much does no harm
 		f.plan.raise(0, length, pending)
+		return nil
 	}
 	for _, p := range since {
 		v, err := f.source.volume.await(p.Volume)

@@ -86,7 +86,7 @@ type logHeader struct {
 	// Start is the position of the first batch that is not home, Previous the checksum of the one before.
 	Start    int64
 	Previous uint32
-	// Run counts the starts. Batches from RunFrom on have this number.
+	// Run counts the starts. Batches from RunFrom on have this number; those before are durable.
 	Run     uint32
 	RunFrom int64
 	// Family names the source's blocks in the cache.

@@ -2,9 +2,9 @@ package snapshot
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
@@ -61,8 +61,12 @@ type log struct {
 	window  int
 	hurry   int  // so many wait for the log to be empty
 	lenient bool // the cache is slow, so the whole log is used
-	full    bool // writes wait for room, since:
-	since   time.Duration
+	full    bool // writes wait for room
+
+	// carrying: the mover appends. stuck is why it had to, until the log's start has reached carried.
+	carrying bool
+	stuck    error
+	carried  int64
 
 	waiting []*op
 	timer   block.Timer
@@ -111,14 +115,25 @@ func (l *log) limit() int {
 	return l.window
 }
 
+// room for a batch at the head, if some pages are to stay free.
+func (l *log) room(spare int64) int64 {
+	return min(l.start+l.pages-l.head-spare, l.pages-l.head%l.pages)
+}
+
+func (l *log) newBatch() *batch {
+	return &batch{at: l.head, end: l.head + 1, run: l.source.header.Run, previous: l.previous}
+}
+
 func (l *log) append() {
-	s := l.source
-	room := min(l.start+l.pages-l.head, l.pages-l.head%l.pages, l.pages/4)
-	if room == 0 || l.records >= l.limit() || s.closed != nil {
+	if l.carrying {
+		return
+	}
+	s, room := l.source, min(l.room(l.spare()), l.pages/4)
+	if room <= 0 || l.records >= l.limit() || s.closed != nil {
 		if err := cmp.Or(s.closed, s.trouble); err != nil { // the source's own disks fail
 			l.fail(len(l.waiting), err)
-		} else if !l.full {
-			l.full, l.since = true, s.Loop.Now()
+		} else {
+			l.full = true
 			s.wake()
 		}
 		return
@@ -129,7 +144,7 @@ func (l *log) append() {
 		blocks += pages(o.user.End()) - o.logged/page
 	}
 	blocks = min(blocks, maxRecords, room-1)
-	b := &batch{at: l.head, end: l.head + 1, run: s.header.Run, previous: l.previous}
+	b := l.newBatch()
 	b.records = make([]record, 0, blocks)
 	l.writing, l.buffer = b, s.Loop.Alloc(int(1+blocks)*page)
 	for l.taken = 0; len(b.records) < int(blocks); l.taken++ {
@@ -184,7 +199,7 @@ func (l *log) Completed(r *block.Request) {
 		l.flushed = b.end
 	}
 	due := l.due()
-	if l.enter(b); len(l.batches) == 1 || l.due() != due {
+	if l.enter(b); len(l.batches) == 1 || l.due() != due || l.carrying || l.stuck != nil {
 		s.wake()
 	}
 	var durable []*op
@@ -248,6 +263,9 @@ func (l *log) retire(n int) {
 			}
 		}
 		l.start, l.records = b.end, l.records-len(b.records)
+	}
+	if l.start >= l.carried {
+		l.stuck = nil
 	}
 	l.batches, l.full = slices.Delete(l.batches, 0, n), false
 	l.kick()
@@ -351,14 +369,19 @@ func (l *log) replay(salt uint32, first, length int64) error {
 	defer s.Loop.Free(buffer)
 	var ahead []byte // what was read from the head on
 	for need := int64(1); ; {
-		left := min(l.start+l.pages-l.head, l.pages-l.head%l.pages)
+		left := l.room(0)
 		if need > left {
 			return nil
 		}
 		if int64(len(ahead)) < need*page {
 			// Most logs are empty: read further ahead the more there has been.
 			ahead = buffer[:min(int64(len(buffer))/page, left, need+l.head-l.start)*page]
-			if err := s.read(s.toLog, ahead, l.offset(l.head)); err != nil {
+			err := s.read(s.toLog, ahead, l.offset(l.head))
+			if errors.Is(err, block.ErrIO) { // the bad page may lie beyond the end
+				ahead = ahead[:need*page]
+				err = s.read(s.toLog, ahead, l.offset(l.head))
+			}
+			if err != nil {
 				return err
 			}
 		}

@@ -344,6 +344,9 @@ func (m *model) trouble() {
 		rate += 60
 	}
 	d.Fault = func(r *block.Request) error {
+		if d.Name == "v" && r.Op == block.Write && m.rand.IntN(8) == 0 {
+			return block.ErrIO
+		}
 		if m.rand.IntN(rate) == 0 && (r.Op != block.Flush || d.Name == "cache") {
 			return block.ErrGone
 		}

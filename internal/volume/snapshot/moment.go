@@ -256,10 +256,11 @@ func (t *Taking) each(step func(*source, []*tablepb.Moment) error) error {
 }
 
 func (t *Taking) wait(s *source, holds func() bool) error {
-	if s.until(func() bool { return t.released || s.over() || s.trouble != nil || holds() }); t.released || s.over() {
+	fault := func() error { return cmp.Or(s.trouble, s.log.stuck) }
+	if s.until(func() bool { return t.released || s.over() || fault() != nil || holds() }); t.released || s.over() {
 		return errReleased
 	}
-	return s.trouble
+	return fault()
 }
 
 func (t *Taking) approach(s *source, moments []*tablepb.Moment) error {

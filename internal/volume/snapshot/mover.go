@@ -3,8 +3,6 @@ package snapshot
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"math/bits"
 	"slices"
 	"time"
 
@@ -16,7 +14,7 @@ const (
 	gather = 200 * time.Millisecond
 	// slowCache is the time after which a source uses its whole log rather than wait.
 	slowCache = 100 * time.Millisecond
-	// patience of writes with a full log, before the snapshots break (S5).
+	// patience of users who wait for the cache, before the snapshots break (S5).
 	patience = 5 * time.Second
 )
 
@@ -41,6 +39,9 @@ func (s *source) mover() {
 		}
 		if s.report(s.move()); s.idle() {
 			s.Changed(s.volume.id)
+		}
+		if l.stuck != nil { // not again at once, if it is all that is left
+			s.within(time.Second, func() bool { return s.over() || l.head > l.carried || len(l.batches) > 2 })
 		}
 	}
 }
@@ -99,7 +100,7 @@ func (s *source) goHome(n int, records []*record) error {
 		return err
 	}
 	last := s.log.batches[n-1]
-	if err := s.durably(func() error { return s.writeHome(records, last.end) }, s.flushHome); err != nil {
+	if err := s.durably(func() error { return s.writeHome(n, records) }, s.flushHome); err != nil {
 		return err
 	}
 	s.header.Start, s.header.Previous = last.end, last.sum
@@ -177,10 +178,12 @@ func (s *source) save(records []*record) error {
 		l.lenient, l.full = true, false
 		l.kick()
 		for !ended() {
-			s.until(func() bool { return ended() || l.full })
-			if !s.within(patience, func() bool { return ended() || !l.full }) {
+			relieved := func() bool { return ended() || !s.stalled() }
+			s.until(func() bool { return ended() || s.stalled() })
+			if s.urgent = !s.within(patience/2, relieved); !s.within(patience/2, relieved) {
 				s.breakAll(moments, cacheSilent)
 			}
+			s.urgent = false
 		}
 		l.lenient = false
 	}
@@ -190,8 +193,31 @@ func (s *source) save(records []*record) error {
 	return nil
 }
 
-// readOld reads the blocks of items at home. One that the medium has lost is saved as such.
+// stalled: a user may be waiting for the mover. A fill alone can wait for as long as it takes.
+func (s *source) stalled() bool {
+	return s.log.full && slices.ContainsFunc(s.log.waiting, func(o *op) bool { return !o.own }) ||
+		len(s.fill.waiting) > 0 || len(s.held) > 0 && !s.fill.planned()
+}
+
+// readOld reads the blocks of items at home. One counts as lost only if it fails again a little later, while the volume
+// answers elsewhere: an outage must leave no holes in snapshots.
 func (s *source) readOld(items []item, b []byte) error {
+	lost := func(it item) bool { return it.data == nil }
+	if err := s.readEach(items, b); err != nil || !slices.ContainsFunc(items, lost) {
+		return err
+	}
+	s.sleep(time.Second)
+	var err error
+	for i, last := int64(0), s.volume.length()/page-1; i == 0 || i <= 2 && err != nil; i++ {
+		err = s.read(s.volume.home, b[:page], last*i/2*page)
+	}
+	if err != nil {
+		return err
+	}
+	return s.readEach(items, b)
+}
+
+func (s *source) readEach(items []item, b []byte) error {
 	var t transfer
 	for i := range items {
 		items[i].data = pageOf(b, i)
@@ -205,7 +231,7 @@ func (s *source) readOld(items []item, b []byte) error {
 		items[0].data = nil
 		return nil
 	default:
-		return cmp.Or(s.readOld(items[:half], b), s.readOld(items[half:], b[half*page:]))
+		return cmp.Or(s.readEach(items[:half], b), s.readEach(items[half:], b[half*page:]))
 	}
 }
 
@@ -217,85 +243,17 @@ func (s *source) store(moments []*moment, items []item) bool {
 		return false
 	}
 	err := c.save(s, moments, items)
-	switch urgent := s.log.full && s.log.lenient && s.Loop.Now()-s.log.since > patience/2; {
+	switch {
 	case err == nil:
 		return true
 	case errors.Is(err, errDamaged):
 		s.breakAll(moments, cacheLost)
 	case !errors.Is(err, errFull):
 		s.sleep(retry)
-	case c.header.Sweeping || c.review || c.volume.table.Cache.Grows && !urgent:
+	case c.header.Sweeping || c.review || c.volume.table.Cache.Grows && !s.urgent:
 		c.awaitRoom()
 	case errors.Is(c.sacrifice(), errFull):
 		s.breakAll(moments, cacheFull)
 	}
 	return false
-}
-
-// writeHome reads the log up to a position, and writes the blocks of records.
-func (s *source) writeHome(records []*record, end int64) error {
-	l := &s.log
-	b := s.Loop.Alloc(int(end-l.start) * page)
-	defer s.Loop.Free(b)
-	var logged, home transfer
-	for at := l.start; at < end; at++ {
-		logged.read(pageOf(b, at-l.start), l.offset(at))
-	}
-	if err := s.run(s.toLog, &logged); err != nil {
-		return err
-	}
-	data := func(r *record) []byte { return pageOf(b, max(r.at-l.start, 0)) }
-	for _, r := range records {
-		if r.kind&kindZero != 0 {
-			zero := part{op: block.Zero, offset: r.block * page, length: page}
-			if r.kind&kindUnmap != 0 {
-				zero.flags = block.Unmap
-			}
-			home.add(zero)
-			continue
-		}
-		// A record that the disks have lost, as after a failed flush, gives way to the one before it.
-		var good uint8
-		r.visible(func(x *record, sectors uint8) {
-			if x.lay(data(r), data(x), sectors) {
-				good |= sectors
-			} else {
-				good |= l.salvage(x, sectors, data(r), data)
-			}
-		})
-		if good == allSectors {
-			home.write(data(r), r.block*page, 0)
-			continue
-		}
-		for good != 0 { // each run of sectors needs aligned memory
-			first := bits.TrailingZeros8(good)
-			n := bits.TrailingZeros8(^(good >> first))
-			p := s.Loop.Alloc(n * sector)
-			defer s.Loop.Free(p)
-			copy(p, data(r)[first*sector:])
-			home.write(p, r.block*page+int64(first)*sector, 0)
-			good &^= (1<<n - 1) << first
-		}
-	}
-	return s.run(s.volume.home, &home)
-}
-
-// salvage lays the records before a damaged one over its sectors, and returns those that it has found. The next flush
-// of a user reports the loss.
-func (l *log) salvage(lost *record, sectors uint8, to []byte, data func(*record) []byte) (found uint8) {
-	if !lost.damaged {
-		lost.damaged = true
-		_ = l.source.lapsed(fmt.Errorf("the snapshot log lost a write at %d: %w", lost.block*page, errDamaged))
-	}
-	for _, b := range l.batches {
-		for i := range b.records {
-			switch r := &b.records[i]; {
-			case r == lost:
-				return found
-			case r.block == lost.block && r.lay(to, data(r), r.sectors&sectors):
-				found |= r.sectors & sectors
-			}
-		}
-	}
-	return found
 }

@@ -30,6 +30,7 @@ func (s *source) submit(r *block.Request) {
 		s.Loop.Complete(r, s.fill.failure())
 	case !s.loaded || s.holds > 0 || !s.fill.planned():
 		s.held = append(s.held, r)
+		s.wake()
 	default:
 		s.active++
 		if o := s.newOp(r, false); !s.fill.active() || !s.fill.intercept(o) {
@@ -128,8 +129,10 @@ func (o *op) Completed(*block.Request) {
 func (o *op) end(err error) {
 	s, r := o.source, o.user
 	if !o.own {
-		if r.Op == block.Flush {
-			err, s.lapse = cmp.Or(err, s.lapse), nil
+		if r.Op == block.Flush && s.lapse != nil {
+			if err, s.lapse = cmp.Or(err, s.lapse), nil; s.idle() {
+				s.Changed(s.volume.id)
+			}
 		}
 		if s.active--; s.active == 0 && (s.holds > 0 || !s.fill.planned()) {
 			s.wake()

@@ -113,14 +113,16 @@ func (s *Set) served(id []byte) *Volume {
 	return nil
 }
 
-// await another volume, and its log if it has one.
+// ready: a volume is served, and has read its log if it has one.
+func (s *Set) ready(id []byte) bool {
+	v := s.served(id)
+	return v != nil && (v.source == nil || v.source.loaded)
+}
+
+// await another volume.
 func (v *Volume) await(id []byte) (other *Volume, err error) {
 	s := v.set
-	ready := func() bool {
-		o := s.served(id)
-		return o != nil && (o.source == nil || o.source.loaded)
-	}
-	if s.within(arrival, func() bool { return v.closed != nil || ready() }); !ready() {
+	if s.within(arrival, func() bool { return v.closed != nil || s.ready(id) }); !s.ready(id) {
 		return nil, absent(id)
 	}
 	return s.served(id), nil

@@ -33,6 +33,7 @@ type source struct {
 	// saving and tracking: some moment needs old blocks, or changes. They end only when the header says so (S5).
 	saving, tracking bool
 	review           bool // the table or the cache has changed
+	urgent           bool // users have waited half their patience
 
 	log     log
 	changes regions // the number of the last moment before each region's last write
@@ -94,7 +95,8 @@ func (s *source) report(err error) {
 
 // idle: nothing needs the log.
 func (s *source) idle() bool {
-	return s.loaded && !s.tracking && s.log.empty() && len(s.held) == 0 && s.fill.planned() && !s.fill.active()
+	return s.loaded && !s.tracking && s.log.empty() && len(s.held) == 0 && s.fill.planned() && !s.fill.active() &&
+		s.lapse == nil
 }
 
 // toLog submits a request to the log's volume.
@@ -176,6 +178,9 @@ func (s *source) loadFrom(v *Volume) error {
 	if err := s.log.replay(salt, at, h.Pages-at); err != nil {
 		return err
 	}
+	if s.log.head < h.RunFrom {
+		return fmt.Errorf("it ends before writes that were flushed: %w", errDamaged)
+	}
 	s.header.Run, s.header.RunFrom = h.Run+1, s.log.head
 	s.edits++
 	return s.note()
@@ -187,6 +192,7 @@ func (s *source) note() error {
 	for s.durable != s.edits {
 		edits := s.edits
 		s.header.Moments = uint16(len(s.moments))
+		s.header.RunFrom = max(s.header.RunFrom, s.log.flushed)
 		body := pack(s.header)
 		for _, m := range s.moments {
 			body = append(body, pack(m.noted)...)

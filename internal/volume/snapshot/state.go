@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -20,7 +21,7 @@ func (v *Volume) State() *iodpb.SnapshotsState {
 	if s == nil {
 		return nil
 	}
-	state := &iodpb.SnapshotsState{Ready: s.loaded, Error: text(s.trouble)}
+	state := &iodpb.SnapshotsState{Ready: s.loaded, Error: text(cmp.Or(s.trouble, s.log.stuck))}
 	if !s.loaded {
 		return state
 	}

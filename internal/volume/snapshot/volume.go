@@ -200,7 +200,10 @@ func (v *Volume) Stop(done func(error)) {
 		if s != nil {
 			s.holds++
 			s.until(func() bool { return s.active == 0 })
-			_ = s.lapsed(s.log.flush())
+			if s.lapsed(s.log.flush()) == nil && s.loaded && !s.log.empty() {
+				s.edits++
+				_ = s.note() // it only lets the next start tell damage from the log's end
+			}
 			err = s.lapse
 			s.stopped = true
 		}
