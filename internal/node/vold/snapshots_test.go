@@ -297,6 +297,28 @@ func TestSnapshotLogFollowsMirrors(t *testing.T) {
 	s.expect("v.a", "read -P 1 0 8M")
 }
 
+// A source that goes on from an older copy has changed where no map says so.
+func TestSnapshotsAfterForcedStart(t *testing.T) {
+	h, s := newSnapshotHost(t, 2)
+	rules := &v1.VolumeRules{Disks: []string{"g03"}}
+	do(h, s.CreateCache, &v1.CreateCacheRequest{Group: "g", Name: "cache", Size: 16 << 20, Rules: rules})
+	do(h, s.Create, snapshotOf("", "old", "v"))
+	do(h, h.volumes.SetPlex, &v1.SetPlexRequest{Volume: "v", Plex: 1})
+	s.expect("v", "write -P 2 0 1M")
+	do(h, s.Create, snapshotOf("", "a", "v"))
+	full := snapshotOf("full", "b", "v")
+	full.Rules = rules
+	do(h, s.Create, full)
+	s.reaches("v.b", "ready")
+	h.restart(func() { h.move(filepath.Join(h.dir, "a"), filepath.Join(h.dir, "lost")) })
+	refuses(h, "would undo later writes", h.volumes.Start, &v1.StartVolumeRequest{Volume: "v.snaplog", Force: true})
+	do(h, h.volumes.Start, &v1.StartVolumeRequest{Volume: "v", Force: true})
+	s.expect("v", "read -P 1 0 8M")
+	s.reaches("v.a", "broken")
+	do(h, s.Restore, restoration("v.b"))
+	s.expect("v", "read -P 2 0 1M")
+}
+
 func TestSnapshotsOfSharedGroup(t *testing.T) {
 	_, all := nodes(t, "n1", "n2")
 	n1, n2 := all["n1"], all["n2"]
@@ -327,6 +349,7 @@ func TestSnapshotsOfSharedGroup(t *testing.T) {
 		t.Error("UNSAFE: a node that had the old content writes to the restored volume")
 	}
 	s2.expect("v", "read -P 1 0 8M")
+	do(n2, n2.groups.Deport, &v1.DeportDiskGroupRequest{Name: "g"})
 }
 
 func TestSnapshotRefusals(t *testing.T) {
@@ -360,7 +383,7 @@ func TestSnapshotRefusals(t *testing.T) {
 		refuses(h, want, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: name})
 	}
 	for name, want := range map[string]string{
-		"v": "needs 8 MiB of v", "v.snaplog": "stays as it is", "g.cache": "stays as it is", "v.a": "no disks",
+		"v": "can't shrink", "v.snaplog": "stays as it is", "g.cache": "stays as it is", "v.a": "no disks",
 	} {
 		refuses(h, want, h.volumes.Resize, &v1.ResizeVolumeRequest{Volume: name, Size: 2 << 20, Force: true})
 	}

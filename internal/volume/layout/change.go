@@ -50,6 +50,10 @@ func Resize(g *recordpb.Group, name string, length int64) (*recordpb.Volume, err
 	if err != nil {
 		return nil, err
 	}
+	if v.Tracking != nil && p.length() < v.Length { // its log may have writes behind the new end
+		return nil, fmt.Errorf("%w: volume %s can't shrink while it has snapshots or their log: delete them, and "+
+			"start the volume if it is stopped", ErrInvalid, name)
+	}
 	old := columnLength(below(v)[0].Plexes[0].Columns[0])
 	s := newSpace(g)
 	for _, part := range below(v) {

@@ -79,7 +79,8 @@ func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
 			m.Risks = append(m.Risks, fmt.Sprintf("%s has %d copies, and until the restore ends it would depend on "+
 				"%s, which has %d", source.Name, had, v.Name, has))
 		}
-		differ := min(v.Length, info.Changed+info.Written)
+		grown := source.Length - v.Length // counts as changed, and stays as it is
+		differ := min(v.Length, max(info.Changed-grown, 0)+info.Written)
 		r.sources, r.differ = append(r.sources, source), append(r.differ, differ)
 		m.Sources, m.Bytes = append(m.Sources, source.Name), m.Bytes+differ
 	}

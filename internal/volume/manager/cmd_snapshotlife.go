@@ -36,7 +36,9 @@ func (s snapshotService) Delete(
 		state := s.look(ctx, g).state
 		apply := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
 			source := layout.SourceOf(next, v)
-			stuck := cmp.Or(volumeState(state, source.Id).GetSnapshots().GetFill().GetError(), g.idle[string(v.Id)])
+			layer := volumeState(state, source.Id).GetSnapshots()
+			stuck := cmp.Or(layer.GetFill().GetError(), layer.GetError(), g.unavailable(source, state),
+				g.unavailable(v, state))
 			switch {
 			case stuck != "" && layout.Restoring(next, v):
 				if !q.Force {

@@ -172,7 +172,7 @@ func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1
 	}
 	info, err := s.change(ctx, q.Volume, "start", false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			return v, g.startVolume(next, v, q.Force)
+			return v, g.startWithLog(ctx, next, v, q.Force)
 		})
 	return &v1.StartVolumeResponse{Volume: info}, err
 }

@@ -78,7 +78,8 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 // lacksDevice: iod serves a volume that should have a block device, and has none.
 func (g *group) lacksDevice(state *iodpb.StateResponse) bool {
 	return slices.ContainsFunc(g.Config().Volumes, func(v *recordpb.Volume) bool {
-		return v.Attached && volumeState(state, v.Id) != nil && presented(state, v.Id, g.m.linkOf(g.Config(), v)) == nil
+		return v.Attached && volumeState(state, v.Id) != nil && offered(g.Config(), v) == nil &&
+			presented(state, v.Id, g.m.linkOf(g.Config(), v)) == nil
 	})
 }
 

@@ -77,7 +77,8 @@ func (g *group) carryOut(ctx context.Context, p snapshotPlan) error {
 	if rehearsed == nil {
 		return err
 	}
-	if uses := g.uses(ctx, p.evicted); len(uses) > 0 && !p.force {
+	uses, cutOff := g.uses(ctx, p.evicted), false
+	if len(uses) > 0 && !p.force {
 		return refused("%s; unmount and detach first", strings.Join(uses, "; "))
 	}
 	if p.equip != nil {
@@ -94,6 +95,7 @@ func (g *group) carryOut(ctx context.Context, p snapshotPlan) error {
 		if err := p.apply(next); err != nil {
 			return err
 		}
+		cutOff = len(uses) > 0
 		for _, v := range p.evicted {
 			if len(volumeByID(g.Config(), v.Id).GetUsers()) > 0 && !p.force {
 				return refused("a node has attached %s meanwhile", v.Name)
@@ -109,6 +111,9 @@ func (g *group) carryOut(ctx context.Context, p snapshotPlan) error {
 	})
 	if err != nil {
 		g.misaligned++ // what was evicted is presented again
+	}
+	if err != nil && cutOff {
+		return refused("%v; users were cut off before that, and have to mount again", forCaller(err))
 	}
 	return err
 }

@@ -1,0 +1,47 @@
+package manager
+
+import (
+	"context"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// startWithLog starts a volume that may have snapshots. If force makes it go on from an older copy or without its log,
+// its content changes, and no map says where. So it gets a new log, which knows no moment: snapshots that read through
+// it break, and for the others everything has changed. The caller has g.change.
+func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recordpb.Volume, force bool) error {
+	if v.Log && force {
+		return refused("an older copy of log %s would undo later writes: start its volume with --force", v.Name)
+	}
+	whole := g.startVolume(next, v, false) == nil
+	if err := g.startVolume(next, v, force); err != nil || v.Tracking == nil {
+		return err
+	}
+	logged := g.startVolume(next, volumeByID(next, v.Tracking.Log), false) == nil
+	switch {
+	case !force && logged:
+		return nil
+	case !force:
+		return refused("the log of volume %s has no complete copy here. Bring back the disks that are missing "+
+			"(holdfast disk list), or give up its last writes and its snapshots with --force", v.Name)
+	}
+	state, err := g.m.iod.state(ctx)
+	if err != nil || whole && logged && volumeState(state, v.Id).GetSnapshots().GetError() == "" {
+		return err
+	}
+	if fillKind(v) == "restore" {
+		return refused("volume %s is being restored: holdfast snapshot delete --force gives that up", v.Name)
+	}
+	log, err := layout.NewLog(g.without(next, nil), v, g.m.newID)
+	if err != nil {
+		return err
+	}
+	next.Volumes, v.Tracking.Log = append(next.Volumes, log), log.Id
+	// iod changes the log only of a volume that it does not serve. If this change fails, it is served again.
+	g.misaligned++
+	if err := g.m.iod.remove(ctx, [][]byte{v.Id}, true); KindOf(err) != Lost {
+		return err
+	}
+	return nil
+}
