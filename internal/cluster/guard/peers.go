@@ -87,8 +87,9 @@ type link struct {
 const (
 	// flapsFree failures have no consequences. Each minute for which the link holds takes one off.
 	flapsFree = 3
-	// probation after one more; it doubles with each that follows, up to longestProbation.
-	probation, longestProbation = 10 * time.Second, 5 * time.Minute
+	// probation after one more; it doubles with each that follows, up to longestProbation. Meanwhile the
+	// cluster shows as degraded, so a longer one would call people to a link that works.
+	probation, longestProbation = 10 * time.Second, time.Minute
 )
 
 // probation of a link that comes and goes, counted from when it is up again. It is only told:
