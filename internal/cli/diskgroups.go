@@ -41,6 +41,7 @@ func absolute(args []string) ([]string, error) {
 func (a *app) diskGroupCommand() *cobra.Command {
 	return grouped(&cobra.Command{Use: "dg", Aliases: []string{"diskgroup"},
 		Short: "Create, import and repair disk groups"},
+		a.dgReclaim(),
 		a.dgList(), a.dgShow(), a.dgDraw(), a.dgCreate(), a.dgImport(), a.dgDeport(), a.dgDestroy(), a.dgRename(),
 		a.dgUpgrade(),
 		a.dgSplit(), a.dgMove(), a.dgJoin(), a.dgRecover(),

@@ -19,6 +19,7 @@ import (
 type volumes struct {
 	*client
 	fileSystems v1.FileSystemServiceClient
+	space       v1.SpaceServiceClient
 
 	snapshots v1.SnapshotServiceClient
 
@@ -50,6 +51,7 @@ func (a *app) dialVolumes() (*volumes, error) {
 	}
 	return &volumes{
 		fileSystems: v1.NewFileSystemServiceClient(h, base),
+		space:       v1.NewSpaceServiceClient(h, base),
 
 		snapshots: v1.NewSnapshotServiceClient(h, base),
 

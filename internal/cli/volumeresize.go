@@ -2,12 +2,9 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"strings"
-	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -63,33 +60,16 @@ func newSize(ctx context.Context, v *volumes, volume, text string) (int64, error
 func resizeWithFileSystem(
 	ctx context.Context, v *volumes, volume string, bytes int64,
 ) (*v1.ResizeFileSystemResponse, error) {
-	r, err := v.fileSystems.Resize(ctx, connect.NewRequest(&v1.ResizeFileSystemRequest{Volume: volume, Size: bytes}))
-	if err != nil {
-		return nil, v.failed(err)
-	}
-	return r.Msg, nil
+	return callUnlimited(ctx, v.client, v.fileSystems.Resize, &v1.ResizeFileSystemRequest{Volume: volume, Size: bytes})
 }
 
 func (a *app) resizeBoth(ctx context.Context, v *volumes, volume string, bytes int64) error {
-	const reportEvery = 10 * time.Second
-	var m *v1.ResizeFileSystemResponse
-	ended := make(chan error)
-	go func() {
-		var err error
-		m, err = resizeWithFileSystem(ctx, v, volume, bytes)
-		ended <- err
-	}()
-	for waited := reportEvery; ; waited += reportEvery {
-		select {
-		case <-time.After(reportEvery):
-			fmt.Fprintf(a.Err, "still resizing the file system of %s (%v)\n", volume, waited)
-		case err := <-ended:
-			if err != nil {
-				return err
-			}
-			return a.show("resized/1", m, func(w io.Writer) { writeResized(w, m.GetVolume(), m.GetFileSystem()) })
-		}
+	defer a.meanwhile("still resizing the file system of " + volume)()
+	m, err := resizeWithFileSystem(ctx, v, volume, bytes)
+	if err != nil {
+		return err
 	}
+	return a.show("resized/1", m, func(w io.Writer) { writeResized(w, m.GetVolume(), m.GetFileSystem()) })
 }
 
 func writeResized(w io.Writer, v *v1.VolumeInfo, fs *v1.FileSystemInfo) {

@@ -63,16 +63,25 @@ func (d dataPath) waiting(ctx context.Context) (events []*iodpb.Event, err error
 }
 
 func (d dataPath) Zero(ctx context.Context, socket string) (err error) {
-	d.loop.Outside(func() { err = zero(ctx, socket) })
+	d.loop.Outside(func() { err = atSocket(ctx, socket, zero) })
 	return err
 }
 
-func zero(ctx context.Context, socket string) error {
+func (d dataPath) Discard(ctx context.Context, socket string) (err error) {
+	d.loop.Outside(func() { err = atSocket(ctx, socket, func(c *remote.Conn) error { return c.Discard(0, c.Size()) }) })
+	return err
+}
+
+func atSocket(ctx context.Context, socket string, work func(*remote.Conn) error) error {
 	c, err := remote.DialURI(ctx, "nbd+unix:///?socket="+url.QueryEscape(socket), iodPatience)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	return work(c)
+}
+
+func zero(c *remote.Conn) error {
 	zeros := ondisk.Aligned(layout.Unit)
 	for at := int64(0); at < c.Size(); at += int64(len(zeros)) {
 		if _, err := c.WriteAt(zeros[:min(int64(len(zeros)), c.Size()-at)], at); err != nil {

@@ -171,3 +171,6 @@ func (d *iod) withdraw(v *datapath.Volume, done func(error)) {
 	}
 	done(nil)
 }
+
+// Discard implements [manager.Iod]. Simulated disks are not thin, and ignore it.
+func (iodSocket) Discard(context.Context, string) error { return nil }

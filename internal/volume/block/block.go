@@ -69,6 +69,9 @@ const (
 	Unmap
 	// Fast: Zero fails with ErrNotFast rather than being as slow as writing.
 	Fast
+	// Hint, with Unmap and Fast: nobody needs the zeroes, so the range may read as anything afterwards. A layer that
+	// relies on them does not pass it on.
+	Hint
 )
 
 // A Request is one operation. Its submitter embeds it in what it must remember,

@@ -42,6 +42,9 @@ func (g *group) align(ctx context.Context) error {
 	g.starting = true
 	faults = append(faults, g.serve(ctx, state), g.present(ctx))
 	g.starting, g.aligned = false, life
+	if err := g.endDiscard(ctx, state); err != nil {
+		g.behind, faults = errDiscarding, append(faults, err)
+	}
 	return errors.Join(faults...)
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // blanking is the volume of the data path by which space is blanked. It is in no records: one that a vold has left, as
-// it died, is used by the next change, or goes with the group.
+// it died, is removed by the next one.
 func (g *group) blanking() []byte {
 	id := g.ID()
 	for i := range id {

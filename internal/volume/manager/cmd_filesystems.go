@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// fitPatience with a node that resizes a file system. Shrinking moves data.
-const fitPatience = 24 * time.Hour
+// longPatience with a node whose work depends on the amount of data.
+const longPatience = 24 * time.Hour
 
 // FileSystems are those on this machine's block devices.
 type FileSystems interface {
@@ -96,7 +96,7 @@ func (s fileSystemService) fitter(
 		if node == nil {
 			return nil, refused("node %s has left the cluster: attach the volume on another one", v.Users[0].Node)
 		}
-		answer, err := s.cluster.ship(ctx, node, q, fitPatience)
+		answer, err := s.cluster.ship(ctx, node, q, longPatience)
 		if err != nil {
 			return nil, refused("on node %s: %v", node.Node, err)
 		}

@@ -51,6 +51,8 @@ type Iod interface {
 	Waiting(ctx context.Context) ([]*iodpb.Event, error)
 	// Zero all of the volume that is exported at a socket.
 	Zero(ctx context.Context, socket string) error
+	// Discard all of it.
+	Discard(ctx context.Context, socket string) error
 }
 
 // Peers are the other nodes of the cluster.

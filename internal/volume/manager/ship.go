@@ -26,8 +26,8 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.
 	}
 	limit := shipPatience
 	switch q.(type) {
-	case *v1.ResizeFileSystemRequest:
-		limit = fitPatience
+	case *v1.ResizeFileSystemRequest, *v1.ReclaimSpaceRequest:
+		limit = longPatience
 	case *v1.ImportDiskGroupRequest, *v1.CreateDiskGroupRequest, *v1.FitFileSystemRequest:
 		return c.run(ctx, q)
 	}

@@ -243,7 +243,7 @@ func (c *Client) Submit(r *block.Request) {
 		r.Extents = append(r.Extents, block.Extent{Length: r.Length})
 		c.Loop.Complete(r, nil)
 		return
-	case r.Op == block.Zero && r.Flags&block.Fast != 0 && c.flags&hasFastZero == 0:
+	case r.Op == block.Zero && r.Flags&block.Fast != 0 && c.flags&hasFastZero == 0 && !c.trims(r):
 		c.Loop.Complete(r, block.ErrNotFast)
 		return
 	}
@@ -251,6 +251,8 @@ func (c *Client) Submit(r *block.Request) {
 	c.queue(r)
 	c.send()
 }
+
+func (c *Client) trims(r *block.Request) bool { return r.Flags&block.Hint != 0 && c.flags&hasTrim != 0 }
 
 func (c *Client) queue(r *block.Request) {
 	if c.last == nil {
@@ -310,6 +312,9 @@ func (c *Client) request(slot uint32) {
 		}
 		if r.Flags&block.Fast != 0 {
 			flags |= cmdFast
+		}
+		if c.trims(r) {
+			command, flags = cmdTrim, flags&cmdFUA
 		}
 		a.length = min(a.length, mostZeroed)
 	}

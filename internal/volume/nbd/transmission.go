@@ -166,7 +166,7 @@ func (s *Session) translate(r *request, flags uint16, length uint64) uint32 {
 	case cmdTrim:
 		// What a mirror has trimmed must read alike on all copies: it is zeroed, if that costs little.
 		r.Op = block.Zero
-		r.Flags |= block.Unmap | block.Fast
+		r.Flags |= block.Unmap | block.Fast | block.Hint
 	case cmdWriteZeroes:
 		r.Op = block.Zero
 		allowed |= cmdNoHole | cmdFast

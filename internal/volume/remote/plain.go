@@ -181,20 +181,33 @@ func (c *Conn) do(op block.Op, b []byte, at int64) (done int, err error) {
 	defer c.mu.Unlock()
 	for done < len(b) {
 		part := b[done:min(len(b), done+largest)]
-		r := &direct{Request: block.Request{Op: op, Flags: block.FUA, Offset: at + int64(done), Length: int64(len(part)), Data: part}}
-		r.Owner = r
-		if err := c.client.Info().Check(&r.Request); err != nil {
+		r := block.Request{Op: op, Flags: block.FUA, Offset: at + int64(done), Length: int64(len(part)), Data: part}
+		if err := c.exchange(r); err != nil {
 			return done, err
-		}
-		c.client.Submit(&r.Request)
-		if err := c.move(&r.done); err != nil {
-			_ = c.conn.Close()
-			return done, err
-		}
-		if r.Err != nil {
-			return done, r.Err
 		}
 		done += len(part)
 	}
 	return done, nil
+}
+
+// Discard tells the server that nobody needs a range any more.
+func (c *Conn) Discard(at, length int64) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	const flags = block.Unmap | block.Fast | block.Hint
+	return c.exchange(block.Request{Op: block.Zero, Flags: flags, Offset: at, Length: length})
+}
+
+func (c *Conn) exchange(request block.Request) error {
+	r := &direct{Request: request}
+	r.Owner = r
+	if err := c.client.Info().Check(&r.Request); err != nil {
+		return err
+	}
+	c.client.Submit(&r.Request)
+	if err := c.move(&r.done); err != nil {
+		_ = c.conn.Close()
+		return err
+	}
+	return r.Err
 }

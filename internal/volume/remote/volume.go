@@ -164,7 +164,7 @@ func (v *Volume) repeat() bool {
 	}
 	for v.repeated < len(v.kept.entries) && len(v.flying) < mostRepeated {
 		e := v.kept.entries[v.repeated]
-		r := &block.Request{Op: block.Zero, Offset: e.offset, Length: e.length}
+		r := &block.Request{Op: block.Zero, Flags: e.flags, Offset: e.offset, Length: e.length}
 		if v.blocked(r) {
 			return false
 		}
@@ -301,6 +301,7 @@ type journal struct {
 }
 
 type entry struct {
+	flags          block.Flags
 	number         uint64
 	offset, length int64
 	data           []byte // nil: zeroes
@@ -320,7 +321,9 @@ func (j *journal) add(r *block.Request) {
 		j.size += entryCost + len(e.data)
 	}
 	if r.Op == block.Zero {
-		add(entry{offset: r.Offset, length: r.Length})
+		if r.Flags&block.Hint == 0 { // a hint that is lost does no harm
+			add(entry{offset: r.Offset, length: r.Length, flags: r.Flags & block.Unmap})
+		}
 		return
 	}
 	for at := 0; at < len(r.Data); at += largestPiece {

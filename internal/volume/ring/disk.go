@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -37,8 +38,10 @@ type Disk struct {
 	// lapse is a failed flush that nobody has been told of yet: the disk may have forgotten what it had acknowledged.
 	lapse error
 	// What the kernel can't do here, learnt from its answers.
-	noZeroRange, noPunch bool
-	counters             block.Counters
+	noZeroRange, noPunch, noDiscard bool
+
+	discarding sync.Mutex
+	counters   block.Counters
 }
 
 // habit of whoever uses a disk: a database's log is written, flushed, written and flushed, each after the other's end. Then the
@@ -148,6 +151,9 @@ func (d *Disk) Submit(r *block.Request) {
 func (d *Disk) zero(r *block.Request) {
 	t := d.transfer(r)
 	switch {
+	case r.Flags&block.Hint != 0 && !d.info.FastZero && !d.noDiscard:
+		t.discard()
+		return
 	case r.Flags&block.Fast != 0 && !d.info.FastZero:
 		t.end(block.ErrNotFast)
 		return

@@ -180,7 +180,7 @@ func (w *write) send() {
 		return
 	}
 	m.used(w.first, w.last)
-	flags := w.user.Flags
+	flags := w.user.Flags &^ block.Hint // copies and checksums need the zeroes
 	if len(m.damage.within(w.from, w.to)) > 0 {
 		flags |= block.FUA // the maps forget the damage next
 	}
