@@ -122,7 +122,7 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 				return refuse(connect.CodeAlreadyExists, "%s has other certificates", e.address)
 			}
 		}
-		e.nbd = &nbd.Export{Name: v.Table.Name, Device: v.Volume, ReadOnly: e.readOnly}
+		e.nbd = &nbd.Export{Name: v.Table.Name, Device: v.Volume, Bitmaps: v.Volume, ReadOnly: e.readOnly}
 		return nil
 	})
 	if err != nil {

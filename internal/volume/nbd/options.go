@@ -150,7 +150,7 @@ func (s *Session) exportName(name string) {
 func (s *Session) begins(e *Export) {
 	s.export, s.phase = e, phaseTransmission
 	if s.context != e {
-		s.context = nil
+		s.context, s.selected = nil, nil
 	}
 }
 
@@ -194,52 +194,6 @@ func (s *Session) info(option uint32, data []byte) {
 	s.answer(option, repAck, nil)
 	if option == optGo {
 		s.begins(e)
-	}
-}
-
-const (
-	allocation   = "base:allocation"
-	allocationID = 1
-)
-
-// contexts answers LIST_META_CONTEXT and SET_META_CONTEXT.
-func (s *Session) contexts(option uint32, data []byte) {
-	if option == optSetContext {
-		s.context = nil
-	}
-	name, rest, ok := text(data)
-	if !ok || len(rest) < 4 {
-		s.refuse(option, repInvalid, "the lengths in this option do not fit")
-		return
-	}
-	queries := be.Uint32(rest)
-	rest = rest[4:]
-	found := option == optListContext && queries == 0
-	for range queries {
-		var query string
-		if query, rest, ok = text(rest); !ok {
-			s.refuse(option, repInvalid, "the lengths in this option do not fit")
-			return
-		}
-		found = found || query == allocation || option == optListContext && query == "base:"
-	}
-	e := s.find(name)
-	switch {
-	case len(rest) != 0:
-		s.refuse(option, repInvalid, "the lengths in this option do not fit")
-	case !s.structured:
-		s.refuse(option, repInvalid, "ask for structured replies first")
-	case e == nil:
-		s.refuse(option, repUnknown, "there is no such export")
-	default:
-		if found {
-			id := uint32(0)
-			if option == optSetContext {
-				id, s.context = allocationID, e
-			}
-			s.answer(option, repContext, append(be.AppendUint32(nil, id), allocation...))
-		}
-		s.answer(option, repAck, nil)
 	}
 }
 

@@ -1,13 +1,17 @@
 package nbd
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 // A session can go on in another process, which gets its socket: N6. What the
 // client has asked for and was begun is answered first.
 
-// Part with the client, for another process. One that still negotiates is ended.
+// Part with the client, for another process. One that still negotiates, or reads bitmaps, is ended.
 func (s *Session) Part() {
-	if s.phase != phaseTransmission {
+	bitmaps := slices.ContainsFunc(s.selected, func(c metaContext) bool { return c.id != allocationID })
+	if s.phase != phaseTransmission || bitmaps {
 		s.Close()
 		return
 	}
@@ -50,7 +54,7 @@ func Resume(config Config, export *Export, state []byte) (*Session, error) {
 	s := Kernel(config, export)
 	s.structured, s.extended = state[1]&stateStructured != 0, state[1]&stateExtended != 0
 	if state[1]&stateContext != 0 {
-		s.context = export
+		s.context, s.selected = export, []metaContext{{allocationID, allocation}}
 	}
 	s.skip = int64(be.Uint64(state[2:]))
 	s.end = copy(s.input, state[header:])

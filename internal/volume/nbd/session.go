@@ -28,6 +28,8 @@ type Export struct {
 	Description string
 	Device      block.Device
 	ReadOnly    bool
+	// Bitmaps are offered as block status; nil: there are none.
+	Bitmaps Bitmaps
 	// Ended is called when a client no longer uses it; nil: nobody wants to know.
 	Ended func()
 }
@@ -132,10 +134,11 @@ type Session struct {
 	secure bool
 	// noZeroes, structured, extended: what the client has asked for.
 	noZeroes, structured, extended bool
-	// context is the export whose allocation may be asked for.
-	context *Export
-	export  *Export
-	err     error
+	// context is the export whose status may be asked for, in the contexts that were selected.
+	context  *Export
+	selected []metaContext
+	export   *Export
+	err      error
 
 	input      []byte
 	begin, end int // what was received of input, and not yet understood

@@ -1,10 +1,6 @@
 package nbd
 
-import (
-	"fmt"
-
-	"github.com/holdfast-ha/holdfast/internal/volume/block"
-)
+import "github.com/holdfast-ha/holdfast/internal/volume/block"
 
 // request of a client on its way.
 type request struct {
@@ -13,8 +9,9 @@ type request struct {
 	cookie  uint64
 	offset  uint64 // as the client said it
 	command uint16
-	one     bool // status of one extent
-	filled  int  // bytes of a write's payload
+	one     bool   // status of one extent
+	only    uint32 // status of these contexts, by their numbers; 0: all
+	filled  int    // bytes of a write's payload
 	charge  int64
 	next    *request
 }
@@ -79,14 +76,15 @@ func (s *Session) request(b []byte) int {
 		s.Close()
 		return 0
 	}
+	var only uint32
 	if command == cmdBlockStatus && payload > 0 {
 		// The payload is small and part of the header; one that is not is passed over.
-		if payload == 12 {
-			if header += 12; len(b) < header {
+		if payload >= 12 && payload <= 12+4*mostBitmaps && payload%4 == 0 {
+			if header += int(payload); len(b) < header {
 				return 0
 			}
 			length, payload = be.Uint64(b[32:]), 0
-			if be.Uint32(b[40:]) != allocationID {
+			if only = s.filter(b[40:header]); only == 0 {
 				length = 0 // refused below
 			}
 			flags &^= cmdPayload
@@ -101,7 +99,7 @@ func (s *Session) request(b []byte) int {
 		return 0
 	}
 	r := s.take()
-	r.cookie, r.offset, r.command, r.one = cookie, offset, command, flags&cmdOne != 0
+	r.cookie, r.offset, r.command, r.one, r.only = cookie, offset, command, flags&cmdOne != 0, only
 	if e := s.translate(r, flags, length); e != 0 {
 		s.skip = int64(payload)
 		s.finish(r, e)
@@ -236,12 +234,7 @@ func (s *Session) finish(r *request, e uint32) {
 			h = simple(h, r, 0)
 		}
 	case r.command == cmdBlockStatus && e == 0:
-		data = s.status(r)
-		kind := uint16(chunkStatus)
-		if s.extended {
-			kind = chunkStatusExt
-		}
-		h = s.chunk(h, r, kind, len(data))
+		h, data = s.status(h, r)
 	case e == 0 && s.extended:
 		h = s.chunk(h, r, chunkNone, 0)
 	case e != 0 && (s.extended || s.structured && r.command == cmdRead):
@@ -278,34 +271,4 @@ func (s *Session) chunk(h []byte, r *request, kind uint16, length int) []byte {
 		return be.AppendUint64(be.AppendUint64(h, r.offset), uint64(length))
 	}
 	return be.AppendUint32(h, uint32(length))
-}
-
-// status writes down what the device has said about a range.
-func (s *Session) status(r *request) []byte {
-	extents := r.Extents
-	if len(extents) == 0 {
-		panic(fmt.Sprintf("nbd: a device says nothing about %d bytes at %d", r.Length, r.Offset))
-	}
-	if r.one {
-		extents = extents[:1]
-	}
-	b := be.AppendUint32(nil, allocationID)
-	if s.extended {
-		b = be.AppendUint32(b, uint32(len(extents)))
-	}
-	for _, e := range extents {
-		flags := uint32(0)
-		if e.Hole {
-			flags |= stateHole
-		}
-		if e.Zero {
-			flags |= stateZero
-		}
-		if s.extended {
-			b = be.AppendUint64(be.AppendUint64(b, uint64(e.Length)), uint64(flags))
-		} else {
-			b = be.AppendUint32(be.AppendUint32(b, uint32(e.Length)), flags)
-		}
-	}
-	return b
 }
