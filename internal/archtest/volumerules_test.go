@@ -44,6 +44,7 @@ var volumeRules = map[string]string{
 	"6.08":  "long work can be repeated from any point, also on another node",
 	"6.09":  "of what goes from one group to another, all has moved after a crash, or nothing",
 	"7.06":  "a discard leaves all copies reading the same",
+	"8.08":  "a write that was repeated on another path never overwrites a later one",
 	"9.01":  "no I/O fails or waits because the daemon that decides is dead",
 	"9.06":  "a change is decided by one durable write, and I/O waits for it no longer than its limit",
 	"9.08":  "what a crash interrupts is made, or not made, and can be repeated",

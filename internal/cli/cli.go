@@ -105,6 +105,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 	root.AddCommand(a.snapshotsCommand())
 	root.AddCommand(a.guestCommand())
 	root.AddCommand(a.metricsCommand(), a.mapCommand(), a.doctorCommand(), a.supportBundleCommand())
+	root.AddCommand(a.pathCommand(), a.vxdmpadmCommand())
 	root.AddCommand(a.fieldCommands()...)
 	root.AddCommand(a.upgradeCommand())
 	for _, c := range more {

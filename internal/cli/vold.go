@@ -19,6 +19,7 @@ import (
 type volumes struct {
 	*client
 	fileSystems v1.FileSystemServiceClient
+	paths       v1.PathServiceClient
 	space       v1.SpaceServiceClient
 
 	snapshots v1.SnapshotServiceClient
@@ -51,6 +52,7 @@ func (a *app) dialVolumes() (*volumes, error) {
 	}
 	return &volumes{
 		fileSystems: v1.NewFileSystemServiceClient(h, base),
+		paths:       v1.NewPathServiceClient(h, base),
 		space:       v1.NewSpaceServiceClient(h, base),
 
 		snapshots: v1.NewSnapshotServiceClient(h, base),

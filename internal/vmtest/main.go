@@ -64,7 +64,9 @@ var machines = []machine{
 	},
 	{
 		name: "shared-disk", pkg: "./internal/node/vold", run: "^TestVM",
-		modules: []string{"iscsi_target_mod", "iscsi_tcp", "crc32c_generic", "sd_mod", "nbd"},
+		modules: []string{
+			"iscsi_target_mod", "iscsi_tcp", "crc32c_generic", "sd_mod", "nbd", "scsi_dh_alua", "dm_round_robin",
+		},
 	},
 	{
 		name: "nbd", pkg: "./internal/volume/blockdev", run: "^TestVM",

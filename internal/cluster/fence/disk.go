@@ -34,6 +34,11 @@ func OpenDisk(path string) (*Disk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("fence: %w", err)
 	}
+	return OpenPaths(path, paths)
+}
+
+// OpenPaths opens a disk whose paths the caller has found. path is only its name.
+func OpenPaths(path string, paths []string) (*Disk, error) {
 	d := &Disk{path: path}
 	var errs []error
 	for _, p := range paths {

@@ -18,14 +18,13 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
-	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 	"github.com/holdfast-ha/holdfast/internal/volume/serve"
 )
 
 // local is a disk of this machine.
 type local struct {
 	*datapath.Own
-	device *ring.Disk
+	device device
 	ownership
 }
 
@@ -76,7 +75,7 @@ func (d *daemon) openDevice(ctx context.Context, asked *iodpb.Disk, stateDir str
 		return &away{Disk: disk, loop: d.loop, path: asked.Path, ownership: ownership{importer: asked.Importer}}, nil
 	}
 	if len(asked.Addresses) == 0 {
-		disk, err := d.loop.Open(ctx, asked.Path, ring.DiskOptions{})
+		disk, err := d.openLocal(ctx, asked)
 		if err != nil {
 			return nil, err
 		}

@@ -50,7 +50,7 @@ func (v *vold) openMachine(host diskgroup.Host) (*machine, error) {
 	devices, err := disks.Open(v.loop, disks.Options{
 		HostName: host.Name, Directory: v.statePath("groups"), Named: files, OnlyNamed: v.OnlyFiles, Skip: v.presents,
 	})
-	return &machine{Devices: devices, reservations: newReservations(v.loop, v.Log, host), vold: v}, err
+	return &machine{Devices: devices, reservations: newReservations(v.loop, v.Log, host, devices.Routes), vold: v}, err
 }
 
 func (v *vold) statePath(name string) string { return filepath.Join(v.StateDir, "volumes", name) }
@@ -105,6 +105,7 @@ func (m *machine) Resolve(path string) string {
 		if resolved, err := filepath.EvalSymlinks(path); err == nil {
 			path = resolved
 		}
+		path = m.Routes.NameOf(path)
 	})
 	return path
 }
@@ -117,7 +118,9 @@ func (m *machine) Init(path string, force bool, create, private int64) (d *sessi
 			}
 		}
 		d, err = disks.Init(path, disks.InitOptions{Force: force, Private: private, Time: timestamppb.Now()})
-		if err != nil && create != 0 {
+		if err == nil {
+			m.Routes.Call(d.Disk, path)
+		} else if create != 0 {
 			_ = os.Remove(path)
 		}
 	})

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/fence"
 	"github.com/holdfast-ha/holdfast/internal/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
@@ -37,6 +39,7 @@ type reservations struct {
 	loop     *live.Loop
 	log      *slog.Logger
 	importer [16]byte
+	routes   *disks.Routes
 
 	mu sync.Mutex
 	// cabled disks are reached by several nodes: whoever imports reserves them.
@@ -44,9 +47,9 @@ type reservations struct {
 	reserved map[ondisk.ID]reserved
 }
 
-func newReservations(loop *live.Loop, log *slog.Logger, host diskgroup.Host) *reservations {
+func newReservations(loop *live.Loop, log *slog.Logger, host diskgroup.Host, routes *disks.Routes) *reservations {
 	return &reservations{
-		loop: loop, log: log, importer: remote.Importer(host.ID[:], host.Boot[:]),
+		loop: loop, log: log, routes: routes, importer: remote.Importer(host.ID[:], host.Boot[:]),
 		cabled: map[ondisk.ID]bool{}, reserved: map[ondisk.ID]reserved{},
 	}
 }
@@ -65,9 +68,17 @@ func (c *reservations) Unreserve(cluster ondisk.ID, path string, disk ondisk.ID)
 	c.loop.Outside(func() { c.unreserve(cluster, path, disk) })
 }
 
+// open a disk on all paths that lead to it. Preempting a node on a copy would fence nobody.
+func (c *reservations) open(path string, disk ondisk.ID) (*fence.Disk, error) {
+	if route, several := c.routes.Of(disk); several {
+		return fence.OpenPaths(path, c.routes.Proven(route))
+	}
+	return fence.OpenDisk(path)
+}
+
 func (c *reservations) shield(path string, disk ondisk.ID, several bool) error {
 	needed, err := func() (bool, error) {
-		d, err := fence.OpenDisk(path)
+		d, err := c.open(path, disk)
 		if err != nil { // a file
 			return several, err
 		}
@@ -137,7 +148,11 @@ func (c *reservations) keepPaths(ctx context.Context) {
 }
 
 func (c *reservations) extend(disk ondisk.ID, r reserved) {
-	if !fence.MorePaths(r.path, r.paths) {
+	devices := []string{r.path}
+	if route, several := c.routes.Of(disk); several {
+		devices = c.routes.Enabled(route.Ports)
+	}
+	if !slices.ContainsFunc(devices, func(device string) bool { return fence.MorePaths(device, r.paths) }) {
 		return
 	}
 	err := c.atCabled(r.cluster, r.path, disk, func(d *fence.Disk, own fence.Key) error {
@@ -149,7 +164,9 @@ func (c *reservations) extend(disk ondisk.ID, r reserved) {
 		case errors.Is(err, fence.ErrReservationConflict):
 			delete(c.reserved, disk) // somebody else has it now
 		default:
-			c.reserved[disk] = reserved{r.cluster, r.path, d.Registered()}
+			// A path that is down keeps its registration, and may be the only one to vouch for the next.
+			paths := slices.Sorted(slices.Values(append(d.Registered(), r.paths...)))
+			c.reserved[disk] = reserved{r.cluster, r.path, slices.Compact(paths)}
 		}
 		c.mu.Unlock()
 		if !still { // it was given back meanwhile
@@ -187,7 +204,7 @@ func (c *reservations) atCabled(
 	if err != nil {
 		return err
 	}
-	d, err := fence.OpenDisk(path)
+	d, err := c.open(path, disk)
 	if err != nil {
 		return err
 	}

@@ -61,6 +61,7 @@ func (v *vold) newServices(first connect.Interceptor) http.Handler {
 	mux.Handle(v1.NewDiskServiceHandler(v1.UnimplementedDiskServiceHandler{}, managed))
 	mux.Handle(v1.NewFileSystemServiceHandler(v1.UnimplementedFileSystemServiceHandler{}, managed))
 	mux.Handle(v1.NewSpaceServiceHandler(v1.UnimplementedSpaceServiceHandler{}, managed))
+	mux.Handle(v1.NewPathServiceHandler(v1.UnimplementedPathServiceHandler{}, managed))
 	mux.Handle(v1.NewDiskGroupServiceHandler(v1.UnimplementedDiskGroupServiceHandler{}, managed))
 	mux.Handle(v1.NewSnapshotServiceHandler(v1.UnimplementedSnapshotServiceHandler{}, managed))
 	mux.Handle(v1.NewVolumeServiceHandler(v1.UnimplementedVolumeServiceHandler{}, managed))

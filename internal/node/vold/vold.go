@@ -103,6 +103,10 @@ func (v *vold) connect(others *peers) error {
 	if err != nil {
 		return err
 	}
+	paths, err := v.openPaths(machine.Devices, host.Boot)
+	if err != nil {
+		return err
+	}
 	shared, err := readPaths(v.statePath(sharedName), "share the disks again with holdfast disk share")
 	if err != nil {
 		return err
@@ -115,8 +119,8 @@ func (v *vold) connect(others *peers) error {
 	v.manager = manager.New(v.life, manager.Config{
 		Env:  session.Env{Scheduler: v.loop.Scheduler, Date: time.Now, NewID: disks.NewID, Log: v.Log},
 		Host: host, InCluster: alone == nil, Shared: shared,
-		StateDir: v.StateDir, RunDir: v.RunDir, DeviceDir: v.Devices, FileSystems: machine,
 		Machine: machine, Tools: machine, Iod: iod, Monitor: clusterd, Peers: others, Health: v.health(),
+		StateDir: v.StateDir, RunDir: v.RunDir, DeviceDir: v.Devices, FileSystems: machine, Paths: paths,
 		Event: func(code, message string) { event(&v1.AuditRequest{Event: code, Object: message}) },
 	})
 	v.services = v.newServices(audited(v.Log, event))

@@ -56,7 +56,12 @@ const iqn = "iqn.2020-01.org.example:"
 // Export makes a target with one disk, which everybody may use, and returns its name.
 func Export(t *testing.T, disk, name string) string {
 	t.Helper()
-	tpg := configfs + "/iscsi/" + iqn + name + "/tpgt_1"
+	portalGroup(t, configfs+"/iscsi/"+iqn+name+"/tpgt_1", disk, portal)
+	return iqn + name
+}
+
+func portalGroup(t *testing.T, tpg, disk string, portal netip.AddrPort) {
+	t.Helper()
 	mkdir(t, tpg)
 	mkdir(t, tpg+"/lun/lun_0")
 	if err := os.Symlink(disk, tpg+"/lun/lun_0/port"); err != nil {
@@ -67,11 +72,16 @@ func Export(t *testing.T, disk, name string) string {
 	}
 	mkdir(t, tpg+"/np/"+portal.String())
 	put(t, tpg+"/enable", "1")
-	return iqn + name
 }
 
 // Login as initiator nr, and return the block device that the kernel makes of it.
 func Login(t *testing.T, target string, nr byte) string {
+	t.Helper()
+	return LoginAt(t, portal, target, nr)
+}
+
+// LoginAt is Login at another portal than the first.
+func LoginAt(t *testing.T, portal netip.AddrPort, target string, nr byte) string {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
 	if err != nil {

@@ -47,7 +47,7 @@ func (p *Path) OpenAll(asked []*iodpb.Disk, done func([]*iodpb.DiskState)) {
 func (p *Path) Share(asked []*iodpb.Disk, done func(error)) {
 	var own []*iodpb.Disk
 	for _, a := range asked {
-		own = append(own, &iodpb.Disk{Id: a.Id, Path: a.Path}) // for no import
+		own = append(own, &iodpb.Disk{Id: a.Id, Path: a.Path, Paths: a.Paths}) // for no import
 	}
 	p.OpenAll(own, func(states []*iodpb.DiskState) {
 		var faults []error

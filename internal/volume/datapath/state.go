@@ -29,11 +29,12 @@ func (p *Path) State(exports func(*Volume) []*iodpb.ExportState) *iodpb.StateRes
 func diskState(id target.ID, disk Disk) *iodpb.DiskState {
 	info, c := disk.Info(), disk.Counters()
 	return &iodpb.DiskState{
-		Id: id[:], Path: disk.Path(), Size: info.Size, BlockSize: uint32(info.BlockSize), Counters: countersOf(c),
+		Id: id[:], Path: disk.Path(), Size: info.Size, BlockSize: uint32(info.BlockSize), Counters: CountersOf(c),
 	}
 }
 
-func countersOf(c block.Counters) *iodpb.Counters {
+// CountersOf a device, as vold gets them.
+func CountersOf(c block.Counters) *iodpb.Counters {
 	return &iodpb.Counters{
 		Reads: c.Reads, ReadBytes: c.ReadBytes, Writes: c.Writes, WriteBytes: c.WriteBytes, Flushes: c.Flushes,
 		Zeroes: c.Zeroes, Errors: c.Errors,
@@ -43,7 +44,7 @@ func countersOf(c block.Counters) *iodpb.Counters {
 
 func (v *Volume) state() *iodpb.VolumeState {
 	s := v.State()
-	p := &iodpb.VolumeState{Table: v.Table, Counters: countersOf(s.Counters)}
+	p := &iodpb.VolumeState{Table: v.Table, Counters: CountersOf(s.Counters)}
 	p.Snapshots, p.Cache = v.layer.State(), v.layer.CacheState()
 	if s.Held > 0 {
 		p.Held = max(1, s.Held.Milliseconds())

@@ -36,6 +36,8 @@ const (
 const (
 	// IodServiceOpenDisksProcedure is the fully-qualified name of the IodService's OpenDisks RPC.
 	IodServiceOpenDisksProcedure = "/holdfast.iod.v1.IodService/OpenDisks"
+	// IodServiceSetPathsProcedure is the fully-qualified name of the IodService's SetPaths RPC.
+	IodServiceSetPathsProcedure = "/holdfast.iod.v1.IodService/SetPaths"
 	// IodServiceCloseDisksProcedure is the fully-qualified name of the IodService's CloseDisks RPC.
 	IodServiceCloseDisksProcedure = "/holdfast.iod.v1.IodService/CloseDisks"
 	// IodServiceRevokeProcedure is the fully-qualified name of the IodService's Revoke RPC.
@@ -70,6 +72,8 @@ const (
 type IodServiceClient interface {
 	// OpenDisks has iod open and lock disks by the identity in their headers. Those that are open already stay so.
 	OpenDisks(context.Context, *connect.Request[OpenDisksRequest]) (*connect.Response[OpenDisksResponse], error)
+	// SetPaths of disks, and report them. Disks that are not open are left out.
+	SetPaths(context.Context, *connect.Request[SetPathsRequest]) (*connect.Response[SetPathsResponse], error)
 	// CloseDisks that no table uses.
 	CloseDisks(context.Context, *connect.Request[CloseDisksRequest]) (*connect.Response[CloseDisksResponse], error)
 	// Revoke disks that another host has taken. Nothing is written there any more, not even what was acknowledged and lacks a
@@ -116,6 +120,12 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 			httpClient,
 			baseURL+IodServiceOpenDisksProcedure,
 			connect.WithSchema(iodServiceMethods.ByName("OpenDisks")),
+			connect.WithClientOptions(opts...),
+		),
+		setPaths: connect.NewClient[SetPathsRequest, SetPathsResponse](
+			httpClient,
+			baseURL+IodServiceSetPathsProcedure,
+			connect.WithSchema(iodServiceMethods.ByName("SetPaths")),
 			connect.WithClientOptions(opts...),
 		),
 		closeDisks: connect.NewClient[CloseDisksRequest, CloseDisksResponse](
@@ -211,6 +221,7 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 // iodServiceClient implements IodServiceClient.
 type iodServiceClient struct {
 	openDisks  *connect.Client[OpenDisksRequest, OpenDisksResponse]
+	setPaths   *connect.Client[SetPathsRequest, SetPathsResponse]
 	closeDisks *connect.Client[CloseDisksRequest, CloseDisksResponse]
 	revoke     *connect.Client[RevokeRequest, RevokeResponse]
 	share      *connect.Client[ShareRequest, ShareResponse]
@@ -230,6 +241,11 @@ type iodServiceClient struct {
 // OpenDisks calls holdfast.iod.v1.IodService.OpenDisks.
 func (c *iodServiceClient) OpenDisks(ctx context.Context, req *connect.Request[OpenDisksRequest]) (*connect.Response[OpenDisksResponse], error) {
 	return c.openDisks.CallUnary(ctx, req)
+}
+
+// SetPaths calls holdfast.iod.v1.IodService.SetPaths.
+func (c *iodServiceClient) SetPaths(ctx context.Context, req *connect.Request[SetPathsRequest]) (*connect.Response[SetPathsResponse], error) {
+	return c.setPaths.CallUnary(ctx, req)
 }
 
 // CloseDisks calls holdfast.iod.v1.IodService.CloseDisks.
@@ -306,6 +322,8 @@ func (c *iodServiceClient) Trace(ctx context.Context, req *connect.Request[Trace
 type IodServiceHandler interface {
 	// OpenDisks has iod open and lock disks by the identity in their headers. Those that are open already stay so.
 	OpenDisks(context.Context, *connect.Request[OpenDisksRequest]) (*connect.Response[OpenDisksResponse], error)
+	// SetPaths of disks, and report them. Disks that are not open are left out.
+	SetPaths(context.Context, *connect.Request[SetPathsRequest]) (*connect.Response[SetPathsResponse], error)
 	// CloseDisks that no table uses.
 	CloseDisks(context.Context, *connect.Request[CloseDisksRequest]) (*connect.Response[CloseDisksResponse], error)
 	// Revoke disks that another host has taken. Nothing is written there any more, not even what was acknowledged and lacks a
@@ -348,6 +366,12 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 		IodServiceOpenDisksProcedure,
 		svc.OpenDisks,
 		connect.WithSchema(iodServiceMethods.ByName("OpenDisks")),
+		connect.WithHandlerOptions(opts...),
+	)
+	iodServiceSetPathsHandler := connect.NewUnaryHandler(
+		IodServiceSetPathsProcedure,
+		svc.SetPaths,
+		connect.WithSchema(iodServiceMethods.ByName("SetPaths")),
 		connect.WithHandlerOptions(opts...),
 	)
 	iodServiceCloseDisksHandler := connect.NewUnaryHandler(
@@ -441,6 +465,8 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 		switch r.URL.Path {
 		case IodServiceOpenDisksProcedure:
 			iodServiceOpenDisksHandler.ServeHTTP(w, r)
+		case IodServiceSetPathsProcedure:
+			iodServiceSetPathsHandler.ServeHTTP(w, r)
 		case IodServiceCloseDisksProcedure:
 			iodServiceCloseDisksHandler.ServeHTTP(w, r)
 		case IodServiceRevokeProcedure:
@@ -480,6 +506,10 @@ type UnimplementedIodServiceHandler struct{}
 
 func (UnimplementedIodServiceHandler) OpenDisks(context.Context, *connect.Request[OpenDisksRequest]) (*connect.Response[OpenDisksResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.OpenDisks is not implemented"))
+}
+
+func (UnimplementedIodServiceHandler) SetPaths(context.Context, *connect.Request[SetPathsRequest]) (*connect.Response[SetPathsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.SetPaths is not implemented"))
 }
 
 func (UnimplementedIodServiceHandler) CloseDisks(context.Context, *connect.Request[CloseDisksRequest]) (*connect.Response[CloseDisksResponse], error) {

@@ -27,6 +27,8 @@ type Config struct {
 	StateDir, RunDir, DeviceDir string
 
 	FileSystems FileSystems
+	// Paths is nil where no disk can have several.
+	Paths Paths
 
 	Machine Machine
 	Tools   Tools

@@ -78,6 +78,7 @@ func (d *dataPath) state(ctx context.Context) (*iodpb.StateResponse, error) {
 
 // open a disk, or the way to a volume.
 func (d *dataPath) open(ctx context.Context, disk *iodpb.Disk) error {
+	disk = d.m.withPaths(disk)
 	r, err := ask[*iodpb.OpenDisksResponse](ctx, d, &iodpb.OpenDisksRequest{Disks: []*iodpb.Disk{disk}})
 	if err == nil && r.Disks[0].Error != "" {
 		return errors.New(r.Disks[0].Error)

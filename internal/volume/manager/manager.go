@@ -38,6 +38,8 @@ type Manager struct {
 
 	// admin is held by who imports, deports or prepares disks.
 	admin fiber.Lock
+	// routing is held by who gives iod the paths of disks, disabling by who disables one.
+	routing, disabling fiber.Lock
 	// groups that are imported, sorted by name.
 	groups []*group
 	// awaited groups are shared, and a vold before this one had them. This one imports them once it can write their
@@ -69,6 +71,10 @@ func New(life context.Context, c Config) *Manager {
 
 // Start the manager. It returns when the groups that this host had for itself are imported again.
 func (m *Manager) Start() {
+	if m.Paths != nil {
+		_, _ = m.Paths.Survey(false) // iod must lock all paths of a disk at once; keepRouting reports errors
+		m.Go(m.keepRouting)
+	}
 	m.Go(m.cluster.keepSharing)
 	m.Go(m.cluster.keepAbandoning)
 	m.autoimport(m.life)

@@ -75,7 +75,10 @@ func (c *cluster) serve(ctx context.Context) error {
 	if self == nil {
 		return nil // whoever is in the view fences this node
 	}
-	q := &iodpb.ShareRequest{StateDir: m.StateDir, Node: self.Node, Disks: c.offered}
+	q := &iodpb.ShareRequest{StateDir: m.StateDir, Node: self.Node}
+	for _, d := range c.offered {
+		q.Disks = append(q.Disks, m.withPaths(&iodpb.Disk{Id: d.Id, Path: d.Path}))
+	}
 	for _, x := range c.view.Members {
 		q.Nodes = append(q.Nodes, x.Node)
 	}

@@ -35,6 +35,8 @@ type Disk struct {
 	covers   bool
 	flushes  *block.Request
 	habit    habit
+	// shared: writes reach the disk through other devices, too.
+	shared bool
 	// lapse is a failed flush that nobody has been told of yet: the disk may have forgotten what it had acknowledged.
 	lapse error
 	// What the kernel can't do here, learnt from its answers.
@@ -125,7 +127,7 @@ func (d *Disk) Submit(r *block.Request) {
 	}
 	switch r.Op {
 	case block.Flush:
-		if d.flushing != nil && d.covers {
+		if d.flushing != nil && d.covers && !d.shared {
 			r.Next, d.flushing.r = d.flushing.r, r
 			return
 		}
@@ -293,7 +295,7 @@ func (t *transfer) end(err error) {
 	case r == nil || r.Op != block.Read:
 		d.covers = false
 	}
-	d.habit.wrote = d.flight == 1 && err == nil && r != nil && r.Op == block.Write && r.Flags&block.FUA == 0
+	d.habit.wrote = !d.shared && d.flight == 1 && err == nil && r != nil && r.Op == block.Write && r.Flags&block.FUA == 0
 	took := d.loop.Now() - t.begun
 	if t.given {
 		t.given = false
@@ -335,6 +337,10 @@ func (d *Disk) flush() {
 	d.flushes = nil
 	d.flushing.begin(opSync)
 }
+
+// ShareCache tells the disk that it is one of several paths. It can't know then what a flush has to cover, so each
+// one begins after it was asked for.
+func (d *Disk) ShareCache() { d.shared = true }
 
 // Revoke the disk: somebody else writes there now. Every request fails from now on; what the kernel has already can't be called back.
 func (d *Disk) Revoke() { d.revoked = true }

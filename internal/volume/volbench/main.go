@@ -115,6 +115,11 @@ func run(ctx context.Context, o options) error {
 			return err
 		}
 	}
+	if o.groups.MatchString("paths") {
+		if err := pathFailover(ctx, o); err != nil {
+			return err
+		}
+	}
 	if o.groups.MatchString("copies") {
 		if err := copies(ctx, o); err != nil {
 			return err

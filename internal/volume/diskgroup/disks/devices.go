@@ -35,14 +35,16 @@ type Options struct {
 // Devices implements [session.Devices]. Fibers of one loop call its methods, which block outside of that loop.
 type Devices struct {
 	Options
-	loop *live.Loop
+	Routes *Routes
+	loop   *live.Loop
 	// present are the devices that were there when Changed was last called.
 	present []string
 }
 
 // Open the devices of this machine.
 func Open(loop *live.Loop, o Options) (*Devices, error) {
-	return &Devices{Options: o, loop: loop}, errors.Join(os.MkdirAll(o.records(), 0o700), os.MkdirAll(o.saved(), 0o700))
+	s := &Devices{Options: o, Routes: newRoutes(), loop: loop}
+	return s, errors.Join(os.MkdirAll(o.records(), 0o700), os.MkdirAll(o.saved(), 0o700))
 }
 
 // NewID is random.
@@ -60,9 +62,17 @@ func (s *Devices) candidates() []string {
 	return paths
 }
 
+// Survey brings Routes up to date, and returns a name for all that may be disks. Unless it is thorough it reads disks
+// only when devices have come or gone.
+func (s *Devices) Survey(thorough bool) []string {
+	names := s.candidates()
+	s.loop.Outside(func() { names = s.Routes.survey(names, thorough) })
+	return names
+}
+
 // Paths implements [session.Devices].
 func (s *Devices) Paths() []string {
-	paths := s.candidates()
+	paths := s.Survey(true)
 	s.loop.Outside(func() {
 		records, _ := os.ReadDir(s.records()) // made by Open; without it there are none
 		for _, e := range records {
@@ -97,7 +107,13 @@ func (s *Devices) Changed() bool {
 
 // Look implements [session.Devices].
 func (s *Devices) Look(path string) (d *session.Device) {
-	s.loop.Outside(func() { d = lookAt(path) })
+	s.loop.Outside(func() {
+		if route, several := s.Routes.named(path); several {
+			d = s.Routes.lookAt(path, route)
+		} else {
+			d = lookAt(path)
+		}
+	})
 	d.Own = d.Err == nil && filepath.Dir(path) == s.records()
 	return d
 }
@@ -117,19 +133,26 @@ func lookAt(path string) *session.Device {
 
 // Open implements [session.Devices].
 func (s *Devices) Open(path string) (_ session.Medium, err error) {
-	var d *device
+	var m session.Medium
 	s.loop.Outside(func() {
+		if route, several := s.Routes.named(path); several {
+			m, err = s.Routes.open(route, forWriting)
+			return
+		}
+		var d *device
 		if d, err = open(path, forWriting); err != nil {
 			return
 		}
 		if err = d.lock(); err != nil {
 			d.Close()
+			return
 		}
+		m = s.Routes.adopt(d)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return ForFibers(s.loop, d), nil
+	return ForFibers(s.loop, m), nil
 }
 
 // ForFibers wraps a medium that blocks, so that it only stops the fiber that uses it.
