@@ -46,7 +46,7 @@ type drive struct {
 
 func newDrive(h *host) *drive {
 	d := &drive{h: h}
-	d.Disk = volsim.NewDisk(volsim.NewLoop(h.w.time()), h.w.m.Luck("disk "+h.name), h.name, diskSize, blockSize)
+	d.Disk = volsim.NewDisk(volsim.NewLoop(h.w.time()), h.w.m.Luck("disk "+h.name), h.name, h.w.diskSize, blockSize)
 	d.Fault, d.Log = func(r *block.Request) error { return d.fault(r.Op) }, d.reaches
 	return d
 }
@@ -120,7 +120,7 @@ func (d *drive) goBack(age time.Duration) {
 		}
 	})
 	w.m.After(age+away, func() {
-		if d.pulled > 0 && w.plex(d.h.i) == recordpb.PlexState_PLEX_STATE_STALE {
+		if d.pulled > 0 && d.h.givenUp() {
 			d.PutBack(old)
 			d.latest = remote.Import{}
 			w.m.Count("old disk")
@@ -138,22 +138,23 @@ func (d *drive) WriteAt(b []byte, at int64) (int, error) {
 
 // format the disks with a group that nobody has imported. Its volume is smaller than any that a command makes, so
 // that users meet in its regions.
-func (w *world) format(checksums bool) {
-	plan := must(ondisk.Plan(diskSize, 0))
+func (w *world) format(o Options) {
+	plan := must(ondisk.Plan(w.diskSize, 0))
 	v := &recordpb.Volume{
-		Name: "v", Id: volumeID[:], Length: volumeSize, Region: regionSize, BlockSize: blockSize, Checksums: checksums,
+		Name: "v", Id: volumeID[:], Length: volumeSize, Region: regionSize, BlockSize: blockSize,
+		Checksums: o.Checksums,
 	}
-	g := &recordpb.Group{Name: groupName, Volumes: []*recordpb.Volume{v}}
+	g := &recordpb.Group{Name: groupName, Level: diskgroup.MaxLevel, Volumes: []*recordpb.Volume{v}}
 	var found []*diskgroup.Found
 	for i, h := range w.disks() {
 		id := diskID(i)
 		header := &ondisk.Header{Disk: ondisk.ID(id), Layout: plan, DiskHeader: &recordpb.DiskHeader{
-			Sequence: 1, Size: diskSize, BlockSize: blockSize, Regions: plan.Regions(),
+			Sequence: 1, Size: w.diskSize, BlockSize: blockSize, Regions: plan.Regions(),
 		}}
 		for _, write := range must(header.Writes()) {
 			h.disk.Put(write.Data, write.Address)
 		}
-		d := &session.Device{Found: diskgroup.Found{Path: h.name, View: must(ondisk.Read(h.disk, diskSize))}}
+		d := &session.Device{Found: diskgroup.Found{Path: h.name, View: must(ondisk.Read(h.disk, w.diskSize))}}
 		found, g.Disks = append(found, &d.Found), append(g.Disks, d.Record(h.name, diskgroup.Host{}))
 		area := func(at, end int64) *recordpb.Area {
 			return &recordpb.Area{Subdisks: []*recordpb.Subdisk{{Disk: id[:], Offset: at, Length: end - at}}}
@@ -165,10 +166,11 @@ func (w *world) format(checksums bool) {
 			Columns: []*recordpb.Column{{Pieces: []*recordpb.Piece{{Kind: data}}}},
 		})
 	}
+	v.Plexes, w.formatted = v.Plexes[:o.Copies], v
 	m, work, err := diskgroup.Create(g, diskgroup.Host{ID: w.newID()}, found, nil, w.newID)
 	finish := func(work []*diskgroup.IO) {
 		for ; len(work) > 0; work = work[1:] {
-			work = append(work, m.Done(work[0], work[0].Do(w.host(work[0].Path).disk, diskSize))...)
+			work = append(work, m.Done(work[0], work[0].Do(w.host(work[0].Path).disk, w.diskSize))...)
 		}
 	}
 	finish(must(work, err))

@@ -21,6 +21,9 @@
 //	volume-views N for D   after so long clusterd briefly shows the view and the record of now again
 //	volume-master N        a person hands the group over to the node
 //	volume-agent N         an agent imports the group there
+//	volume-relayout N      a person gives the volume any other layout
+//	volume-reverse N       a person turns that around
+//	volume-evacuate N      a person moves the volume off the node's disk
 //	volume-scrub N         a person starts a scrub
 //
 // A machine that loses its power loses any writes that were not flushed.

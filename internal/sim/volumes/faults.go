@@ -52,6 +52,12 @@ func (w *world) Do(line string) (err error) {
 				w.m.Count("handed")
 			}
 		})
+	case "volume-relayout":
+		return h.ask((*vold).relayout)
+	case "volume-reverse":
+		return h.ask((*vold).reverse)
+	case "volume-evacuate":
+		return h.ask((*vold).evacuate)
 	case "volume-scrub":
 		return h.ask(func(v *vold) { _, _ = v.command(&v1.ScrubVolumeRequest{Volume: volumeName}) })
 	default:

@@ -142,7 +142,7 @@ func (d *iod) openDisk(asked *iodpb.Disk, done func(datapath.Disk, error)) {
 	}
 	own := attached{d, d.disk.device}
 	submit(own, block.Request{Op: block.Read, Length: blockSize, Data: make([]byte, blockSize)}, func(failed error) {
-		header, err := ondisk.ReadIdentity(d.disk, diskSize)
+		header, err := ondisk.ReadIdentity(d.disk, d.w.diskSize)
 		if err = cmp.Or(failed, err); err != nil {
 			done(nil, err)
 			return

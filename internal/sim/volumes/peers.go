@@ -119,7 +119,7 @@ type peerMedium struct {
 	export *nbd.Export
 }
 
-func (peerMedium) Size() int64    { return diskSize }
+func (p peerMedium) Size() int64  { return p.v.w.diskSize }
 func (peerMedium) BlockSize() int { return blockSize }
 
 func (p peerMedium) Close() {

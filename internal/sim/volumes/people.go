@@ -67,10 +67,17 @@ func (v *vold) administrator() {
 		if v.shown.GetState() == v1.VolumeState_VOLUME_STATE_HEALTHY {
 			v.checkHealthy()
 		}
-		for i, p := range v.shown.GetPlexes() {
-			blamed := p.State == "iofail"
-			if (blamed || v.w.newest().Config.Disks[i].Failing) && !v.w.hosts[i].disk.erred {
-				v.w.m.Fail("V6", "the disk of %s is blamed, and has never answered with an error", v.w.hosts[i].name)
+		if v.shown != nil && v.w.healed > 0 && v.w.volume().CopyRate != 0 {
+			_, _ = v.command(&v1.SetVolumeRequest{Volume: volumeName, CopyRate: new(int64)}) // a relayout has left it
+		}
+		for _, p := range v.shown.GetPlexes() {
+			blamed, failing, erred := p.State == "iofail", false, false
+			for _, name := range p.Disks {
+				h := v.w.host(name)
+				failing, erred = failing || v.w.newest().Config.Disks[h.i].Failing, erred || h.disk.erred
+			}
+			if (blamed || failing) && !erred {
+				v.w.m.Fail("V6", "the disk of %s is blamed, and has never answered with an error", p.Disks)
 			}
 			if blamed && v.w.healed > 0 {
 				v.w.m.Count("blamed")

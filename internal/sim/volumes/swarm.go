@@ -18,6 +18,8 @@ type Options struct {
 	Shared bool
 	// Copies of the volume, each on one of the first nodes.
 	Copies int
+	// Moves: each node has a disk, with room for the volume to move.
+	Moves bool
 	// Checksums of the volume.
 	Checksums bool
 }
@@ -77,6 +79,9 @@ func Swarm(seed uint64) Options {
 			}
 			o.Schedule = append(o.Schedule, sim.Fault{At: at, Line: line})
 		}
+	}
+	if seed%10 == 9 {
+		return withMoves(o)
 	}
 	return o
 }

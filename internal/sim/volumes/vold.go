@@ -223,7 +223,7 @@ type ownMedium struct {
 	device int
 }
 
-func (ownMedium) Size() int64    { return diskSize }
+func (o ownMedium) Size() int64  { return o.v.w.diskSize }
 func (ownMedium) BlockSize() int { return blockSize }
 func (ownMedium) Close()         {}
 

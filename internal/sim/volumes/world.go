@@ -36,12 +36,15 @@ var (
 
 // world is a disk group on the machines of a run.
 type world struct {
-	m      *sim.Machines
-	luck   *rand.Rand
-	shared bool // several nodes write at once
-	hosts  []*host
-	copies int // so many of the hosts have a disk of the group
-	group  ondisk.ID
+	m        *sim.Machines
+	luck     *rand.Rand
+	shared   bool // several nodes write at once
+	hosts    []*host
+	copies   int // so many of the hosts have a disk of the group
+	group    ondisk.ID
+	diskSize int64
+	// formatted is the volume before the cluster has a record of it.
+	formatted *recordpb.Volume
 
 	// record of the group as last decoded, and its version. founded is the first version that was seen whole.
 	record           *session.SharedGroup
@@ -78,10 +81,13 @@ func newWorld(m *sim.Machines, o Options) *world {
 	for i := range o.Nodes {
 		w.hosts = append(w.hosts, &host{w: w, i: i, name: m.Name(i)})
 	}
+	if w.diskSize = diskSize; o.Moves {
+		w.copies, w.diskSize = o.Nodes, diskSize+roomToMove
+	}
 	for _, h := range w.disks() {
 		h.disk = newDrive(h)
 	}
-	w.format(o.Checksums)
+	w.format(o)
 	return w
 }
 
@@ -109,23 +115,20 @@ func (w *world) newest() *session.SharedGroup {
 	return w.record
 }
 
-// plex is the state of the copy on a host.
-func (w *world) plex(i int) recordpb.PlexState {
-	if w.newest() == nil {
-		return recordpb.PlexState_PLEX_STATE_ACTIVE
-	}
-	return w.newest().Config.Volumes[0].Plexes[i].State
-}
-
 // mirrored: the master serves several complete copies, and none has failed.
 func (w *world) mirrored() bool {
-	complete := 0
-	for i := range w.copies {
-		if w.plex(i) == recordpb.PlexState_PLEX_STATE_ACTIVE {
-			complete++
+	for _, part := range w.parts() {
+		complete := 0
+		for _, p := range part.Plexes {
+			if p.State == recordpb.PlexState_PLEX_STATE_ACTIVE {
+				complete++
+			}
+		}
+		if complete < 2 {
+			return false
 		}
 	}
-	return complete > 1 && w.server.iod != nil && len(w.server.iod.path.Waiting()) == 0
+	return w.server.iod != nil && len(w.server.iod.path.Waiting()) == 0
 }
 
 // uses: the record names a node among the volume's users.
@@ -242,10 +245,7 @@ func (w *world) Power(node int, on bool) {
 		w.m.On(node, 0, h.watchLease)
 		return
 	}
-	other := func(x *host) bool {
-		return x != h && w.m.Up(x.i) && w.plex(x.i) == recordpb.PlexState_PLEX_STATE_ACTIVE
-	}
-	if w.lostPower = w.m.Now(); w.server != h && h.disk != nil && !slices.ContainsFunc(w.disks(), other) {
+	if w.lostPower = w.m.Now(); w.server != h && h.indispensable() {
 		w.history.lapse()
 	}
 	h.killVold()
@@ -276,13 +276,9 @@ func (w *world) Settled() string {
 
 // differ names a block that nobody is writing, and that the copies do not agree on; "": none.
 func (w *world) differ() string {
-	for _, h := range w.disks()[1:] {
-		for b := range blocks {
-			at := dataAt + b*blockSize
-			if !w.history.busy(b) &&
-				!bytes.Equal(h.disk.Bytes()[at:][:blockSize], w.hosts[0].disk.Bytes()[at:][:blockSize]) {
-				return fmt.Sprintf("block %d differs between the disks of %s and %s", b, w.hosts[0].name, h.name)
-			}
+	for b := range blocks {
+		if !w.history.busy(b) && len(slices.CompactFunc(w.copiesOf(w.volume(), int64(b*blockSize)), bytes.Equal)) > 1 {
+			return fmt.Sprintf("the copies of block %d differ", b)
 		}
 	}
 	return ""

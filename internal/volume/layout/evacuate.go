@@ -175,3 +175,9 @@ func pruneRules(g *recordpb.Group) {
 		}
 	}
 }
+
+// onlyMoves: a part has successors, and all its other plexes are complete.
+func onlyMoves(part *recordpb.Volume) bool {
+	return slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.Replaces != 0 }) &&
+		!slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.Replaces == 0 && p.State != active })
+}

@@ -50,6 +50,7 @@ func volumeTarget(whole, v *recordpb.Volume) (*tablepb.Target, error) {
 		return plexTarget(whole, v.Plexes[0], v.Length)
 	}
 	m := &tablepb.Mirror{Id: v.Id, Region: v.Region, Checksums: v.Checksums, CopyRate: whole.CopyRate, CopyPaused: whole.CopyPaused}
+	m.CopyGently = onlyMoves(v)
 	var err error
 	if m.ReadPolicy, m.Preferred, err = ReadPolicy(whole.ReadPolicy); err != nil {
 		return nil, err

@@ -1235,8 +1235,10 @@ type Mirror struct {
 	// Plex that ReadPolicy PREFER names.
 	Preferred uint32 `protobuf:"varint,7,opt,name=preferred,proto3" json:"preferred,omitempty"`
 	// Bytes of the background copy per second. 0: as much as the load leaves.
-	CopyRate      int64 `protobuf:"varint,8,opt,name=copy_rate,json=copyRate,proto3" json:"copy_rate,omitempty"`
-	CopyPaused    bool  `protobuf:"varint,9,opt,name=copy_paused,json=copyPaused,proto3" json:"copy_paused,omitempty"`
+	CopyRate   int64 `protobuf:"varint,8,opt,name=copy_rate,json=copyRate,proto3" json:"copy_rate,omitempty"`
+	CopyPaused bool  `protobuf:"varint,9,opt,name=copy_paused,json=copyPaused,proto3" json:"copy_paused,omitempty"`
+	// No redundancy waits for the copy: it leaves users half of the time.
+	CopyGently    bool `protobuf:"varint,60,opt,name=copy_gently,json=copyGently,proto3" json:"copy_gently,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1323,6 +1325,13 @@ func (x *Mirror) GetCopyRate() int64 {
 func (x *Mirror) GetCopyPaused() bool {
 	if x != nil {
 		return x.CopyPaused
+	}
+	return false
+}
+
+func (x *Mirror) GetCopyGently() bool {
+	if x != nil {
+		return x.CopyGently
 	}
 	return false
 }
@@ -1495,7 +1504,7 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"copyPaused\"\x06\n" +
 	"\x04Zero\"!\n" +
 	"\aMissing\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xa1\x02\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xc2\x02\n" +
 	"\x06Mirror\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12/\n" +
 	"\x06plexes\x18\x02 \x03(\v2\x17.holdfast.table.v1.PlexR\x06plexes\x12\x16\n" +
@@ -1506,7 +1515,9 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\tpreferred\x18\a \x01(\rR\tpreferred\x12\x1b\n" +
 	"\tcopy_rate\x18\b \x01(\x03R\bcopyRate\x12\x1f\n" +
 	"\vcopy_paused\x18\t \x01(\bR\n" +
-	"copyPausedJ\x04\b\x04\x10\x05\"\xf3\x01\n" +
+	"copyPaused\x12\x1f\n" +
+	"\vcopy_gently\x18< \x01(\bR\n" +
+	"copyGentlyJ\x04\b\x04\x10\x05\"\xf3\x01\n" +
 	"\x04Plex\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x122\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1c.holdfast.table.v1.PlexStateR\x05state\x12-\n" +

@@ -80,6 +80,7 @@ type copyJob struct {
 	rotten   uint32
 	wrong    []wrongBlock
 	until    time.Duration
+	began    time.Duration
 }
 
 type copyLeg struct {
@@ -169,7 +170,7 @@ func (c *copier) start() {
 		return
 	}
 	most := copyJobs
-	if m.inside > 0 {
+	if m.inside > 0 || m.conf.GetCopyGently() && m.core.inUse() {
 		most = 1 // users first
 	}
 	for c.busy < most {
@@ -189,7 +190,7 @@ func (c *copier) start() {
 		i := slices.IndexFunc(c.jobs[:], func(j copyJob) bool { return !j.busy })
 		j := &c.jobs[i]
 		end := min((c.region+1)<<m.shift, m.size)
-		j.round = c.round
+		j.round, j.began = c.round, now
 		j.region, j.from, j.to = c.region, c.at, min(c.at+copyPiece, end)
 		o := &c.open[len(c.open)-1]
 		o.left++
@@ -377,6 +378,9 @@ func (j *copyJob) end(ok bool) {
 	c.busy--
 	c.bytes += j.to - j.from
 	c.moved += j.to - j.from
+	if c.m.conf.GetCopyGently() {
+		c.next = max(c.next, c.m.core.rested(j.began))
+	}
 	c.m.lock.release(j)
 	if i := slices.IndexFunc(c.open, func(o openRegion) bool { return o.region == j.region }); i >= 0 && j.round == c.round {
 		o := &c.open[i]

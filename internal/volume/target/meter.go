@@ -17,3 +17,22 @@ func (m *meter) rate(now time.Duration) int64 {
 	}
 	return m.lately
 }
+
+const (
+	// usersLinger is how long a volume counts as in use after a request.
+	usersLinger = 20 * time.Millisecond
+	// longestRest of a copy: a piece that took longer has waited for something else than its disks.
+	longestRest = time.Second
+)
+
+func (c *core) inUse() bool { return c.Loop.Now() < c.usedUntil }
+
+// rested is when a copy that is not urgent goes on, after a piece that began at some time and ends now. Users have the
+// disks for themselves half of the time, so their mean latency doubles at most.
+func (c *core) rested(began time.Duration) time.Duration {
+	now := c.Loop.Now()
+	if !c.inUse() {
+		return now
+	}
+	return now + min(now-began, longestRest)
+}

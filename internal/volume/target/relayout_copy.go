@@ -15,8 +15,8 @@ type windowCopier struct {
 	jobs  [copyJobs]windowJob
 	busy  int
 	timer block.Timer
-	// notBefore is set by the rate, and after an error. usersSeen is when the last request of a user came.
-	notBefore, usersSeen time.Duration
+	// notBefore is set by the rate, by users, and after an error.
+	notBefore time.Duration
 
 	next int64
 	// window counts windows, and setbacks also what is copied again: a flush proves nothing across either.
@@ -31,12 +31,8 @@ type windowCopier struct {
 	meter
 }
 
-const (
-	// usersLinger is how long a volume counts as in use after a request.
-	usersLinger = 20 * time.Millisecond
-	// lookAgain is the pause of a copier that waits for something which sends no news.
-	lookAgain = 10 * time.Millisecond
-)
+// lookAgain is the pause of a copier that waits for something which sends no news.
+const lookAgain = 10 * time.Millisecond
 
 // windowJob copies one piece, or flushes. It has its range for itself meanwhile: L4.
 type windowJob struct {
@@ -46,6 +42,7 @@ type windowJob struct {
 	window, setbacks int
 	from, to         int64
 	source           int
+	began            time.Duration
 }
 
 func (c *windowCopier) init(r *relayout) {
@@ -87,7 +84,7 @@ func (c *windowCopier) start() {
 		return
 	}
 	most := copyJobs
-	if r.inside > c.busy || now-c.usersSeen < usersLinger {
+	if r.inside > c.busy || v.inUse() {
 		most = 1 // users first
 	}
 	for _, end := r.window(); c.busy < most; {
@@ -123,7 +120,7 @@ func (c *windowCopier) launch(op block.Op, from, to int64) {
 	first, _ := r.window()
 	j := &c.jobs[slices.IndexFunc(c.jobs[:], func(j windowJob) bool { return !j.busy })]
 	*j = windowJob{c: c, busy: true, window: c.window, setbacks: c.setbacks, from: from, to: to}
-	j.Op, j.Owner, j.source = op, j, r.treeAt(first)
+	j.Op, j.Owner, j.source, j.began = op, j, r.treeAt(first), r.volume.Loop.Now()
 	c.busy++
 	r.volume.serving++
 	if r.enter(); r.lock.acquire(from, to, j, false) {
@@ -178,6 +175,7 @@ func (j *windowJob) end(err error) {
 		c.again(j.from, j.to, fmt.Errorf("%v of %d bytes at %d: %w", j.Op, j.to-j.from, j.from, err))
 	default:
 		c.moved += j.to - j.from
+		c.notBefore = max(c.notBefore, v.rested(j.began))
 	}
 	if j.Data != nil {
 		v.Loop.Free(j.Data[:copyPiece])

@@ -53,7 +53,6 @@ func (r *relayout) submit(q *block.Request) {
 	}
 	r.spare = o.next
 	*o = relaid{r: r, user: q, twoSided: r.enter(), to: q.Offset}
-	r.copy.usersSeen = r.volume.Loop.Now()
 	from, to := q.Offset&^(page-1), (q.End()+page-1)&^(page-1)
 	if q.Op == block.Flush { // a byte of its own behind the end, for which only the copier's flush competes
 		r.flushes++

@@ -79,3 +79,27 @@ func TestRelayoutRepeatsWhatFailed(t *testing.T) {
 		}
 	}
 }
+
+// TestMovesLeaveUsersHalfOfTheTime on a disk that does one thing at a time.
+func TestMovesLeaveUsersHalfOfTheTime(t *testing.T) {
+	relayout, evacuation := moving(0, movedSize), tableOf(mirrorOf(1, copyPiece, movedSize, 0, 1))
+	relayout.Root.GetRelayout().CopyRate = 0
+	m := evacuation.Root.GetMirror()
+	m.CopyGently, m.Plexes[1].State = true, tablepb.PlexState_PLEX_STATE_NEW
+	for _, table := range []*tablepb.Table{relayout, evacuation} {
+		const alone = 100 * time.Microsecond
+		b := newBench(t, 1, 2, 2*movedSize, 512)
+		d := b.disks[diskID(0)]
+		b.load(table)
+		d.Channels, d.Log = 1, func(r *block.Request) { d.Latency = alone * time.Duration(1+r.Length/(8*page)) }
+		began, reads := b.loop.Now(), time.Duration(0)
+		for ; b.disks[diskID(1)].Written < movedSize; reads++ {
+			if err := b.do(block.Read, movedSize-page, page, make([]byte, page)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if mean := (b.loop.Now() - began) / reads; mean > 5*alone/2 { // no rest follows the last piece
+			t.Errorf("%T: a read takes %v, and %v without the copy", table.Root.Kind, mean, alone)
+		}
+	}
+}

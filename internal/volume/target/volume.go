@@ -59,7 +59,8 @@ type core struct {
 	// asks is told.
 	changes, flushed uint64
 	lapse            error
-	lapses           uint64 // how often a disk may have forgotten something
+	lapses           uint64        // how often a disk may have forgotten something
+	usedUntil        time.Duration // see inUse
 }
 
 // lapsed: what was acknowledged and not flushed may be lost, and no user knows.
@@ -276,6 +277,7 @@ func (o *op) Completed(*block.Request) {
 
 func (o *op) answer(err error) {
 	v, r := o.volume, o.user
+	v.usedUntil = v.Loop.Now() + usersLinger
 	if !o.uncounted {
 		took := v.Loop.Now() - o.begun
 		v.counters.InFlight--
