@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 )
 
 // groupOf files, which give their names to the disks.
@@ -28,11 +29,20 @@ func (h *host) filled(group, name string, disks ...string) {
 		Group: group, Name: name, Size: 8 << 20, Rules: &v1.VolumeRules{Disks: disks, Mirrors: uint32(len(disks))},
 	})
 	h.io(group+"/"+name, "write -P 1 0 8M", "write -P 2 700k 4000k", "flush")
+	h.unused(group + "/" + name)
 }
 
 func (h *host) intact(volume string) {
 	h.t.Helper()
 	h.io(volume, "read -P 1 0 700k", "read -P 2 700k 4000k", "read -P 1 4700k 3492k")
+	h.unused(volume)
+}
+
+// unused waits until iod has seen the clients go.
+func (h *host) unused(volume string) {
+	h.until("nobody uses "+volume, func() bool {
+		return !slices.ContainsFunc(h.volume(volume).Exports, func(e *v1.ExportInfo) bool { return e.Clients > 0 })
+	})
 }
 
 // restsOn exactly these disks, sooner or later.
@@ -53,7 +63,8 @@ func (h *host) restsOn(volume string, want ...string) {
 // halfway starts a relayout, and pauses it after its first steps.
 func (h *host) halfway(volume string, rules *v1.VolumeRules) {
 	h.t.Helper()
-	do(h, h.moves.Relayout, &v1.RelayoutRequest{Volume: volume, Rules: rules, Step: 256 << 10, Rate: new(int64(1 << 19))})
+	slowly := &v1.RelayoutRequest{Volume: volume, Rules: rules, Step: 512 << 10, Rate: new(int64(1 << 20))}
+	do(h, h.moves.Relayout, slowly)
 	h.until("a step is recorded", func() bool { return h.volume(volume).Relayout.GetMoved() > 0 })
 	do(h, h.tasks.Set, &v1.SetTaskRequest{Id: "relayout:" + volume, Paused: new(true), Rate: new(int64(0))})
 }
@@ -90,7 +101,9 @@ func TestRelayout(t *testing.T) {
 	h.halfway("g/v", wide)
 	moved := h.volume("g/v").Relayout.Moved
 	h.restart(func() {})
+	saved := do(h, h.groups.Show, &v1.ShowDiskGroupRequest{Name: "g"}).Group.Generation
 	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "g"})
+	refuses(h, "during a relayout", h.groups.Import, &v1.ImportDiskGroupRequest{Group: "g", Restore: saved})
 	do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: "g"})
 	if tasks := do(h, h.tasks.List, &v1.ListTasksRequest{}).Tasks; !slices.ContainsFunc(tasks,
 		func(x *v1.TaskInfo) bool { return x.Kind == "relayout" && x.Paused && x.Done >= moved }) {
@@ -134,12 +147,47 @@ func TestFailingDiskOfAnotherNode(t *testing.T) {
 	do(n2, n2.groups.AddDisk, &v1.AddDiskRequest{Group: "g", Disks: []string{"worn=" + worn}})
 	n1.filled("g", "v", "worn")
 	n2.stopVold()
-	n2.health = manager.Health{Every: 50 * time.Millisecond, Failing: func(context.Context, []string) map[string]string {
+	n2.health.Every = 50 * time.Millisecond
+	n2.health.Failing = func(context.Context, []string) map[string]string {
 		return map[string]string{worn: "SMART says so"}
-	}}
+	}
 	n2.startVold()
 	n1.until("the disk is failing", func() bool { return slices.Equal(n1.failing(), []string{"worn"}) })
 	n1.restsOn("g/v", "worn")
 	do(n2, n2.groups.Set, &v1.SetDiskGroupRequest{Name: "g", EvacuateFailing: new(true)})
 	n1.restsOn("g/v", "sound")
+}
+
+// TestMovesBeneathSnapshot: it keeps its content, and its log and cache go along.
+func TestMovesBeneathSnapshot(t *testing.T) {
+	h := newHost(t)
+	s := withSnapshots(h)
+	h.groupOf("g", false, "a")
+	h.filled("g", "v", "a")
+	h.io("g/v", "write -P 7 0 700k")
+	do(h, s.Create, snapshotOf("", "then", "v"))
+	do(h, h.groups.AddDisk, &v1.AddDiskRequest{Group: "g", Disks: h.files("b", "c")})
+	rules := &v1.VolumeRules{Mirrors: 2, Columns: 2, Disks: []string{"!a"}}
+	refuses(h, "no disks of its own", h.moves.Relayout, &v1.RelayoutRequest{Volume: "g/v.then", Rules: rules})
+	h.halfway("g/v", rules)
+	h.io("g/v", "write -P 1 0 700k")
+	if log := h.volume("g/v.snaplog"); len(log.Plexes) != 1 || log.Plexes[0].Disks[0] != "a" {
+		t.Errorf("the volume may still go back, and its log has left: %v", log)
+	}
+	do(h, h.tasks.Set, &v1.SetTaskRequest{Id: "relayout:g/v", Paused: new(false)})
+	h.restsOn("g/v", "g01", "g02")
+	for _, m := range do(h, h.moves.Evacuate, &v1.EvacuateRequest{Group: "g", From: []string{"a"}}).Moves {
+		if h.volume(m.Volume).Role != "cache" {
+			t.Errorf("the relayout has left behind: %v", m)
+		}
+	}
+	q := splitOff("g", "new", "v")
+	refuses(h, "snapshots tie", h.moves.Transfer, q)
+	q.Expand = true
+	h.until("the cache has moved, and all is split off", func() bool {
+		_, err := h.moves.Transfer(t.Context(), connect.NewRequest(q))
+		return err == nil
+	})
+	h.intact("new/v")
+	h.io("new/v.then", "read -P 7 0 700k", "read -P 2 700k 4000k")
 }

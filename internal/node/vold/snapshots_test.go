@@ -50,12 +50,7 @@ func (s snapshotHost) expect(volume string, commands ...string) {
 	s.unused(volume)
 }
 
-// unused waits until iod has seen the clients go.
-func (s snapshotHost) unused(volume string) {
-	s.until("nobody uses "+volume, func() bool {
-		return !slices.ContainsFunc(s.volume("g/"+volume).Exports, func(e *v1.ExportInfo) bool { return e.Clients > 0 })
-	})
-}
+func (s snapshotHost) unused(volume string) { s.host.unused("g/" + volume) }
 
 func (s snapshotHost) open(volume string) *remote.Conn {
 	c, err := remote.DialURI(s.t.Context(), "nbd+unix:///?socket="+s.socket("g/"+volume), time.Minute)

@@ -9,11 +9,15 @@ import (
 )
 
 func splitOff(group, target string, objects ...string) *v1.TransferRequest {
-	return &v1.TransferRequest{Kind: v1.TransferKind_TRANSFER_KIND_SPLIT, Group: group, Target: target, Objects: objects}
+	return &v1.TransferRequest{
+		Kind: v1.TransferKind_TRANSFER_KIND_SPLIT, Group: group, Target: target, Objects: objects,
+	}
 }
 
 func moveTo(group, target string, objects ...string) *v1.TransferRequest {
-	return &v1.TransferRequest{Kind: v1.TransferKind_TRANSFER_KIND_MOVE, Group: group, Target: target, Objects: objects}
+	return &v1.TransferRequest{
+		Kind: v1.TransferKind_TRANSFER_KIND_MOVE, Group: group, Target: target, Objects: objects,
+	}
 }
 
 func joinTo(group, target string) *v1.TransferRequest {
@@ -49,6 +53,10 @@ func TestSplitMoveJoin(t *testing.T) {
 	if m := do(h, h.moves.Transfer, q); !slices.Equal(m.Volumes, []string{"v", "w"}) || generation() != before {
 		t.Errorf("%v; generation %d after %d", m, generation(), before)
 	}
+	client := withSnapshots(h).open("w")
+	refuses(h, "in use", h.moves.Transfer, moveTo("g", "other", "v", "w"))
+	client.Close()
+	h.restsOn("g/w", "b")
 	do(h, h.moves.Transfer, splitOff("g", "new", "v", "w"))
 	h.restsOn("new/v", "a", "b")
 	do(h, h.moves.Transfer, joinTo("new", "other"))
@@ -82,4 +90,31 @@ func TestTransferBetweenSharedGroups(t *testing.T) {
 	do(n1, n1.groups.SetMaster, &v1.SetMasterRequest{Group: "other", Node: "n1"})
 	n1.restsOn("other/v", "a", "b")
 	do(n1, n1.groups.Deport, &v1.DeportDiskGroupRequest{Name: "other"})
+}
+
+// TestOffHost: another machine reads a snapshot, while the first one goes on writing to the source.
+func TestOffHost(t *testing.T) {
+	h, other := newHost(t), newHost(t)
+	s := withSnapshots(h)
+	h.groupOf("g", false, "a", "b")
+	h.filled("g", "v", "a")
+	q := snapshotOf("full", "copy", "v")
+	q.Rules = &v1.VolumeRules{Disks: []string{"b"}}
+	do(h, s.Create, q)
+	h.io("g/v", "write -P 9 0 1M")
+	s.reaches("v.copy", "ready")
+	s.leaves(4) // the cache is gone
+	refuses(h, "dissociate", h.moves.Transfer, splitOff("g", "backup", "v.copy"))
+	do(h, s.Dissociate, &v1.DissociateSnapshotsRequest{Group: "g", Snapshots: []string{"v.copy"}})
+	s.leaves(2)
+	do(h, h.moves.Transfer, splitOff("g", "backup", "v.copy"))
+	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "backup"})
+	paths := []string{filepath.Join(h.dir, "b")}
+	do(other, other.groups.Import, &v1.ImportDiskGroupRequest{Group: "backup", Paths: paths})
+	h.io("g/v", "write -P 9 1M 7M")
+	other.intact("backup/v.copy")
+	do(other, other.groups.Deport, &v1.DeportDiskGroupRequest{Name: "backup"})
+	do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: "backup"})
+	do(h, h.moves.Transfer, joinTo("backup", "g"))
+	h.intact("g/v.copy")
 }

@@ -28,21 +28,28 @@ func WithCompanions(g *recordpb.Group, names []string, caches bool) []string {
 	return all
 }
 
-// RelayoutLog returns a plan for the log of a volume whose relayout begins; nil: it needs none. The log holds
-// acknowledged writes, so it gets the new layout's disks and copies. It loses no copy: the volume may go back.
-func RelayoutLog(g *recordpb.Group, v *recordpb.Volume, newID func() []byte) (*recordpb.Relayout, error) {
+// RelayoutLog returns a plan by which a volume's log follows it to the disks and copies of its new layout. The log
+// holds acknowledged writes, so that is for when the volume can't go back. Nil: the log is there, or finds no room.
+func RelayoutLog(g *recordpb.Group, v *recordpb.Volume, newID func() []byte) *recordpb.Relayout {
 	log, to := ByID(g, v.Tracking.GetLog()), v.Relayout.To
-	if log == nil || to.Rules.Mirrors < v.Rules.GetMirrors() {
-		return nil, nil
+	if log == nil {
+		return nil
 	}
 	wish := &recordpb.Rules{Mirrors: to.Rules.Mirrors, Apart: to.Rules.Apart}
+	there := log.Rules.GetMirrors() >= wish.Mirrors
 	for _, d := range g.Disks {
 		if UsesDisk(to, d.Id) {
 			wish.Disks = append(wish.Disks, d.Name)
+		} else if UsesDisk(log, d.Id) {
+			there = false
 		}
 	}
 	log, err := Relayout(g, log, wish, 0, newID)
-	return log.GetRelayout(), err
+	if there || err != nil {
+		return nil
+	}
+	log.Relayout.To.Rules.Disks, log.Relayout.Started = nil, v.Relayout.Started
+	return log.Relayout
 }
 
 // ownsPlexes refuses a volume that has no plexes, or has lent one to a snapshot.
@@ -59,7 +66,7 @@ func ownsPlexes(g *recordpb.Group, v *recordpb.Volume) (err error) {
 func notBrokenOff(g *recordpb.Group, v *recordpb.Volume, p *recordpb.Plex) error {
 	for _, x := range g.Volumes {
 		s := x.Snapshot
-		if s.GetKind() == recordpb.SnapshotKind_SNAPSHOT_KIND_MIRROR && bytes.Equal(s.Source, v.Id) && s.Plex == p.Number {
+		if s.GetKind() == BrokenOff && bytes.Equal(s.Source, v.Id) && s.Plex == p.Number {
 			return fmt.Errorf("%w: plex %d of %s is broken off as snapshot %s: reattach that first",
 				ErrInvalid, p.Number, v.Name, x.Name)
 		}
@@ -71,14 +78,16 @@ func notBrokenOff(g *recordpb.Group, v *recordpb.Volume, p *recordpb.Plex) error
 func (s selection) widenBySnapshots() string {
 	for _, v := range s.g.Volumes {
 		t := v.Tracking
-		for _, id := range [][]byte{v.Snapshot.GetSource(), t.GetLog(), t.GetCache(), t.GetFill().GetFrom().GetVolume()} {
+		needs := [][]byte{v.Snapshot.GetSource(), t.GetLog(), t.GetCache(), t.GetFill().GetFrom().GetVolume()}
+		for _, id := range needs {
 			x := ByID(s.g, id)
 			if x == nil || s.volumes[x.Name] == s.volumes[v.Name] {
 				continue
 			}
 			s.volumes[x.Name], s.volumes[v.Name] = true, true
-			if v.Snapshot.GetKind() == recordpb.SnapshotKind_SNAPSHOT_KIND_FULL && bytes.Equal(id, v.Snapshot.Source) {
-				return fmt.Sprintf("snapshot %s belongs with volume %s until it is dissociated", v.Name, x.Name)
+			if v.Snapshot.GetKind() == FullSized && bytes.Equal(id, v.Snapshot.Source) {
+				return fmt.Sprintf("snapshot %s belongs with volume %s until holdfast snapshot dissociate frees it",
+					v.Name, x.Name)
 			}
 			return fmt.Sprintf("snapshots tie volume %s to %s", v.Name, x.Name)
 		}

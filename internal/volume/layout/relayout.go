@@ -3,6 +3,7 @@ package layout
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -151,6 +152,22 @@ func Goal(v *recordpb.Volume) int64 {
 		return max(r.Border-r.Step, 0)
 	}
 	return min(r.Border+r.Step, v.Length)
+}
+
+// Weakens says whether the next step would take data to fewer complete copies than it has, and than were asked for.
+func Weakens(v *recordpb.Volume) bool {
+	r := v.Relayout
+	from, to := leastCopies(&recordpb.Volume{Plexes: v.Plexes}), leastCopies(r.To)
+	return !r.Reverse && r.Border < v.Length && to < min(from, int(r.To.Rules.GetMirrors()))
+}
+
+func leastCopies(v *recordpb.Volume) int {
+	least := MaxMirrors
+	for _, part := range below(v) {
+		lacks := func(p *recordpb.Plex) bool { return p.State != active }
+		least = min(least, len(slices.DeleteFunc(slices.Clone(part.Plexes), lacks)))
+	}
+	return least
 }
 
 // Advance a volume's relayout by one step. The step after the last copy frees the layout that is no longer used.

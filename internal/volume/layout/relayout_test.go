@@ -101,3 +101,36 @@ func TestEvacuateHost(t *testing.T) {
 		t.Errorf("afterwards: %s, %v", disksOf(g), err)
 	}
 }
+
+func TestRelayoutGivesUpNoCopy(t *testing.T) {
+	for _, had := range []uint32{1, 2} {
+		g := group("a:4", "b:4", "c:4", "d:4")
+		old := create(t, g, "v", 1<<30, &recordpb.Rules{Mirrors: had})
+		v, err := Relayout(g, old, &recordpb.Rules{Layout: StripeMirror}, 0, ids())
+		if err != nil || Weakens(v) {
+			t.Fatal(v, err)
+		}
+		if below(v.Relayout.To)[1].Plexes[0].State = stale; Weakens(v) != (had == 2) {
+			t.Errorf("from %d copies to 1: waits %t", had, Weakens(v))
+		}
+	}
+}
+
+// TestSchedulesFollowVolumes out of a group, and back into it.
+func TestSchedulesFollowVolumes(t *testing.T) {
+	g := group("a:4", "b:4")
+	v := create(t, g, "v", 1<<30, &recordpb.Rules{Disks: []string{"a"}})
+	w := create(t, g, "w", 1<<30, &recordpb.Rules{Disks: []string{"b"}})
+	g.VolumeSets = []*recordpb.VolumeSet{{Name: "set", Volumes: []string{"w"}}}
+	g.Schedules = []*recordpb.Schedule{
+		{Name: "all"}, {Name: "both", Volumes: [][]byte{v.Id, w.Id}}, {Name: "set", VolumeSet: "set"},
+	}
+	before := proto.CloneOf(g)
+	cargo, err := Unload(g, []string{"set"}, false)
+	if err != nil || len(g.Schedules) != 2 || len(cargo.Schedules) != 3 || len(cargo.Schedules[0].Volumes) != 1 {
+		t.Fatal(g.Schedules, cargo.GetSchedules(), err)
+	}
+	if Load(g, cargo); !proto.Equal(g, before) {
+		t.Errorf("joined again: %v", g.Schedules)
+	}
+}

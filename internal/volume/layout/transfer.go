@@ -105,6 +105,9 @@ func (s selection) widen() string {
 		for _, d := range s.g.Disks {
 			switch {
 			case s.volumes[v.Name] == s.disks[d.Name] || !UsesDisk(v, d.Id):
+			case v.Log && len(Served(s.g, v)) == 0 && !s.volumes[v.Name]: // it is about to go by itself
+				s.volumes[v.Name] = true
+				return s.widen()
 			case s.volumes[v.Name]:
 				s.disks[d.Name] = true
 				return fmt.Sprintf("volume %s would be torn apart: it also lies on disk %s", v.Name, d.Name)

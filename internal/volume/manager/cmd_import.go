@@ -156,6 +156,9 @@ func (s groupService) importOptions(
 	}
 	if q.Restore != 0 && err == nil {
 		o.Restore, err = s.saved(found.Group, q.Restore)
+		if err == nil && !q.Force {
+			err = restorable(o.Restore)
+		}
 	}
 	return o, err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -41,8 +42,11 @@ func (s moveService) Transfer(ctx context.Context, q *v1.TransferRequest) (*v1.T
 		}
 	}
 	refusal := source.edit(ctx, why, false, func(next *recordpb.Group) error { // T2
+		if source.behind != nil { // the target would not know that free space is still in use
+			return source.behind
+		}
 		cargo, err := source.unload(next, q)
-		if err == nil && !proto.Equal(manifest(cargo), manifest(t.Cargo)) {
+		if err == nil && !within(manifest(cargo), manifest(t.Cargo)) {
 			return stale("disk group %s has changed meanwhile: try again", next.Name)
 		}
 		next.Transfer = proto.CloneOf(t)
@@ -131,6 +135,13 @@ func manifest(cargo *recordpb.Group) *v1.TransferResponse {
 		m.VolumeSets = append(m.VolumeSets, set.Name)
 	}
 	return m
+}
+
+// within: the same disks move, with no name that the target has not reserved. A log may have gone by itself.
+func within(now, planned *v1.TransferResponse) bool {
+	fresh := func(name string) bool { return !slices.Contains(planned.Volumes, name) }
+	return slices.Equal(now.Disks, planned.Disks) && slices.Equal(now.VolumeSets, planned.VolumeSets) &&
+		!slices.ContainsFunc(now.Volumes, fresh)
 }
 
 // noTransfer refuses a group that is in the middle of one.

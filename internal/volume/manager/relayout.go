@@ -37,7 +37,7 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 		return g.planRelayout(next, v, q)
 	}
 	if q.DryRun {
-		if v, err = plan(proto.CloneOf(g.Config()), proto.CloneOf(v)); err != nil {
+		if v, err = plan(g.Config(), proto.CloneOf(v)); err != nil {
 			return nil, err
 		}
 		info := describe(g.Config(), v, nil)
@@ -67,13 +67,7 @@ func (g *group) planRelayout(c *recordpb.Group, v *recordpb.Volume, q *v1.Relayo
 		return nil, err
 	}
 	v.Relayout.Started, v.CopyPaused = timestamppb.New(g.m.Date()), false
-	volumeByID(c, v.Id).Relayout = v.Relayout // its space is taken
-	log, err := layout.RelayoutLog(g.without(c, nil), v, g.m.newID)
-	if log != nil {
-		log.Started = v.Relayout.Started
-		volumeByID(c, v.Tracking.Log).Relayout = log
-	}
-	return v, err
+	return v, nil
 }
 
 // turn a volume's relayout in a direction.
@@ -110,12 +104,23 @@ func (g *group) advance(ctx context.Context, volume []byte) error {
 	if !ready && (!last || live != nil) { // the last step copies nothing, and so needs no data path
 		return err
 	}
+	if layout.Weakens(v) || last && volumeByID(c, v.Tracking.GetLog()).GetRelayout() != nil {
+		return nil
+	}
 	why := cause{"vold", progress}
 	if last {
 		why.action = "relayout of " + v.Name + " has ended"
-		defer func() { g.misaligned++ }() // the volume may have waited for disks that it needs no more
+		g.misaligned++ // the volume may have waited for disks that it needs no more
+		g.stirred++    // and another one for this, its log
 	}
-	return g.amend(ctx, why, state, func(next *recordpb.Group) { layout.Advance(volumeByID(next, volume)) })
+	return g.amend(ctx, why, state, func(next *recordpb.Group) {
+		v := volumeByID(next, volume)
+		if layout.Advance(v); v.Relayout.GetBorder() == v.Length && g.behind == nil {
+			if plan := layout.RelayoutLog(g.without(next, nil), v, g.m.newID); plan != nil {
+				volumeByID(next, v.Tracking.Log).Relayout = plan
+			}
+		}
+	})
 }
 
 // relaid is how many bytes of a volume are where its relayout takes them.
@@ -152,9 +157,23 @@ func (j *verdict) judgeRelayout(v *recordpb.Volume, live *iodpb.VolumeState) {
 	}
 	j.syncing = true
 	j.say("relayout %s: %d %% done", way, 100*relaid(v, live)/v.Length)
+	if layout.Weakens(v) {
+		j.say("the relayout waits until the new layout has its copies again; --reverse goes back")
+	}
 	if why := live.GetRelayout().GetError(); why != "" {
 		j.degraded = true
 		j.say("the relayout repeats a step that has failed: %s. Repair the disk, overwrite damaged blocks, or go "+
 			"back with --reverse", why)
 	}
+}
+
+// restorable refuses a saved configuration in which data was on its way: later steps have moved that data.
+func restorable(c *recordpb.Group) error {
+	for _, v := range c.Volumes {
+		if v.Relayout != nil {
+			return refused("generation %d was saved during a relayout of volume %s, which would read old data: choose "+
+				"a later one, or use --force and restore that volume from a backup", c.Generation, v.Name)
+		}
+	}
+	return nil
 }

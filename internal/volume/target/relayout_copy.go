@@ -175,8 +175,8 @@ func (j *windowJob) end(err error) {
 		c.again(j.from, j.to, fmt.Errorf("%v of %d bytes at %d: %w", j.Op, j.to-j.from, j.from, err))
 	default:
 		c.moved += j.to - j.from
-		c.notBefore = max(c.notBefore, v.rested(j.began))
 	}
+	c.notBefore = max(c.notBefore, v.rested(j.began))
 	if j.Data != nil {
 		v.Loop.Free(j.Data[:copyPiece])
 	}

@@ -106,6 +106,9 @@ func (o *relaid) sendPiece() {
 		o.to, both = min(o.to&^(page-1), end), true // L2
 	}
 	piece := block.Request{Op: u.Op, Flags: u.Flags, Offset: o.from, Length: o.to - o.from}
+	if both { // both trees must do the same, so neither takes it for a hint
+		piece.Flags &= block.FUA | block.Unmap | block.Fast
+	}
 	if u.Data != nil {
 		piece.Data = u.Data[o.from-u.Offset : o.to-u.Offset : o.to-u.Offset]
 	}
