@@ -83,7 +83,8 @@ func (d *day2Demo) mounted(volume string) func() error {
 }
 
 func (d *day2Demo) unmounted(volume string) func() error {
-	return func() error { return d.command("umount", d.path(volume)) }
+	// Removing the directory also ends the mount in namespaces that have copied it meanwhile.
+	return func() error { return errors.Join(d.command("umount", d.path(volume)), os.Remove(d.path(volume))) }
 }
 
 // survived is the step of a fault after which the database must go on.
