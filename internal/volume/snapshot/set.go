@@ -29,7 +29,7 @@ type Config struct {
 	Loop block.Loop
 	// Changed is told that the state of a volume is worth a look. It must not call the set.
 	Changed func(ID)
-	// Memory that the loop has for requests, in bytes; buffers and the index take a part as large. 0: 64 MiB.
+	// Memory that the loop has for requests, in bytes; buffers and the index take a part as large. 0: 32 MiB.
 	Memory int
 }
 
@@ -48,7 +48,7 @@ type Set struct {
 
 // NewSet without volumes.
 func NewSet(c Config) *Set {
-	c.Memory = cmp.Or(c.Memory, 64<<20)
+	c.Memory = cmp.Or(c.Memory, 32<<20)
 	s := &Set{Config: c, volumes: map[ID]*Volume{}, finest: 16, nodes: nodeCache{most: c.Memory / 8 / page}}
 	s.fibers.Now = c.Loop.Now
 	s.timer.Fire = func() {
