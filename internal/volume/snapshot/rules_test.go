@@ -186,7 +186,7 @@ func TestFailedFlushOfTheLogKeepsWhatWasFlushed(t *testing.T) {
 	w.must(w.do("v", flush))
 	w.write("v", 0, page)
 	w.disks["v.log"].Fault = func(*block.Request) error { w.disks["v.log"].Fault = nil; return block.ErrIO }
-	if w.do("v", flush) == nil || w.do("v", flush) == nil {
+	if first, second := w.do("v", flush), w.do("v", flush); first == nil || second == nil {
 		t.Error("a flush succeeds although the log has a gap")
 	}
 	w.settle()
