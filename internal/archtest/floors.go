@@ -77,8 +77,6 @@ var floors = []floor{
 		why: "who decides about records knows nothing of I/O"},
 	{packages: []string{"internal/volume/layout"},
 		why: "volumes are placed on what a disk group is"},
-	{packages: []string{"internal/volume/volbench"},
-		why: "the data path is measured as iod runs it"},
 	{packages: []string{"internal/volume/diskgroup/session"},
 		why: "imports and commits have one order and the same time limits, on real disks and on simulated ones"},
 	{packages: []string{"internal/volume/diskgroup/disks"},
