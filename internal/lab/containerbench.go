@@ -47,23 +47,28 @@ func measureContainers(ctx context.Context, w io.Writer, l *Lab) error {
 		}
 		return (monotonic() - begin).Seconds()
 	}
+	idle := func() float64 { // percent of a core
+		const rest = 65 * time.Second // includes a monitor of each container
+		before, err1 := cgroup(node.Cgroup).cpu()
+		if err == nil {
+			err = pause(ctx, rest)
+		}
+		after, err2 := cgroup(node.Cgroup).cpu()
+		err = errors.Join(err, err1, err2)
+		return 100 * float64(after-before) / float64(rest)
+	}
+	without := idle()
 	timed(l.rec.Binary, "apply", "-f", file)
 	start := timed(l.rec.Binary, "group", "online", "boxes", "--node", node.Name)
-	if err != nil {
-		return err
-	}
-	const rest = 65 * time.Second // includes a monitor of each container
-	before, err1 := cgroup(node.Cgroup).cpu()
-	err = pause(ctx, rest)
-	after, err2 := cgroup(node.Cgroup).cpu()
+	with := idle()
 	timed("cp", "-r", "/run/holdfast/bundles", bundles)
 	stop := timed(l.rec.Binary, "group", "offline", "boxes")
 	plain := timed("sh", "-c", plainContainers, "-", runtime, bundles)
-	if err := errors.Join(err, err1, err2); err != nil {
+	if err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(w, "start of %d containers: %.2f s; %s alone: %.2f s; ratio %.2f\nstop: %.2f s\n"+
-		"idle node, with its daemons and the runtimes: %.2f %% of a core\n", benchedContainers, start,
-		filepath.Base(runtime), plain, start/plain, stop, 100*float64(after-before)/float64(rest))
+		"all processes of the idle node: %.2f %% of a core; without containers: %.2f %%\n", benchedContainers, start,
+		filepath.Base(runtime), plain, start/plain, stop, with, without)
 	return err
 }
