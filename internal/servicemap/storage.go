@@ -52,6 +52,9 @@ func (g *graph) addVolume(v *v1.VolumeInfo) {
 	p := g.volume(v.Group + "/" + v.Name)
 	p.State, p.Detail, p.Condition = cmp.Or(volumeStates[v.State], unknown), v.Layout, strings.Join(v.Conditions, "; ")
 	p.auxiliary = v.Role != ""
+	if source, ok := strings.CutSuffix(p.Name, ".snaplog"); ok && v.Role == "log" {
+		g.volume(source).needs(1, p)
+	}
 	var mirror []*part
 	for i, plex := range v.Plexes {
 		one := g.part("copy", fmt.Sprintf("%s/%s:%d", v.Group, plex.Volume, plex.Number))
