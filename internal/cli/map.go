@@ -13,7 +13,7 @@ import (
 
 func (a *app) mapCommand() *cobra.Command {
 	c := a.withOutput(&cobra.Command{
-		Use: "map [GROUP|RESOURCE|PATH|VOLUME|DISK|NODE]", Args: args(0, 1),
+		Use: "map [GROUP|RESOURCE|PATH|VOLUME|DISK|NODE]", Args: args(0, 1), ValidArgsFunction: a.complete(groupNames),
 		Short: "Show what a service stands on, down to disks and nodes, and whom each loss would hit",
 		Example: `  holdfast map shop
   holdfast map /srv/db -o json
