@@ -50,6 +50,9 @@ func decimalText(whole string, thousandths uint64) string {
 // decimal point: load_thousandths of load. It has no key of its own. nil: the
 // numbers are whole, or f is no map.
 func Thousandths(f protoreflect.FieldDescriptor) protoreflect.FieldDescriptor {
+	if !f.IsMap() {
+		return nil
+	}
 	return f.ContainingMessage().Fields().ByName(f.Name() + thousandths)
 }
 

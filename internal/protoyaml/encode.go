@@ -34,9 +34,18 @@ type Options struct {
 // YAML encodes a message as one document. Equal messages give equal bytes.
 func (o Options) YAML(m proto.Message) []byte {
 	var b bytes.Buffer
+	n := o.node(m)
+	if writePlain(&b, n, "", "") {
+		return b.Bytes()
+	}
+	return emit(n)
+}
+
+func emit(n *yaml.Node) []byte {
+	var b bytes.Buffer
 	enc := yaml.NewEncoder(&b)
 	enc.SetIndent(2)
-	if err := enc.Encode(o.node(m)); err != nil {
+	if err := enc.Encode(n); err != nil {
 		panic(fmt.Sprintf("protoyaml: encoding a tree of plain nodes: %v", err))
 	}
 	return b.Bytes()

@@ -30,9 +30,16 @@ var files = []protoreflect.FileDescriptor{v1.File_api_holdfast_v1_groups_proto, 
 
 // Of returns the rule of a field; nil if it has none.
 func Of(f protoreflect.FieldDescriptor) *v1.Rule {
+	if r, ok := ruleOf.Load(f); ok {
+		return r.(*v1.Rule)
+	}
 	r, _ := proto.GetExtension(f.Options(), v1.E_Rule).(*v1.Rule)
+	ruleOf.Store(f, r)
 	return r
 }
+
+// ruleOf caches Of: checks ask several times for each value of a configuration.
+var ruleOf sync.Map
 
 // defaults of all fields that have one, by full name.
 var defaults = sync.OnceValue(func() map[protoreflect.FullName]protoreflect.Value {
