@@ -132,6 +132,9 @@ func (w *work) dropRun() {
 	if w.book.GetTrigger() != 0 {
 		w.plan.TriggersSeen = append(w.plan.TriggersSeen, w.book.GetTrigger())
 	}
+	if w.run != nil && w.book.Waiting == w.awaiting(w.run.GetTrigger(), w.run.GetNode()).waits {
+		w.book.Waiting = ""
+	}
 	w.book.Trigger, w.run = 0, nil
 }
 
