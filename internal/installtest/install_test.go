@@ -61,6 +61,7 @@ func TestThreeNodes(t *testing.T) {
 	s.n2.refuses("holdfast setup", "…this machine is a node already…")
 	s.upgradeInPlace()
 	s.failedMove()
+	s.n3.activation()
 
 	t.Log("a removal refuses under a mounted volume, and leaves no process")
 	s.n1.refuses("apt-get remove -y holdfast", "/dev/holdfast/own/files is mounted at /mnt…")
