@@ -34,6 +34,10 @@ func makeSwitch(p *plan) error {
 	if err := makeNetns(p.SwitchNetns); err != nil {
 		return err
 	}
+	// A switch has no firewall. Where the kernel has one for bridges, it adds to the cost of a heartbeat.
+	_ = startInNetns(p.SwitchNetns, func() error {
+		return os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-iptables", []byte("0"), 0o644)
+	})
 	return inNetns(p.SwitchNetns, func(h *netlink.Handle, _ netns.NsHandle) error {
 		for _, name := range p.Bridges {
 			attrs := netlink.NewLinkAttrs()
