@@ -307,8 +307,14 @@ and it is started nowhere else, until the node is started again.`,
 			if n.GetNode().GetSelf() {
 				gone = args[0]
 			}
-			if err := a.finish(ctx, c, m.GetOperation(), w, gone); err != nil || w.no || len(stranded) == 0 {
+			if err := a.finish(ctx, c, m.GetOperation(), w, gone); err != nil || w.no {
 				return err
+			}
+			if detach {
+				return checkDetached(ctx, c.address, n)
+			}
+			if len(stranded) == 0 {
+				return nil
 			}
 			return &failure{code: errcode.Failed, message: strings.Join(stranded, "; "),
 				next: "holdfast status on another node shows what runs"}
