@@ -156,6 +156,7 @@ type Core struct {
 	saveDue    bool
 	recordDue  bool
 	peersDirty bool
+	peersStale bool // the engine is told with the next round
 	scratch    []uint64
 }
 
@@ -376,6 +377,7 @@ func (c *Core) round() {
 		c.ownAcked = c.seq
 	}
 	c.lastBeat = c.now
+	c.peersDirty, c.peersStale = c.peersDirty || c.peersStale, false
 	down := c.downFor()
 	for i, p := range c.peers {
 		if p == c.self {
@@ -415,7 +417,7 @@ func (c *Core) heartbeatTo(p *peer, link int, down time.Duration) Heartbeat {
 		EchoIncarnation: l.last.incarnation, EchoSequence: l.last.sequence,
 		RaftID: c.raftID, Epoch: c.epoch, Appended: c.appended,
 		EngineTick: c.engineTick, EngineDown: down, Leader: c.leader,
-		Seeded: c.seeded, HoldsLease: c.lease.state == leaseHeld, Every: c.heartbeat,
+		Seeded: c.seeded, HoldsLease: c.lease.state == leaseHeld, Every: c.heartbeat, ToMember: p.raftID != 0,
 	}
 	if h.EchoIncarnation != 0 {
 		h.EchoDelay = c.now - l.lastAt

@@ -62,6 +62,8 @@
 //	    reach, there is no lease, and the goodbye says so: then it proves what time proves, and no more.
 //	L13 The timers of a lease are those of the newest state that this node has ever gone by. An engine that has applied less than
 //	    the one before it configures nothing; after a reboot there is no lease before this guard is committed.
+//	L14 The exception to L2: a number counts if all members have acknowledged it, none of them knew a view beyond
+//	    the next one, and none had applied a view without this node. A sole member needs all who are joining.
 //
 // Why that is enough: let a majority of the voters of view E state that they suspect
 // X. A lease of X by E was acknowledged by a majority of E as well, so one of the

@@ -33,6 +33,8 @@ type Heartbeat struct {
 	HoldsLease bool
 	// Remains, instead of Stopped: something is up that has no processes, a mounted file system say.
 	Remains bool
+	// ToMember: the receiver is a member of the view that the sender has applied.
+	ToMember bool
 	// Every is how often the sender counts on the heartbeats of others. 0: it does not say.
 	Every time.Duration
 }
@@ -57,6 +59,7 @@ const (
 	flagStopped = 2
 	flagLease   = 4
 	flagRemains = 8
+	flagMember  = 16
 )
 
 // MaxHeartbeat is the length of the longest encoded heartbeat of this version.
@@ -84,6 +87,9 @@ func AppendHeartbeat(dst []byte, h *Heartbeat) []byte {
 	}
 	if h.Remains {
 		flags |= flagRemains
+	}
+	if h.ToMember {
+		flags |= flagMember
 	}
 	le := binary.LittleEndian
 	dst = append(dst, heartbeatVersion, flags)
@@ -130,7 +136,7 @@ func DecodeHeartbeat(b []byte, h *Heartbeat) error {
 	h.EngineTick, h.EngineDown = next(), time.Duration(next())
 	h.Goodbye = Goodbye{Sequence: next(), RaftID: next(), Stays: next()}
 	h.Seeded, h.Stopped, h.HoldsLease = flags&flagSeeded != 0, flags&flagStopped != 0, flags&flagLease != 0
-	h.Remains, h.Every = flags&flagRemains != 0, time.Duration(next())
+	h.Remains, h.ToMember, h.Every = flags&flagRemains != 0, flags&flagMember != 0, time.Duration(next())
 	if h.EchoDelay < 0 || h.EngineDown < 0 || h.Every < 0 {
 		return fmt.Errorf("%w: negative duration", ErrHeartbeat)
 	}

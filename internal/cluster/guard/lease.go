@@ -18,6 +18,8 @@ type lease struct {
 	until time.Duration // while held: when it ends unless renewed
 	// Numbers up to floor never count (L4, L7).
 	floor uint64
+	// Newest number that all members acknowledged while the next view was under way (L14); 0: none.
+	unanimous uint64
 	// Ends of leases that are held although nobody acknowledges them any more; 0: none.
 	inherited time.Duration // from the guard before, by the view that it knew
 	carried   time.Duration // from the view before (L8)
@@ -116,7 +118,7 @@ func (c *Core) earnedWith(points uint64) time.Duration {
 		return 0
 	}
 	slices.Sort(numbers)
-	number := numbers[len(numbers)-need]
+	number := max(numbers[len(numbers)-need], c.lease.unanimous)
 	sent, ok := c.sentTime(number)
 	if !ok || number <= c.lease.floor {
 		return 0
@@ -196,7 +198,7 @@ func (c *Core) leaseFrame() *guardpb.Lease {
 // describe the one before: the voters with their raft ids, and the end that was earned by it.
 func (c *Core) changeView(epoch uint64, voters map[string]uint64, earned time.Duration) {
 	if c.epoch != epoch {
-		c.lease.inherited, c.lease.carried, c.lease.sent = 0, 0, 0
+		c.lease.inherited, c.lease.carried, c.lease.sent, c.lease.unanimous = 0, 0, 0, 0
 		if c.lease.state == leaseHeld && c.epoch == epoch+1 && c.differBy(voters) <= 1 {
 			c.lease.carried = earned // L8
 		}
@@ -214,6 +216,7 @@ func (c *Core) changeView(epoch uint64, voters map[string]uint64, earned time.Du
 		}
 		c.count(p)
 	}
+	c.countUnanimous()
 }
 
 // differBy counts the voters by which the view differs from an older one.

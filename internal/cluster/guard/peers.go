@@ -249,9 +249,12 @@ func (c *Core) linksUp(p *peer) (n int) {
 // take what the newest heartbeat of p says.
 func (c *Core) take(p *peer, st stamp, hb *Heartbeat) {
 	was := &p.info
-	if was.RaftID != hb.RaftID || was.Incarnation != hb.Incarnation || was.Epoch != hb.Epoch || was.Leader != hb.Leader ||
-		(was.EngineDown > 0) != (hb.EngineDown > 0) || was.HoldsLease != hb.HoldsLease {
+	if was.RaftID != hb.RaftID || was.Incarnation != hb.Incarnation || (was.EngineDown > 0) != (hb.EngineDown > 0) {
 		c.peersDirty = true
+	}
+	// These change on all peers at once, and decide nothing: one table for all of them is enough.
+	if was.Epoch != hb.Epoch || was.Leader != hb.Leader || was.HoldsLease != hb.HoldsLease {
+		c.peersStale = true
 	}
 	every := was.Every
 	p.infoStamp, p.info = st, *hb
@@ -269,7 +272,8 @@ func (c *Core) take(p *peer, st stamp, hb *Heartbeat) {
 	p.newAck = ack{}
 	if hb.Ack != 0 && hb.AckIncarnation == c.cfg.Incarnation { // L1
 		p.newAck = ack{hb.Ack, hb.Incarnation, hb.RaftID, hb.Appended}
-		if c.count(p) {
+		gained := max(hb.Appended, c.appended) > c.epoch && c.countUnanimous()
+		if c.count(p) || gained {
 			c.updateLease()
 		}
 	}

@@ -208,7 +208,8 @@ func TestLostWhileDetaching(t *testing.T) {
 	if st := s.NodeStatus["n3"]; st.Detach || s.GroupStatus["web"].Nodes["n3"] != nil {
 		t.Fatalf("%v", st)
 	}
-	if op := s.Operations[0]; op.State != v1.OperationState_OPERATION_STATE_DONE || !strings.Contains(op.Message, "lost") {
+	op := s.Operations[0]
+	if op.State != v1.OperationState_OPERATION_STATE_FAILED || !strings.Contains(op.Message, "lost") {
 		t.Fatalf("%v", op)
 	}
 }

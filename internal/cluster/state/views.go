@@ -198,6 +198,10 @@ func (a *applier) evict(c *pb.Evict) *Refused {
 		st := a.status(v.Node)
 		st.Phase = pb.NodePhase_NODE_PHASE_FAULTED
 		st.Evictions++
+		if st.GetDetach() {
+			a.endNodeStops(v.Node, v1.OperationState_OPERATION_STATE_FAILED,
+				v.Node+" was lost before it was detached: its groups stop there and fail over")
+		}
 		a.over(v.Node)
 		a.endNodeStops(v.Node, v1.OperationState_OPERATION_STATE_DONE, v.Node+" was lost while it was being stopped")
 		id := memberIn(old, v.Node).GetRaftId()

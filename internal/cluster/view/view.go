@@ -225,6 +225,8 @@ type Sight struct {
 	HeardAgain func(node string) bool
 	// Shunned: the coordination points keep a suspicion of it that a leader before this one had stated, and it is heard.
 	Shunned func(node string) bool
+	// Unaware: the member may not know yet that it is being detached.
+	Unaware func(node string) bool
 	// CaughtUp: the learner's log is as long as the leader's.
 	CaughtUp func(raftID uint64) bool
 	// The leader's own name.
@@ -293,7 +295,8 @@ func (k *Keeper) Next(now time.Duration, s *pb.State, sight Sight) (*pb.Command,
 			}
 			sooner(due)
 		}
-		if st.GetPhase() == pb.NodePhase_NODE_PHASE_LEAVING && node != sight.Self && len(s.View.Members) > 1 && state.MayLeave(s, node) == "" && (st.GetDetach() || !stopPending(s, node)) {
+		if st.GetPhase() == pb.NodePhase_NODE_PHASE_LEAVING && node != sight.Self && len(s.View.Members) > 1 &&
+			readyToLeave(s, node, sight) {
 			return &pb.Command{Format: state.Format, Change: &pb.Command_Leave{Leave: &pb.Leave{BaseEpoch: k.epoch, Node: node}}}, 0
 		}
 	}
@@ -337,6 +340,16 @@ func (k *Keeper) calm(now time.Duration, s *pb.State, sight Sight, sooner func(t
 		}
 	}
 	return true
+}
+
+func readyToLeave(s *pb.State, node string, sight Sight) bool {
+	switch {
+	case state.MayLeave(s, node) != "":
+		return false
+	case s.NodeStatus[node].GetDetach():
+		return !sight.Unaware(node)
+	}
+	return !stopPending(s, node)
 }
 
 // stopPending: the planner has not yet looked at groups that the node should give up.

@@ -42,6 +42,25 @@ func (e *Engine) detaching() bool {
 	return e.outside.removed && e.outside.apart.counted && e.leaving()
 }
 
+// unaware: a member may not have applied its own detach yet. If it left the view now, it would take that for an
+// eviction and stop its groups.
+func (e *Engine) unaware(node string) bool {
+	p := e.peer(node)
+	if p.detachIndex == 0 {
+		p.detachIndex = e.applied
+	}
+	return p.applied < p.detachIndex
+}
+
+// forgetDetaches that have ended.
+func (e *Engine) forgetDetaches() {
+	for node, p := range e.peers {
+		if p.detachIndex != 0 && !e.s.GetNodeStatus()[node].GetDetach() {
+			p.detachIndex = 0
+		}
+	}
+}
+
 // mayJoin is E3.
 func (e *Engine) mayJoin() bool { return e.guard.allStopped() || e.comesBack() }
 

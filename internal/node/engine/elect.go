@@ -69,10 +69,10 @@ func (e *Engine) elect() {
 	if !e.election.without {
 		e.election.without, e.election.since = true, e.now
 	}
-	if e.election.announced == 0 || e.now >= e.election.announced+announceEvery {
+	if e.election.announced == 0 || e.now >= e.election.announced+e.announceInterval() {
 		e.announceLeaderless(st.LastTerm, st.LastIndex)
 	}
-	e.election.wake = e.election.announced + announceEvery
+	e.election.wake = e.election.announced + e.announceInterval()
 	members, best := e.bestPlaced(st.LastTerm, st.LastIndex)
 	if st.State == raft.StateLeader || !best {
 		return
@@ -109,7 +109,17 @@ func (e *Engine) elect() {
 // this node so: then its statement is sent by fromGuard as well.
 func (e *Engine) announceLeaderless(term, index uint64) {
 	e.election.announced = e.now
-	e.everyone(&peerpb.Message{Body: &peerpb.Message_Suspicion{Suspicion: &peerpb.Suspicion{LastTerm: term, LastIndex: index}}})
+	e.everyone(leaderlessAt(term, index))
+}
+
+func leaderlessAt(term, index uint64) *peerpb.Message {
+	m := &peerpb.Suspicion{LastTerm: term, LastIndex: index}
+	return &peerpb.Message{Body: &peerpb.Message_Suspicion{Suspicion: m}}
+}
+
+// announceInterval grows with the cluster, since everybody tells everybody.
+func (e *Engine) announceInterval() time.Duration {
+	return announceEvery * time.Duration(max(1, len(e.s.GetNodes())/8))
 }
 
 // bestPlaced: a quorum is without a leader, and none of it has a longer log.
@@ -120,7 +130,7 @@ func (e *Engine) bestPlaced(term, index uint64) (members int, best bool) {
 	me := e.self()
 	for _, m := range e.s.GetView().GetMembers() {
 		l, ok := e.election.leaderless[m.GetNode()]
-		if !ok || m.GetNode() == e.node || l.raftID != m.GetRaftId() || e.now > l.at+2*announceEvery {
+		if !ok || m.GetNode() == e.node || l.raftID != m.GetRaftId() || e.now > l.at+2*e.announceInterval() {
 			continue
 		}
 		count++

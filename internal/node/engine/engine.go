@@ -234,6 +234,8 @@ const (
 type peerInfo struct {
 	connected bool
 	hello     *peerpb.Hello
+	// How far it has applied the log by its own word, and an index at which it was being detached (0: it is not).
+	applied, detachIndex uint64
 }
 
 // New engine from what the disk of its node holds.

@@ -425,6 +425,8 @@ func (e *Engine) guardConfiguration() *guardpb.Configure {
 			if sil := st.GetSilence(); sil.GetRaftId() == m.GetRaftId() && sil != nil {
 				p.Silence, p.SilenceNumber = sil.GetLength(), sil.GetNumber()
 			}
+		} else if e.self() != nil && !e.outside.removed {
+			p.GuardIncarnation = e.s.GetLearners()[n.GetName()].GetGuardIncarnation() // guard L14
 		}
 		c.Peers = append(c.Peers, p)
 	}

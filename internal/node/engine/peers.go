@@ -46,7 +46,11 @@ func (e *Engine) peerConn(node string, up bool) {
 			e.send(node, &peerpb.Message{Body: &peerpb.Message_Suspicion{Suspicion: &peerpb.Suspicion{Statement: st}}})
 		}
 	}
-	e.election.announced = 0 // say at once if there is no leader
+	if e.raft != nil && e.self() != nil {
+		if st := e.raft.Status(); st.Leader == 0 { // the others know
+			e.send(node, leaderlessAt(st.LastTerm, st.LastIndex))
+		}
+	}
 	e.lead.confirmed = confirmation{}
 	e.outside.nextAsk = min(e.outside.nextAsk, e.now)
 	e.waiting.resend()
@@ -96,6 +100,7 @@ func (e *Engine) fromPeer(node string, m *peerpb.Message) {
 	case *peerpb.Message_Applied:
 		m, id := state.MemberOf(e.s, node), e.peer(node).hello.GetRaftId()
 		if id != 0 && (m.GetRaftId() == id || e.s.GetLearners()[node].GetRaftId() == id) {
+			e.peer(node).applied = b.Applied.GetIndex()
 			e.keeper.Confirmed(e.now, id, view.Runs{Epoch: b.Applied.GetEpoch(), Config: b.Applied.GetConfigRevision(), Timers: b.Applied.GetTimersRevision()})
 		}
 	}

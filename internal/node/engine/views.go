@@ -51,6 +51,8 @@ func (l *leading) hearsAgain(voter, node string) {
 type confirmation struct {
 	leader uint64
 	runs   view.Runs
+	// Of a node that is being detached: how far it has applied the log.
+	applied uint64
 }
 
 const (
@@ -112,7 +114,10 @@ func (e *Engine) leadOn() {
 // confirm tells the leader by which view and configuration this node's guard
 // runs now.
 func (e *Engine) confirm(st consensus.Status) {
-	c := confirmation{st.Leader, e.guard.runs}
+	c := confirmation{leader: st.Leader, runs: e.guard.runs}
+	if e.self() != nil && e.s.GetNodeStatus()[e.node].GetDetach() {
+		c.applied = e.applied
+	}
 	if st.Leader == 0 || c.runs.Epoch == 0 || c == e.lead.confirmed && e.now < e.lead.confirmedAt+repeatConfirm {
 		return
 	}
@@ -146,6 +151,7 @@ func (e *Engine) sight() view.Sight {
 			})
 		},
 		Shunned: e.shunned,
+		Unaware: e.unaware,
 		CaughtUp: func(raftID uint64) bool {
 			match, snapshot, known := e.raft.Match(raftID)
 			return known && !snapshot && match != 0 && match+50 >= e.raft.Status().Commit
@@ -293,7 +299,6 @@ func (e *Engine) viewApplied() {
 	}
 	e.election.announced = 0
 	e.out.Peers = e.nodes()
-	e.everyone(e.hello())
 	for _, name := range e.connected() {
 		e.checkMember(name, e.peers[name].hello)
 	}

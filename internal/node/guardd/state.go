@@ -84,7 +84,11 @@ func saveDetached(dir string, s *guard.Saved) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(path, content, 0o600)
+	// It counts for this boot only, and heartbeats must not wait for the disk.
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
+		return nil
+	}
+	return atomicfile.WriteVolatile(path, content, 0o600)
 }
 
 // loadDetached adds to what was kept in the run directory what is only in the state directory any more. An error means
