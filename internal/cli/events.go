@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/notify/eventcode"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
@@ -157,9 +159,10 @@ func (a *app) followEvents(ctx context.Context, c *client, q *v1.ListEventsReque
 	connected := false
 	for {
 		stream, err := c.events.Follow(ctx, connect.NewRequest(&v1.FollowEventsRequest{Filter: q}))
+		admitted := false // a daemon that is still catching up may not know the user yet
 		if err == nil {
 			for stream.Receive() {
-				connected = true
+				connected, admitted = true, true
 				if err := a.writeEvents(stream.Msg(), q); err != nil {
 					return err
 				}
@@ -167,10 +170,11 @@ func (a *app) followEvents(ctx context.Context, c *client, q *v1.ListEventsReque
 			err = stream.Err()
 			stream.Close()
 		}
+		var e *connect.Error
 		switch {
 		case ctx.Err() != nil:
 			return nil // ended by whoever called it
-		case err != nil && !connected:
+		case err != nil && !connected, admitted && errors.As(err, &e) && detailOf(e).GetCode() == errcode.NotAllowed:
 			return c.failed(err)
 		}
 		select {

@@ -29,7 +29,8 @@ func (n *node) programConditions() []api.Condition {
 		verb = "run"
 	}
 	return []api.Condition{{Code: "old-program", Warning: true,
-		Message: fmt.Sprintf("%s of %s still %s another program than %s has now: start the node's daemons anew", strings.Join(old, ", "), n.id.Node, verb, installed)}}
+		Message: fmt.Sprintf("%s of %s still %s another program than %s has now: run holdfast upgrade there",
+			strings.Join(old, ", "), n.id.Node, verb, installed)}}
 }
 
 // oldPrograms are the daemons of a run directory that run another program than the installed one.
