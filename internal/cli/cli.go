@@ -108,6 +108,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 	root.AddCommand(a.pathCommand(), a.vxdmpadmCommand())
 	root.AddCommand(a.fieldCommands()...)
 	root.AddCommand(a.upgradeCommand())
+	root.AddCommand(a.vxCommands()...)
 	for _, c := range more {
 		strict(c)
 	}

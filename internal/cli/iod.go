@@ -15,19 +15,27 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
+func (a *app) dialIod() (*client, iodpb.IodServiceClient, error) {
+	address, err := a.beside("iod.sock")
+	if err != nil {
+		return nil, nil, err
+	}
+	h, base, err := a.transport(address)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &client{address: address}, iodpb.NewIodServiceClient(h, base), nil
+}
+
 // iodCommands look into the data path itself, also while vold is down.
 func (a *app) iodCommands() []*cobra.Command {
 	ask := func(f func(ctx context.Context, c *client, iod iodpb.IodServiceClient, args []string) error) func(*cobra.Command, []string) error {
 		return func(cmd *cobra.Command, args []string) error {
-			address, err := a.beside("iod.sock")
+			c, iod, err := a.dialIod()
 			if err != nil {
 				return err
 			}
-			h, base, err := a.transport(address)
-			if err != nil {
-				return err
-			}
-			return f(cmd.Context(), &client{address: address}, iodpb.NewIodServiceClient(h, base), args)
+			return f(cmd.Context(), c, iod, args)
 		}
 	}
 	table := a.withOutput(&cobra.Command{

@@ -121,9 +121,6 @@ func (a *app) fieldCommands() []*cobra.Command {
 		one("vxclustadm nidmap|nodestate|setmaster NODE", "v", "verbose",
 			"Veritas-style command for volume cluster show and dg master",
 			"nidmap lists the nodes with their part, nodestate says what this one is, setmaster has a node serve all shared disk groups.", a.vxclustadm),
-		one("vxdg [-s] list|import GROUP|deport GROUP|init GROUP DISK...", "s", "shared",
-			"Veritas-style command for dg list, import, deport and create",
-			"With -s only shared disk groups are meant.", a.vxdg),
 	}
 }
 
@@ -188,45 +185,4 @@ func (a *app) vxclustadm(ctx context.Context, v *volumes, m *v1.ShowVolumeCluste
 		return usage("vxclustadm knows nidmap, nodestate and setmaster NODE here")
 	}
 	return nil
-}
-
-func (a *app) vxdg(ctx context.Context, v *volumes, m *v1.ShowVolumeClusterResponse, args []string) error {
-	shared := args[0] == "-s"
-	if shared {
-		args = args[1:]
-	}
-	switch {
-	case len(args) == 1 && args[0] == "list":
-		l, err := call(ctx, v.client, v.groups.List, &v1.ListDiskGroupsRequest{})
-		if err != nil {
-			return err
-		}
-		rows := [][]string{{"NAME", "STATE", "ID"}}
-		for _, g := range m.GetGroups() {
-			if g.GetMaster() != "" {
-				rows = append(rows, []string{g.GetName(), "enabled,shared", g.GetId()})
-			}
-		}
-		for _, g := range l.GetGroups() {
-			if !shared && g.GetImported() && !g.GetShared() {
-				rows = append(rows, []string{g.GetName(), "enabled", g.GetId()})
-			}
-		}
-		table(a.Out, rows...)
-		return nil
-	case len(args) == 2 && args[0] == "import":
-		_, err := call(ctx, v.client, v.groups.Import, &v1.ImportDiskGroupRequest{Group: args[1], Shared: shared})
-		return err
-	case len(args) == 2 && args[0] == "deport":
-		_, err := call(ctx, v.client, v.groups.Deport, &v1.DeportDiskGroupRequest{Name: args[1]})
-		return err
-	case len(args) > 2 && args[0] == "init":
-		disks, err := absolute(args[2:])
-		if err != nil {
-			return err
-		}
-		_, err = call(ctx, v.client, v.groups.Create, &v1.CreateDiskGroupRequest{Name: args[1], Disks: disks, Shared: shared, Init: true})
-		return err
-	}
-	return usage("vxdg knows list, import GROUP, deport GROUP and init GROUP DISK... here; holdfast dg --help has everything")
 }

@@ -62,7 +62,11 @@ func (d *daemon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.mu.Lock()
 	fmt.Fprintf(&d.asked, "→ %s.%s %s\n", service[strings.LastIndexByte(service, '.')+1:], method, text)
 	d.mu.Unlock()
-	out, err := proto.Marshal(d.answers[method])
+	answer, ok := d.answers[strings.TrimPrefix(r.URL.Path, "/holdfast.v1.")]
+	if !ok {
+		answer = d.answers[method]
+	}
+	out, err := proto.Marshal(answer)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -172,7 +176,7 @@ func TestVolumeCommands(t *testing.T) {
 		"plex": {"plex add web --disk !left", "plex remove web 1", "plex attach web 1", "plex detach web 1", "plex detach web first"},
 		"task": {"task list web", "task watch", "task pause copy:data/web:1", "task resume copy:data/web:1", "task rate copy:data/web:1 --bytes 10M", "task abort copy:data/web:1"},
 		"cluster": {"volume cluster show", "dg master data --to n2", "volume attach data/web --here --shared", "vxdctl -c mode", "vxdctl enable", "vxclustadm nidmap", "vxclustadm -v nodestate", "vxclustadm setmaster n2", "vxclustadm abortnode",
-			"vxdg -s list", "vxdg list", "vxdg -s import data", "vxdg deport data", "vxdg -s init data /dev/sdb", "vxdg free"},
+			"vxdg -s list", "vxdg list", "vxdg -s import data", "vxdg deport data", "vxdg -s init data /dev/sdb"},
 		"iod": {"iod table", "iod table other", "iod stats", "iod trace --most 3"},
 	} {
 		var b strings.Builder

@@ -25,6 +25,7 @@ var manual = []struct {
 		"tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/keys", "reference/agents"}},
 	{"nodes", Options{}, []string{"tasks/monitoring", "tasks/lifecycle", "tasks/replace-node"}},
 	{"backup", Options{Nodes: 2}, []string{"tasks/backup"}},
+	{"veritas", Options{Nodes: 1, Sample: "volumes"}, []string{"reference/veritas"}},
 	{"quorum", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/quorum"}},
 	{"arbiter", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/arbiter"}},
 	{"volumes", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/volumes"}},

@@ -96,6 +96,11 @@ func (s groupService) Show(ctx context.Context, q *v1.ShowDiskGroupRequest) (*v1
 		}
 	}
 	m.Volumes = s.volumeInfos(ctx, g)
+	if q.Trees {
+		for _, v := range c.Volumes {
+			m.Trees = append(m.Trees, volumeTree(c, v))
+		}
+	}
 	for _, d := range c.Disks {
 		x := &v1.DiskMap{Disk: d.Name}
 		for _, u := range layout.Uses(c, d) {
