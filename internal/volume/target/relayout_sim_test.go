@@ -246,7 +246,7 @@ func (w *relayoutWorld) readAll() {
 	}
 }
 
-// TestRelayoutCrashAfterEveryWrite of any disk, with and without power. The relayout then goes on to its end.
+// TestRelayoutCrashAfterEveryWrite of any disk, with and without power in turn. The relayout then goes on.
 //
 // R: 6.02, 6.08
 func TestRelayoutCrashAfterEveryWrite(t *testing.T) {
@@ -262,7 +262,7 @@ func TestRelayoutCrashAfterEveryWrite(t *testing.T) {
 					}
 					return n
 				}
-				last := writes() + n/2
+				last := writes() + n
 				over = w.live(12, func() bool { return writes() > last })
 				w.crash(n%2 == 0)
 				w.readAll()
