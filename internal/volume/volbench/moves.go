@@ -194,6 +194,7 @@ func moves(ctx context.Context, o options) error {
 	for round := range 2 * o.repeats {
 		for i := range works {
 			w, used := &works[i], round%2 == 1
+			time.Sleep(2 * time.Second) // the disk may still be busy with the last copy
 			switch seconds, latency, err := m.measure(w.do, used); {
 			case err != nil:
 				return fmt.Errorf("%s: %w", w.name, err)
