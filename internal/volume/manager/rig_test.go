@@ -195,6 +195,7 @@ func (*rig) Reserve(ondisk.ID, string, ondisk.ID) error      { return nil }
 func (*rig) Unreserve(ondisk.ID, string, ondisk.ID)          {}
 func (*rig) Waiting(context.Context) ([]*iodpb.Event, error) { return nil, nil }
 func (*rig) Zero(context.Context, string) error              { return nil }
+func (*rig) Discard(context.Context, string) error           { return nil }
 
 // Call iod or clusterd.
 func (r *rig) Call(ctx context.Context, q proto.Message) (proto.Message, error) {
