@@ -141,7 +141,7 @@ func (d *drive) WriteAt(b []byte, at int64) (int, error) {
 func (w *world) format(o Options) {
 	plan := must(ondisk.Plan(w.diskSize, 0))
 	v := &recordpb.Volume{
-		Name: "v", Id: volumeID[:], Length: volumeSize, Region: regionSize, BlockSize: blockSize,
+		Name: "v", Id: volumeID[:], Length: w.length, Region: regionSize, BlockSize: blockSize,
 		Checksums: o.Checksums,
 	}
 	g := &recordpb.Group{Name: groupName, Level: diskgroup.MaxLevel, Volumes: []*recordpb.Volume{v}}
@@ -159,7 +159,7 @@ func (w *world) format(o Options) {
 		area := func(at, end int64) *recordpb.Area {
 			return &recordpb.Area{Subdisks: []*recordpb.Subdisk{{Disk: id[:], Offset: at, Length: end - at}}}
 		}
-		data := &recordpb.Piece_Subdisk{Subdisk: &recordpb.Subdisk{Disk: id[:], Offset: dataAt, Length: volumeSize}}
+		data := &recordpb.Piece_Subdisk{Subdisk: &recordpb.Subdisk{Disk: id[:], Offset: dataAt, Length: w.length}}
 		v.Plexes = append(v.Plexes, &recordpb.Plex{
 			Number: uint32(i), State: recordpb.PlexState_PLEX_STATE_ACTIVE,
 			Map: area(mapAt, sumsAt), Sums: area(sumsAt, diskSize),

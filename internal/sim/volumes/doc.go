@@ -40,6 +40,8 @@
 //	V7  an agent's call fails before its deadline, for a cause that can pass
 //	V8  processes wait for a volume 10 s after the end of their node's lease
 //	V9  a manager repeats something without a pause
+//	V10 a snapshot shows what no power cut at its moment could have left, or changes by itself. With
+//	    Options.Snapshots a person takes, refreshes, restores and deletes them; in the end nothing may be left of them.
 //
 // Nodes that share a volume keep out of each other's way, block by block, as cluster file systems do.
 //

@@ -31,6 +31,8 @@ type past struct {
 	all []porcupine.Operation
 	// before a node began to write alone the block had one of these.
 	before []uint64
+	// writes of all nodes, by which snapshots are judged.
+	writes []*written
 }
 
 // written by a node. If it writes alone, what was acknowledged and not flushed may be lost with that node, and nothing
@@ -39,7 +41,7 @@ type written struct {
 	block     int
 	value     uint64
 	call, end int64 // end: acknowledged then; 0: not
-	durable   bool
+	flushed   int64 // known to be durable since then; 0: not
 }
 
 // access of one block: a read or a write of a value, or the end of who wrote alone, which leaves any of some values.
@@ -144,6 +146,7 @@ func (u *user) ask() {
 		for i := range u.n { // of all that is in a block one number is enough
 			binary.LittleEndian.PutUint64(u.Data[i*blockSize:], w.stamp)
 			u.written = append(u.written, &written{block: u.first + i, value: w.stamp, call: u.call})
+			h.blocks[u.first+i].writes = append(h.blocks[u.first+i].writes, u.written[i])
 		}
 	}
 	if !w.shared {
@@ -179,13 +182,17 @@ func (u *user) Completed(*block.Request) {
 	case u.Op == block.Flush:
 		w.m.Count("ok.flush")
 		for _, x := range f.written {
-			x.durable = x.durable || x.end > 0 && x.end < u.call
+			if x.flushed == 0 && x.end > 0 && x.end < u.call {
+				x.flushed = end
+			}
 		}
 	case u.Op == block.Write:
 		w.m.Count("ok.write")
 		w.wrote = max(w.wrote, u.since)
 		for _, x := range u.written {
-			x.end = end
+			if x.end = end; w.shared {
+				x.flushed = end
+			}
 		}
 		h.add(u, end)
 	case !w.m.Lease(f.d.i): // guard is about to end whoever has read
@@ -282,7 +289,7 @@ func (h *history) end(since int64) {
 		}
 		// What ended before a durable write began is out of the question.
 		over := func(end int64) bool {
-			return slices.ContainsFunc(all, func(x *written) bool { return x.durable && x.call > end })
+			return slices.ContainsFunc(all, func(x *written) bool { return x.flushed > 0 && x.call > end })
 		}
 		b := &h.blocks[i]
 		var left []uint64

@@ -35,8 +35,8 @@ func (v *vold) relayout() {
 	if rules.Layout != layout.Concat && rules.Layout != layout.Mirror {
 		rules.StripeUnit = regionSize << luck.IntN(2)
 	}
-	q := &v1.RelayoutRequest{Volume: volumeName, Rules: rules, Step: regionSize << luck.IntN(2)}
-	q.Rate = new(int64(volumeSize << luck.IntN(3) / 2))
+	q := &v1.RelayoutRequest{Volume: volumeName, Rules: rules, Step: v.w.length / 8 << luck.IntN(2)}
+	q.Rate = new(v.w.length << luck.IntN(3) / 2)
 	if _, err := v.command(q); err == nil {
 		v.w.m.Count("relayout")
 	}

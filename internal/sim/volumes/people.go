@@ -93,6 +93,9 @@ func (v *vold) checkHealthy() {
 	if v.iod == nil || w.server != v.host || !w.m.Lease(v.i) || w.wrote < w.lostPower {
 		return
 	}
+	if w.volume().Tracking != nil { // its log writes to the copies while no user does
+		return
+	}
 	if served, err := v.iod.path.Find(volumeID[:]); err == nil && served.State().Counters.InFlight == 0 {
 		w.m.Count("healthy")
 		if why := w.differ(); why != "" {

@@ -22,6 +22,8 @@ type Options struct {
 	Moves bool
 	// Checksums of the volume.
 	Checksums bool
+	// Snapshots are taken and used meanwhile.
+	Snapshots bool
 }
 
 // Run volumes on a simulated cluster.
@@ -34,6 +36,7 @@ func Run(o Options, verbose io.Writer) sim.Result {
 var mustSee = []string{
 	"master", "handed", "online", "healthy", "lapsed", "old disk", "judged", "ok.read", "ok.write", "ok.flush",
 	"target.PlexFailed", "target.PlexReady", "target.MapFailed",
+	"snapshot.judged", "snapshot.full", "snapshot.refreshed", "snapshot.restored", "snapshot.deleted",
 }
 
 // Unseen returns what did not happen though it should have.
@@ -59,7 +62,7 @@ func while(r *rand.Rand, most time.Duration) string {
 // Swarm draws the options of a seed.
 func Swarm(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 11))
-	o := Options{Shared: r.IntN(2) == 0, Checksums: r.IntN(2) == 0}
+	o := Options{Shared: r.IntN(2) == 0, Checksums: r.IntN(2) == 0, Snapshots: seed%5 == 3 || seed%40 == 39}
 	o.Options = sim.Options{
 		Seed: seed, Nodes: 2 + r.IntN(3), Links: 1, Peerinact: time.Second, DiskSync: time.Millisecond,
 		Chaos: 30 * time.Second,

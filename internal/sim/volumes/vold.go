@@ -54,6 +54,9 @@ func (h *host) manage() {
 	v.Go(v.manager.Start)
 	v.Go(v.agent)
 	v.Go(v.administrator)
+	if w.pictures != nil {
+		v.Go(v.operator)
+	}
 	if h.iod != nil {
 		v.later(0, v.manager.IodUp)
 	}

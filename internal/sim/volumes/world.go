@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/sim"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
@@ -57,6 +58,10 @@ type world struct {
 
 	history history
 	stamp   uint64
+	// pictures by the names of snapshots; nil: the run has none.
+	pictures map[string]*picture
+	// length of the volume, of which users have volumeSize. A full-sized snapshot needs a whole unit.
+	length int64
 }
 
 // A host is a machine, its disk, and the two daemons of its volumes.
@@ -83,6 +88,9 @@ func newWorld(m *sim.Machines, o Options) *world {
 	}
 	if w.diskSize = diskSize; o.Moves {
 		w.copies, w.diskSize = o.Nodes, diskSize+roomToMove
+	}
+	if w.length = volumeSize; o.Snapshots {
+		w.diskSize, w.length, w.pictures = w.diskSize+snapshotRoom, layout.Unit, map[string]*picture{}
 	}
 	for _, h := range w.disks() {
 		h.disk = newDrive(h)
@@ -133,7 +141,7 @@ func (w *world) mirrored() bool {
 
 // uses: the record names a node among the volume's users.
 func (w *world) uses(node string) bool {
-	return slices.ContainsFunc(w.newest().Config.Volumes[0].Users,
+	return slices.ContainsFunc(w.volume().Users,
 		func(u *recordpb.User) bool { return u.Node == node })
 }
 
@@ -270,6 +278,11 @@ func (w *world) Settled() string {
 	}
 	if v := masters[0]; v.shown.State != v1.VolumeState_VOLUME_STATE_HEALTHY || len(v.shown.Conditions) > 0 {
 		return fmt.Sprintf("the volume in the group of %s is %v: %q", v.name, v.shown.State, v.shown.Conditions)
+	}
+	for _, v := range w.newest().Config.Volumes {
+		if v != w.volume() {
+			return v.Name + " is left of the snapshots"
+		}
 	}
 	return cmp.Or(w.history.proceeds(), w.differ())
 }
