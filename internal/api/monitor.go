@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/notify/eventcode"
 )
 
 // monitorServer is the cluster monitor for this node's volume manager.
@@ -130,10 +131,8 @@ func (s *monitorServer) Audit(ctx context.Context, req *connect.Request[v1.Audit
 	}
 	by := &statepb.Audit{Who: m.GetWho(), From: caller.From, Procedure: m.GetProcedure(), Object: m.GetObject()}
 	e := outcome(by, m.GetFailure())
-	switch code := m.GetEvent(); code {
-	case "volume.disk-failing", "volume.slow", "volume.spare",
-		"snapshot.broken", "snapshot.cache-full", "snapshot.missed":
-		e = &v1.Event{Severity: v1.Severity_SEVERITY_WARNING, Code: code, Message: audit.Line(m.GetObject())}
+	if row, ok := eventcode.Find(m.GetEvent()); ok {
+		e = &v1.Event{Severity: row.Severities[0], Code: row.Code, Message: audit.Line(m.GetObject())}
 	}
 	e.TimeMs = m.GetTimeMs()
 	if err := s.note(ctx, e); err != nil {

@@ -342,3 +342,17 @@ func TestAutoStaysAndWarnsWhenItIsTooShort(t *testing.T) {
 		t.Error(status.GetConditions())
 	}
 }
+
+func TestEventsOfVolumesKeepTheirCodes(t *testing.T) {
+	s := newShop(t)
+	for code, severity := range map[string]v1.Severity{
+		"volume.path-failed": v1.Severity_SEVERITY_WARNING, "volume.path-restored": v1.Severity_SEVERITY_INFORMATION,
+	} {
+		answer(t, v1.NewMonitorServiceClient(s.as("root")).Audit, &v1.AuditRequest{Event: code, Object: "path sdb"})
+		s.Change(func(st *statepb.State, _ *api.Local) {
+			if e := st.Events[len(st.Events)-1]; e.Code != code || e.Severity != severity {
+				t.Errorf("%s became %v", code, e)
+			}
+		})
+	}
+}

@@ -26,12 +26,16 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write docs/reference/events.md")
 
 // emitters are the trees whose packages make events.
-var emitters = []string{"internal/cluster/state", "internal/group", "internal/node", "internal/api", "internal/notify"}
+var emitters = []string{
+	"internal/cluster/state", "internal/group", "internal/node", "internal/api", "internal/notify",
+	"internal/volume/manager",
+}
 
 // others are texts of the form of a code that are none.
 var others = map[string]string{
 	"node.invalid":      "a host name that no machine has",
 	"resource.d":        "a directory",
+	"config.json":       "a file",
 	"guard.sock":        "a file",
 	"guard.lock":        "a file",
 	"guard.lease":       "a file",
