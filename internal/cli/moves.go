@@ -138,7 +138,7 @@ room, nothing moves. The disks are reserved, so that new volumes avoid them.`,
   holdfast disk evacuate --site east --to site=north`,
 	})
 	f := c.Flags()
-	f.StringVar(&node, "node", "", "all disks with the domain host=NODE")
+	a.nodeFlag(c, &node, "node", "all disks with the domain host=NODE")
 	f.StringVar(&site, "site", "", "all disks with the domain site=SITE")
 	f.StringVar(&only, "group", "", "limit --node or --site to this disk group (default: all that are imported)")
 	f.StringSliceVar(&q.To, "to", nil, "only to these disks or domains")
