@@ -207,6 +207,8 @@ func (r *reader) localize(node, command string) string {
 		m := examplePath.FindStringSubmatch(word)
 		owner, path := cmp.Or(m[1], node), m[2]
 		switch {
+		case strings.Contains(command, "."+path): // a relative path
+			return word
 		case strings.HasPrefix(path, "/dev/holdfast/") || path == "/dev/urandom":
 			return word
 		case strings.HasPrefix(path, "/dev/mapper/"):
