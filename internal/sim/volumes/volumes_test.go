@@ -81,7 +81,9 @@ func tell(t *testing.T, scenarios []scenario, checksums bool) {
 // TestSeeds runs the same seeds each time; make explore has fresh ones.
 func TestSeeds(t *testing.T) {
 	cover := map[string]int{}
-	seeds := []uint64{196, 254, 273, 300, 487, 814, 1337, 480415141336, 1063811303091} // that have found something
+	seeds := []uint64{ // that have found something
+		196, 254, 273, 300, 487, 814, 1337, 480415141336, 1063811303091, 222775240829,
+	}
 	for seed := range uint64(25) {
 		seeds = append(seeds, seed+1)
 	}

@@ -144,7 +144,7 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 		return nil, fmt.Errorf("disk %s has no %d bytes from %d on", id, info.Size, e.Offset)
 	}
 	info.ReadOnly, info.Rotating, info.Ordered, info.FastZero = have.ReadOnly, have.Rotating, have.Ordered, have.FastZero
-	return &extent{disk: disk, offset: e.Offset, info: info}, nil
+	return &extent{id: id, disk: disk, offset: e.Offset, info: info}, nil
 }
 
 // parts are built alike for all targets that have several.
@@ -200,30 +200,8 @@ func (b *builder) stripe(s *tablepb.Stripe, info block.Info, depth int) (block.D
 	return &stripe{core: &b.volume.core, info: info, columns: columns, shift: bits.TrailingZeros64(uint64(unit))}, nil
 }
 
-// diskAt finds the disk below an offset, where there is but one.
-func diskAt(t *tablepb.Target, offset int64) (id ID, ok bool) {
-	switch kind := t.GetKind().(type) {
-	case *tablepb.Target_Extent:
-		id, err := idOf(kind.Extent.GetDisk())
-		return id, err == nil
-	case *tablepb.Target_Concat:
-		for _, part := range kind.Concat.GetParts() {
-			if offset < part.GetLength() {
-				return diskAt(part, offset)
-			}
-			offset -= part.GetLength()
-		}
-	case *tablepb.Target_Stripe:
-		columns, unit := kind.Stripe.GetColumns(), int64(kind.Stripe.GetUnit())
-		column, at := deal(offset, len(columns), bits.TrailingZeros64(uint64(unit)))
-		return diskAt(columns[column], at)
-	case *tablepb.Target_Relayout:
-		// In the window either tree may have failed.
-		if r := kind.Relayout; offset < min(r.GetBorder(), r.GetGoal()) {
-			return diskAt(r.GetTo(), offset)
-		} else if offset >= max(r.GetBorder(), r.GetGoal()) {
-			return diskAt(r.GetFrom(), offset)
-		}
-	}
-	return id, false
+// onlyDisk of a target that is one extent; else zero.
+func onlyDisk(t *tablepb.Target) ID {
+	id, _ := idOf(t.GetExtent().GetDisk())
+	return id
 }

@@ -11,6 +11,7 @@ import (
 
 // extent is a run of a disk.
 type extent struct {
+	id     [16]byte
 	disk   block.Device
 	offset int64
 	info   block.Info
@@ -20,6 +21,7 @@ func (e *extent) Info() block.Info { return e.info }
 
 func (e *extent) Submit(r *block.Request) {
 	r.Offset += e.offset
+	r.Disk = &e.id
 	e.disk.Submit(r)
 }
 

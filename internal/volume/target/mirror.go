@@ -231,12 +231,7 @@ func (m *mirror) lacks(number uint32) {
 }
 
 func (m *mirror) failure(p *plex) PlexFailed {
-	e := PlexFailed{Mirror: m.id, Plex: p.number, Err: p.failed}
-	e.Disk, _ = diskAt(p.table.GetData(), 0)
-	if _, one := p.table.GetData().GetKind().(*tablepb.Target_Extent); !one {
-		e.Disk = ID{} // which one of them is not known
-	}
-	return e
+	return PlexFailed{Mirror: m.id, Plex: p.number, Disk: onlyDisk(p.table.GetData()), Err: p.failed}
 }
 
 func (m *mirror) waiting(all []Event) []Event {

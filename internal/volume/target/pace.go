@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
-	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
 // A disk that is dying often still does everything, ten times slower than its twin. Its plex is told of then, and read last.
@@ -76,11 +75,7 @@ func (m *mirror) judge(p *plex, took time.Duration) {
 }
 
 func (m *mirror) slowness(p *plex) PlexSlow {
-	e := PlexSlow{Mirror: m.id, Plex: p.number, Over: !p.pace.slow}
-	if _, one := p.table.GetData().GetKind().(*tablepb.Target_Extent); one {
-		e.Disk, _ = diskAt(p.table.GetData(), 0)
-	}
-	return e
+	return PlexSlow{Mirror: m.id, Plex: p.number, Disk: onlyDisk(p.table.GetData()), Over: !p.pace.slow}
 }
 
 // probe all plexes with the same read.

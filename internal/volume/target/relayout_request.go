@@ -1,10 +1,6 @@
 package target
 
-import (
-	"cmp"
-
-	"github.com/holdfast-ha/holdfast/internal/volume/block"
-)
+import "github.com/holdfast-ha/holdfast/internal/volume/block"
 
 // relaid is a user's request in a relayout. It goes piece by piece, each by the table that is in force then.
 type relaid struct {
@@ -128,7 +124,9 @@ func (o *relaid) send(tree int, both bool, q block.Request) {
 // Completed implements [block.Owner].
 func (o *relaid) Completed(leg *block.Request) {
 	v := o.r.volume
-	o.err = cmp.Or(o.err, leg.Err)
+	if leg.Err != nil && o.err == nil {
+		o.err, o.user.Disk = leg.Err, leg.Disk
+	}
 	switch o.left--; {
 	case o.left > 0:
 	case o.err == nil && o.user.Op != block.Flush && (o.stage != sendsPiece || o.to < o.user.End()):

@@ -45,9 +45,9 @@ func (s *split) cut(i int, from, length int64) {
 // Completed implements [block.Owner].
 func (s *split) Completed(r *block.Request) {
 	if r.Err != nil && s.err == nil {
-		s.err = r.Err
+		s.err, s.whole.Disk = r.Err, r.Disk
 	}
-	r.Data, r.Err = nil, nil
+	r.Data, r.Err, r.Disk = nil, nil, nil
 	s.left--
 	if s.left > 0 {
 		s.core.release()

@@ -265,7 +265,7 @@ func (o *op) Completed(*block.Request) {
 		}
 	}
 	if err != nil {
-		v.failed(r, err)
+		v.failed(&o.Request)
 	} else if r.Op == block.Write || r.Op == block.Zero {
 		v.changes++
 	}
@@ -285,20 +285,20 @@ func (o *op) answer(err error) {
 		v.trace.add(Record{At: o.begun, Took: took, Op: r.Op, Offset: r.Offset, Length: r.Length, Err: err})
 	}
 	r.Extents = o.Extents
-	o.user, o.Data, o.Extents, o.Err = nil, nil, nil, nil
+	o.user, o.Data, o.Extents, o.Err, o.Disk = nil, nil, nil, nil, nil
 	o.next = v.ops
 	v.ops = o
 	v.Loop.Complete(r, err)
 }
 
 // failed tells once of each disk that nothing stands in for.
-func (v *Volume) failed(r *block.Request, err error) {
-	if v.refusal != nil || r.Op == block.Status || !errors.Is(err, block.ErrIO) && !errors.Is(err, block.ErrGone) {
+func (v *Volume) failed(r *block.Request) {
+	if v.refusal != nil || r.Op == block.Status || !errors.Is(r.Err, block.ErrIO) && !errors.Is(r.Err, block.ErrGone) {
 		return
 	}
-	if disk, ok := diskAt(v.table.GetRoot(), r.Offset); ok && !v.told[disk] {
-		v.told[disk] = true
-		v.Event(DiskFailed{Disk: disk, Err: err})
+	if r.Disk != nil && !v.told[*r.Disk] {
+		v.told[*r.Disk] = true
+		v.Event(DiskFailed{Disk: *r.Disk, Err: r.Err})
 	}
 }
 
