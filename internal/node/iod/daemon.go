@@ -28,6 +28,7 @@ import (
 
 // daemon is what is asked. Its fields belong to the loop, aside from those that say otherwise.
 type daemon struct {
+	iodpb.UnimplementedIodServiceHandler
 	*datapath.Path
 	loop *ring.Loop
 	log  *slog.Logger

@@ -64,6 +64,10 @@ const (
 	IodServiceScrubProcedure = "/holdfast.iod.v1.IodService/Scrub"
 	// IodServiceChangesProcedure is the fully-qualified name of the IodService's Changes RPC.
 	IodServiceChangesProcedure = "/holdfast.iod.v1.IodService/Changes"
+	// IodServiceReplicateProcedure is the fully-qualified name of the IodService's Replicate RPC.
+	IodServiceReplicateProcedure = "/holdfast.iod.v1.IodService/Replicate"
+	// IodServiceDigestProcedure is the fully-qualified name of the IodService's Digest RPC.
+	IodServiceDigestProcedure = "/holdfast.iod.v1.IodService/Digest"
 	// IodServiceTraceProcedure is the fully-qualified name of the IodService's Trace RPC.
 	IodServiceTraceProcedure = "/holdfast.iod.v1.IodService/Trace"
 )
@@ -101,6 +105,10 @@ type IodServiceClient interface {
 	Scrub(context.Context, *connect.Request[ScrubRequest]) (*connect.Response[ScrubResponse], error)
 	// Changes returns the ranges of a volume that have changed since a moment.
 	Changes(context.Context, *connect.Request[ChangesRequest]) (*connect.Response[ChangesResponse], error)
+	// Replicate gives an order to a replica. Not all orders can be repeated.
+	Replicate(context.Context, *connect.Request[ReplicateRequest]) (*connect.Response[ReplicateResponse], error)
+	// Digest returns hashes of a range of a volume.
+	Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error)
 	// Trace returns the last requests.
 	Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error)
 }
@@ -208,6 +216,19 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		replicate: connect.NewClient[ReplicateRequest, ReplicateResponse](
+			httpClient,
+			baseURL+IodServiceReplicateProcedure,
+			connect.WithSchema(iodServiceMethods.ByName("Replicate")),
+			connect.WithClientOptions(opts...),
+		),
+		digest: connect.NewClient[DigestRequest, DigestResponse](
+			httpClient,
+			baseURL+IodServiceDigestProcedure,
+			connect.WithSchema(iodServiceMethods.ByName("Digest")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		trace: connect.NewClient[TraceRequest, TraceResponse](
 			httpClient,
 			baseURL+IodServiceTraceProcedure,
@@ -235,6 +256,8 @@ type iodServiceClient struct {
 	unexport   *connect.Client[UnexportRequest, UnexportResponse]
 	scrub      *connect.Client[ScrubRequest, ScrubResponse]
 	changes    *connect.Client[ChangesRequest, ChangesResponse]
+	replicate  *connect.Client[ReplicateRequest, ReplicateResponse]
+	digest     *connect.Client[DigestRequest, DigestResponse]
 	trace      *connect.Client[TraceRequest, TraceResponse]
 }
 
@@ -313,6 +336,16 @@ func (c *iodServiceClient) Changes(ctx context.Context, req *connect.Request[Cha
 	return c.changes.CallUnary(ctx, req)
 }
 
+// Replicate calls holdfast.iod.v1.IodService.Replicate.
+func (c *iodServiceClient) Replicate(ctx context.Context, req *connect.Request[ReplicateRequest]) (*connect.Response[ReplicateResponse], error) {
+	return c.replicate.CallUnary(ctx, req)
+}
+
+// Digest calls holdfast.iod.v1.IodService.Digest.
+func (c *iodServiceClient) Digest(ctx context.Context, req *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error) {
+	return c.digest.CallUnary(ctx, req)
+}
+
 // Trace calls holdfast.iod.v1.IodService.Trace.
 func (c *iodServiceClient) Trace(ctx context.Context, req *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error) {
 	return c.trace.CallUnary(ctx, req)
@@ -351,6 +384,10 @@ type IodServiceHandler interface {
 	Scrub(context.Context, *connect.Request[ScrubRequest]) (*connect.Response[ScrubResponse], error)
 	// Changes returns the ranges of a volume that have changed since a moment.
 	Changes(context.Context, *connect.Request[ChangesRequest]) (*connect.Response[ChangesResponse], error)
+	// Replicate gives an order to a replica. Not all orders can be repeated.
+	Replicate(context.Context, *connect.Request[ReplicateRequest]) (*connect.Response[ReplicateResponse], error)
+	// Digest returns hashes of a range of a volume.
+	Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error)
 	// Trace returns the last requests.
 	Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error)
 }
@@ -454,6 +491,19 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	iodServiceReplicateHandler := connect.NewUnaryHandler(
+		IodServiceReplicateProcedure,
+		svc.Replicate,
+		connect.WithSchema(iodServiceMethods.ByName("Replicate")),
+		connect.WithHandlerOptions(opts...),
+	)
+	iodServiceDigestHandler := connect.NewUnaryHandler(
+		IodServiceDigestProcedure,
+		svc.Digest,
+		connect.WithSchema(iodServiceMethods.ByName("Digest")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	iodServiceTraceHandler := connect.NewUnaryHandler(
 		IodServiceTraceProcedure,
 		svc.Trace,
@@ -493,6 +543,10 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 			iodServiceScrubHandler.ServeHTTP(w, r)
 		case IodServiceChangesProcedure:
 			iodServiceChangesHandler.ServeHTTP(w, r)
+		case IodServiceReplicateProcedure:
+			iodServiceReplicateHandler.ServeHTTP(w, r)
+		case IodServiceDigestProcedure:
+			iodServiceDigestHandler.ServeHTTP(w, r)
 		case IodServiceTraceProcedure:
 			iodServiceTraceHandler.ServeHTTP(w, r)
 		default:
@@ -562,6 +616,14 @@ func (UnimplementedIodServiceHandler) Scrub(context.Context, *connect.Request[Sc
 
 func (UnimplementedIodServiceHandler) Changes(context.Context, *connect.Request[ChangesRequest]) (*connect.Response[ChangesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Changes is not implemented"))
+}
+
+func (UnimplementedIodServiceHandler) Replicate(context.Context, *connect.Request[ReplicateRequest]) (*connect.Response[ReplicateResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Replicate is not implemented"))
+}
+
+func (UnimplementedIodServiceHandler) Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Digest is not implemented"))
 }
 
 func (UnimplementedIodServiceHandler) Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error) {

@@ -11,6 +11,7 @@
 package tablepb
 
 import (
+	replicapb "github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -155,7 +156,11 @@ type Table struct {
 	// Unset: the volume has no snapshots, and is not being filled.
 	Snapshots *Snapshots `protobuf:"bytes,40,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
 	// Set: the volume stores the blocks of snapshots.
-	Cache         *Cache `protobuf:"bytes,41,opt,name=cache,proto3" json:"cache,omitempty"`
+	Cache *Cache `protobuf:"bytes,41,opt,name=cache,proto3" json:"cache,omitempty"`
+	// Set: the volume is the log of a replica.
+	Replica *replicapb.Table `protobuf:"bytes,90,opt,name=replica,proto3" json:"replica,omitempty"`
+	// Set: its writes go through such a log.
+	Binding       *replicapb.Binding `protobuf:"bytes,91,opt,name=binding,proto3" json:"binding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,6 +258,20 @@ func (x *Table) GetCache() *Cache {
 	return nil
 }
 
+func (x *Table) GetReplica() *replicapb.Table {
+	if x != nil {
+		return x.Replica
+	}
+	return nil
+}
+
+func (x *Table) GetBinding() *replicapb.Binding {
+	if x != nil {
+		return x.Binding
+	}
+	return nil
+}
+
 // Snapshots is the layer above a volume's root. See docs/design/snapshots.md.
 type Snapshots struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -332,7 +351,9 @@ type Moment struct {
 	// The content at that moment is kept, too.
 	Saved bool `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`
 	// Of its dirty bitmap, for NBD clients. Empty: it has none.
-	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// Label by which a replica has asked for it. It is taken only while the replica waits for that.
+	Mark          string `protobuf:"bytes,90,opt,name=mark,proto3" json:"mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -384,6 +405,13 @@ func (x *Moment) GetSaved() bool {
 func (x *Moment) GetName() string {
 	if x != nil {
 		return x.Name
+	}
+	return ""
+}
+
+func (x *Moment) GetMark() string {
+	if x != nil {
+		return x.Mark
 	}
 	return ""
 }
@@ -1432,7 +1460,7 @@ var File_internal_volume_tablepb_table_proto protoreflect.FileDescriptor
 
 const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\"\xdd\x02\n" +
+	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\xcb\x03\n" +
 	"\x05Table\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1445,16 +1473,19 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x04root\x18\x06 \x01(\v2\x19.holdfast.table.v1.TargetR\x04root\x121\n" +
 	"\x06limits\x18\a \x01(\v2\x19.holdfast.table.v1.LimitsR\x06limits\x12:\n" +
 	"\tsnapshots\x18( \x01(\v2\x1c.holdfast.table.v1.SnapshotsR\tsnapshots\x12.\n" +
-	"\x05cache\x18) \x01(\v2\x18.holdfast.table.v1.CacheR\x05cache\"\x95\x01\n" +
+	"\x05cache\x18) \x01(\v2\x18.holdfast.table.v1.CacheR\x05cache\x124\n" +
+	"\areplica\x18Z \x01(\v2\x1a.holdfast.replica.v1.TableR\areplica\x126\n" +
+	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\"\x95\x01\n" +
 	"\tSnapshots\x12\x10\n" +
 	"\x03log\x18\x01 \x01(\fR\x03log\x12\x14\n" +
 	"\x05cache\x18\x02 \x01(\fR\x05cache\x123\n" +
 	"\amoments\x18\x03 \x03(\v2\x19.holdfast.table.v1.MomentR\amoments\x12+\n" +
-	"\x04fill\x18\x04 \x01(\v2\x17.holdfast.table.v1.FillR\x04fill\"B\n" +
+	"\x04fill\x18\x04 \x01(\v2\x17.holdfast.table.v1.FillR\x04fill\"V\n" +
 	"\x06Moment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05saved\x18\x02 \x01(\bR\x05saved\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"7\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
+	"\x04mark\x18Z \x01(\tR\x04mark\"7\n" +
 	"\x05Point\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x16\n" +
 	"\x06moment\x18\x02 \x01(\x06R\x06moment\"\xa0\x01\n" +
@@ -1553,59 +1584,63 @@ func file_internal_volume_tablepb_table_proto_rawDescGZIP() []byte {
 var file_internal_volume_tablepb_table_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_internal_volume_tablepb_table_proto_goTypes = []any{
-	(ReadPolicy)(0),   // 0: holdfast.table.v1.ReadPolicy
-	(PlexState)(0),    // 1: holdfast.table.v1.PlexState
-	(*Table)(nil),     // 2: holdfast.table.v1.Table
-	(*Snapshots)(nil), // 3: holdfast.table.v1.Snapshots
-	(*Moment)(nil),    // 4: holdfast.table.v1.Moment
-	(*Point)(nil),     // 5: holdfast.table.v1.Point
-	(*Fill)(nil),      // 6: holdfast.table.v1.Fill
-	(*Cache)(nil),     // 7: holdfast.table.v1.Cache
-	(*Kept)(nil),      // 8: holdfast.table.v1.Kept
-	(*Limits)(nil),    // 9: holdfast.table.v1.Limits
-	(*Target)(nil),    // 10: holdfast.table.v1.Target
-	(*Extent)(nil),    // 11: holdfast.table.v1.Extent
-	(*Concat)(nil),    // 12: holdfast.table.v1.Concat
-	(*Stripe)(nil),    // 13: holdfast.table.v1.Stripe
-	(*Relayout)(nil),  // 14: holdfast.table.v1.Relayout
-	(*Zero)(nil),      // 15: holdfast.table.v1.Zero
-	(*Missing)(nil),   // 16: holdfast.table.v1.Missing
-	(*Mirror)(nil),    // 17: holdfast.table.v1.Mirror
-	(*Plex)(nil),      // 18: holdfast.table.v1.Plex
+	(ReadPolicy)(0),           // 0: holdfast.table.v1.ReadPolicy
+	(PlexState)(0),            // 1: holdfast.table.v1.PlexState
+	(*Table)(nil),             // 2: holdfast.table.v1.Table
+	(*Snapshots)(nil),         // 3: holdfast.table.v1.Snapshots
+	(*Moment)(nil),            // 4: holdfast.table.v1.Moment
+	(*Point)(nil),             // 5: holdfast.table.v1.Point
+	(*Fill)(nil),              // 6: holdfast.table.v1.Fill
+	(*Cache)(nil),             // 7: holdfast.table.v1.Cache
+	(*Kept)(nil),              // 8: holdfast.table.v1.Kept
+	(*Limits)(nil),            // 9: holdfast.table.v1.Limits
+	(*Target)(nil),            // 10: holdfast.table.v1.Target
+	(*Extent)(nil),            // 11: holdfast.table.v1.Extent
+	(*Concat)(nil),            // 12: holdfast.table.v1.Concat
+	(*Stripe)(nil),            // 13: holdfast.table.v1.Stripe
+	(*Relayout)(nil),          // 14: holdfast.table.v1.Relayout
+	(*Zero)(nil),              // 15: holdfast.table.v1.Zero
+	(*Missing)(nil),           // 16: holdfast.table.v1.Missing
+	(*Mirror)(nil),            // 17: holdfast.table.v1.Mirror
+	(*Plex)(nil),              // 18: holdfast.table.v1.Plex
+	(*replicapb.Table)(nil),   // 19: holdfast.replica.v1.Table
+	(*replicapb.Binding)(nil), // 20: holdfast.replica.v1.Binding
 }
 var file_internal_volume_tablepb_table_proto_depIdxs = []int32{
 	10, // 0: holdfast.table.v1.Table.root:type_name -> holdfast.table.v1.Target
 	9,  // 1: holdfast.table.v1.Table.limits:type_name -> holdfast.table.v1.Limits
 	3,  // 2: holdfast.table.v1.Table.snapshots:type_name -> holdfast.table.v1.Snapshots
 	7,  // 3: holdfast.table.v1.Table.cache:type_name -> holdfast.table.v1.Cache
-	4,  // 4: holdfast.table.v1.Snapshots.moments:type_name -> holdfast.table.v1.Moment
-	6,  // 5: holdfast.table.v1.Snapshots.fill:type_name -> holdfast.table.v1.Fill
-	5,  // 6: holdfast.table.v1.Fill.from:type_name -> holdfast.table.v1.Point
-	5,  // 7: holdfast.table.v1.Fill.since:type_name -> holdfast.table.v1.Point
-	8,  // 8: holdfast.table.v1.Cache.kept:type_name -> holdfast.table.v1.Kept
-	11, // 9: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
-	12, // 10: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
-	13, // 11: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
-	17, // 12: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
-	15, // 13: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
-	16, // 14: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
-	5,  // 15: holdfast.table.v1.Target.view:type_name -> holdfast.table.v1.Point
-	14, // 16: holdfast.table.v1.Target.relayout:type_name -> holdfast.table.v1.Relayout
-	10, // 17: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
-	10, // 18: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
-	10, // 19: holdfast.table.v1.Relayout.from:type_name -> holdfast.table.v1.Target
-	10, // 20: holdfast.table.v1.Relayout.to:type_name -> holdfast.table.v1.Target
-	18, // 21: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
-	0,  // 22: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
-	1,  // 23: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
-	10, // 24: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
-	10, // 25: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
-	10, // 26: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	19, // 4: holdfast.table.v1.Table.replica:type_name -> holdfast.replica.v1.Table
+	20, // 5: holdfast.table.v1.Table.binding:type_name -> holdfast.replica.v1.Binding
+	4,  // 6: holdfast.table.v1.Snapshots.moments:type_name -> holdfast.table.v1.Moment
+	6,  // 7: holdfast.table.v1.Snapshots.fill:type_name -> holdfast.table.v1.Fill
+	5,  // 8: holdfast.table.v1.Fill.from:type_name -> holdfast.table.v1.Point
+	5,  // 9: holdfast.table.v1.Fill.since:type_name -> holdfast.table.v1.Point
+	8,  // 10: holdfast.table.v1.Cache.kept:type_name -> holdfast.table.v1.Kept
+	11, // 11: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
+	12, // 12: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
+	13, // 13: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
+	17, // 14: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
+	15, // 15: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
+	16, // 16: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
+	5,  // 17: holdfast.table.v1.Target.view:type_name -> holdfast.table.v1.Point
+	14, // 18: holdfast.table.v1.Target.relayout:type_name -> holdfast.table.v1.Relayout
+	10, // 19: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
+	10, // 20: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
+	10, // 21: holdfast.table.v1.Relayout.from:type_name -> holdfast.table.v1.Target
+	10, // 22: holdfast.table.v1.Relayout.to:type_name -> holdfast.table.v1.Target
+	18, // 23: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
+	0,  // 24: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
+	1,  // 25: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
+	10, // 26: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
+	10, // 27: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
+	10, // 28: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_tablepb_table_proto_init() }
