@@ -37,6 +37,8 @@ type Config struct {
 	// Monitor is clusterd's MonitorService.
 	Monitor Service
 	Peers   Peers
+	// Sites is nil where no other site can be reached.
+	Sites Sites
 	// Event reports to the cluster what people should act on. Package eventcode lists the codes.
 	Event func(code, message string)
 }
