@@ -89,6 +89,8 @@ var floors = []floor{
 		why: "snapshots are a layer above any device, and know no targets"},
 	{packages: []string{"internal/volume/replica"},
 		why: "replication is a layer above any device, and knows neither targets, snapshots nor sockets"},
+	{packages: []string{"internal/volume/sitelink"},
+		why: "links carry the frames of replicas, and know nothing of logs or volumes"},
 	{packages: []string{"internal/volume/datapath", "internal/volume/manager"},
 		why: "the cores of iod and vold speak in iod's words, open nothing, and do not know each other"},
 	{packages: []string{"internal/volume/volbench"},
