@@ -72,9 +72,15 @@ func (w *world) volume() *recordpb.Volume {
 	return w.formatted
 }
 
-// givenUp: all copies on the host's disk are STALE.
+// givenUp: all copies on the host's disk are STALE, those of snapshots, logs and caches too.
 func (h *host) givenUp() bool {
-	return !slices.ContainsFunc(h.w.parts(), func(part *recordpb.Volume) bool {
+	parts := h.w.parts()
+	if g := h.w.newest(); g != nil {
+		for _, v := range g.Config.Volumes {
+			parts = slices.Concat(parts, layout.Parts(v))
+		}
+	}
+	return !slices.ContainsFunc(parts, func(part *recordpb.Volume) bool {
 		return slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
 			return h.holds(p) && p.State != recordpb.PlexState_PLEX_STATE_STALE
 		})

@@ -28,6 +28,8 @@ type picture struct {
 	call, end int64
 	// data as it was read first.
 	data []byte
+	// scheduled is the identity of a snapshot that a schedule has taken. Another one of the same second has its name.
+	scheduled []byte
 }
 
 // operator does what people do with snapshots, while this node is the master. After the faults it deletes them all.
@@ -59,10 +61,21 @@ func (v *vold) operator() {
 // try a command, and count it if it succeeds.
 func (v *vold) try(what string, q proto.Message) bool {
 	_, err := v.manager.Do(context.Background(), manager.Caller{Local: true}, q)
-	if v.tell("%s: %v", proto.MessageName(q).Name(), err); err == nil && what != "" {
+	if v.tell("%s%v: %v", proto.MessageName(q).Name(), snapshotsOf(q), err); err == nil && what != "" {
 		v.w.m.Count("snapshot." + what)
 	}
 	return err == nil
+}
+
+// snapshotsOf a command, for the story. The text of a whole message differs from build to build.
+func snapshotsOf(q proto.Message) any {
+	switch q := q.(type) {
+	case *v1.CreateSnapshotsRequest:
+		return []any{q.Kind, q.Names}
+	case interface{ GetSnapshots() []string }:
+		return q.GetSnapshots()
+	}
+	return ""
 }
 
 func (v *vold) take(source, kind string, p *picture) (name string, ok bool) {
@@ -141,8 +154,8 @@ func (v *vold) transfer(s *recordpb.Volume, op block.Op, data []byte) error {
 // inspect a snapshot: V10.
 func (v *vold) inspect(s *recordpb.Volume) {
 	w := v.w
-	if s.Snapshot.Schedule != "" && w.pictures[s.Name] == nil {
-		w.pictures[s.Name] = &picture{}
+	if p := w.pictures[s.Name]; s.Snapshot.Schedule != "" && (p == nil || !bytes.Equal(p.scheduled, s.Id)) {
+		w.pictures[s.Name] = &picture{scheduled: s.Id}
 	}
 	p, data := w.pictures[s.Name], make([]byte, volumeSize)
 	if p == nil {
@@ -158,8 +171,17 @@ func (v *vold) inspect(s *recordpb.Volume) {
 		if why := w.history.contradicts(p); why != "" {
 			w.m.Fail("V10", "snapshot %s shows no moment of the volume: %s", s.Name, why)
 		}
-	} else if !bytes.Equal(data, p.data) {
-		w.m.Fail("V10", "snapshot %s has changed by itself", s.Name)
+		return
+	}
+	var changes []string
+	for at := 0; at < volumeSize; at += blockSize {
+		if was, is := p.data[at:][:blockSize], data[at:][:blockSize]; !bytes.Equal(was, is) {
+			changes = append(changes, fmt.Sprintf("block %d had %d, and has %d", at/blockSize,
+				int64(binary.LittleEndian.Uint64(was)), int64(binary.LittleEndian.Uint64(is))))
+		}
+	}
+	if len(changes) > 0 {
+		w.m.Fail("V10", "snapshot %s has changed by itself in %d blocks: %s", s.Name, len(changes), changes[0])
 	}
 }
 
