@@ -25,6 +25,8 @@ type service struct {
 	url    string
 	// caller in whose name another node is asked.
 	caller string
+	// most bytes of an answer. 0: no limit.
+	most int
 }
 
 // localService listens on a unix socket.
@@ -57,7 +59,9 @@ func (s service) Call(ctx context.Context, q proto.Message) (proto.Message, erro
 		request.Header().Set(callerHeader, s.caller)
 	}
 	s.loop.Outside(func() {
-		_, err = connect.NewClient[anyMessage, anyMessage](s.client, address, plain, receive).CallUnary(ctx, request)
+		bound := connect.WithReadMaxBytes(s.most)
+		client := connect.NewClient[anyMessage, anyMessage](s.client, address, plain, receive, bound)
+		_, err = client.CallUnary(ctx, request)
 	})
 	return answer, forManager(err)
 }

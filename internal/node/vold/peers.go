@@ -131,7 +131,7 @@ func (p *peers) Manager(node *v1.ClusterMember, caller string) manager.Service {
 		return nil, cmp.Or(err, fmt.Errorf("node %s has no address", node.Node))
 	}
 	client := &http.Client{Transport: &http.Transport{DialTLSContext: dial, DisableKeepAlives: true}}
-	return service{p.loop, client, "https://" + node.Node, caller}
+	return service{loop: p.loop, client: client, url: "https://" + node.Node, caller: caller}
 }
 
 func (p *peers) Disks(ctx context.Context, node *v1.ClusterMember) (list []remote.Listed, err error) {

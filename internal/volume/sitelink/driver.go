@@ -48,6 +48,8 @@ type member struct {
 	log      ID
 	table    *replicapb.Table
 	identity *Identity
+	// bound is the address of its listener.
+	bound string
 	// settings hold while it is a Secondary.
 	settings *replicapb.Settings
 	peers    map[string]*peer

@@ -15,7 +15,7 @@ const (
 	// version is the only one that this program speaks.
 	version = 1
 	// maxText that the other side can have shown here, in bytes.
-	maxText = 512
+	maxText = 4096
 )
 
 // A greeting comes first on each connection, from the caller and then from the called side.
@@ -70,10 +70,10 @@ func mismatch(own string, g *greeting, other string) error {
 		"upgrade Holdfast at %s", other, g.Lowest, g.Highest, own, version, older)
 }
 
-// printable makes the other side's words fit for a terminal.
-func printable(s string) string {
+// Printable makes the other side's words fit for a terminal.
+func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
+		if unicode.IsPrint(r) || r == '\n' {
 			return r
 		}
 		return ' '

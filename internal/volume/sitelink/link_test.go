@@ -75,6 +75,13 @@ func TestSharedListener(t *testing.T) {
 	near[0].troubled("connection refused")
 }
 
+func TestBindings(t *testing.T) {
+	got := Bindings([]string{"192.0.2.1:1", "[::]:1", "192.0.2.1:2", ":3", "0.0.0.0:3"})
+	if fmt.Sprint(got) != "[:1 :1 192.0.2.1:2 :3 :3]" {
+		t.Error(got)
+	}
+}
+
 func TestPortTaken(t *testing.T) {
 	at := reserve(t, "127.0.0.1")
 	taken := must(net.Listen("tcp", at))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -23,19 +24,35 @@ type listener struct {
 	fault error
 }
 
-// listen where the tables say, and nowhere else.
-func (d *Driver) listen() {
-	wanted := map[string]bool{}
-	for _, m := range d.members {
-		if m.table.Listen != "" {
-			wanted[m.table.Listen] = true
+// Bindings returns for each address the one to listen on. The kernel refuses one address of a port beside all of them.
+func Bindings(addresses []string) []string {
+	everywhere := map[string]bool{}
+	for _, address := range addresses {
+		if host, port, err := net.SplitHostPort(address); err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
+			everywhere[port] = true
 		}
 	}
-	for address := range wanted {
-		// The kernel refuses one address of a port beside all of them.
-		if host, port, _ := net.SplitHostPort(address); host != "" && wanted[":"+port] {
-			delete(wanted, address)
+	bound := slices.Clone(addresses)
+	for i, address := range addresses {
+		if _, port, _ := net.SplitHostPort(address); everywhere[port] {
+			bound[i] = ":" + port
 		}
+	}
+	return bound
+}
+
+// listen where the tables say, and nowhere else.
+func (d *Driver) listen() {
+	var members []*member
+	var addresses []string
+	for _, m := range d.members {
+		if m.bound = ""; m.table.Listen != "" {
+			members, addresses = append(members, m), append(addresses, m.table.Listen)
+		}
+	}
+	wanted := map[string]bool{}
+	for i, address := range Bindings(addresses) {
+		members[i].bound, wanted[address] = address, true
 	}
 	for address, l := range d.listeners {
 		if !wanted[address] {
@@ -182,5 +199,5 @@ func (d *Driver) admit(g *greeting, state tls.ConnectionState) (*peer, error) {
 		return p, nil
 	}
 	return nil, fmt.Errorf("%s does not know %s, with this key, as a member of the replica: "+
-		"compare the members at both sites", printable(g.To), printable(g.From))
+		"compare the members at both sites", Printable(g.To), Printable(g.From))
 }

@@ -72,7 +72,7 @@ func (p *peer) trouble() string {
 			all = append(all, address+": "+fault)
 		}
 	}
-	if l := p.listeners[p.table.Listen]; l != nil && l.fault != nil {
+	if l := p.listeners[p.bound]; l != nil && l.fault != nil {
 		all = append(all, fmt.Sprintf("this machine can't listen on %s: %v", p.table.Listen, Plain(l.fault)))
 	}
 	return strings.Join(all, "; ")
@@ -148,7 +148,7 @@ func (m meeting) call(ctx context.Context) error {
 		return err
 	}
 	if m.theirs.Refused != "" {
-		return errors.New(printable(m.theirs.Refused))
+		return errors.New(Printable(m.theirs.Refused))
 	}
 	if err := mismatch(m.own.From, m.theirs, m.own.To); err != nil {
 		return err

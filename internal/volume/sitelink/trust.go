@@ -1,6 +1,7 @@
 package sitelink
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
@@ -107,10 +108,10 @@ func Plain(err error) error {
 	const unrecognizedName = tls.AlertError(112)
 	op, ok := errors.AsType[*net.OpError](err)
 	switch {
+	case errors.Is(err, context.DeadlineExceeded) || ok && op.Timeout():
+		return errors.New("no answer")
 	case !ok:
 		return err
-	case op.Timeout():
-		return errors.New("no answer")
 	case op.Err.Error() == unrecognizedName.Error():
 		return errNotThere
 	}
