@@ -1,0 +1,115 @@
+package advisor
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// unixTime stands for seconds or milliseconds since 1970 among the layouts.
+const unixTime = "unix"
+
+var (
+	dateLayouts = []string{
+		"2006-1-2", "2006/1/2", "2.1.2006", "2.1.06", "1/2/2006", "2/1/2006", "1/2/06", "2/1/06", "2-1-2006", "1-2-2006",
+		"2-Jan-2006", "2-Jan-06", "2 Jan 2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006",
+	}
+	clockLayouts = []string{" 15:04:05", " 15:04", " 3:04:05 PM", " 3:04 PM", ""}
+	zoneLayouts  = []string{"", "Z07:00", "Z0700", "Z07", " Z07:00", " Z0700"}
+
+	isoSeparator = regexp.MustCompile(`(\d)T(\d)`)
+	unixSeconds  = regexp.MustCompile(`^\d{9,10}(\.\d+)?$|^\d{13}$`)
+)
+
+// parseTime with a layout of the date. Rows may differ in how they write the rest.
+func parseTime(text, date string, zone *time.Location) (time.Time, error) {
+	if date == unixTime && unixSeconds.MatchString(text) {
+		n, _ := strconv.ParseFloat(text, 64)
+		if n < 1e10 {
+			n *= 1000
+		}
+		return time.UnixMilli(whole(n)).In(zone), nil
+	}
+	plain := isoSeparator.ReplaceAllString(strings.Replace(strings.ToUpper(text), " UTC", "Z", 1), "$1 $2")
+	for _, offset := range zoneLayouts {
+		for _, clock := range clockLayouts {
+			t, err := time.ParseInLocation(date+clock+offset, plain, zone)
+			if err == nil && date != unixTime && t.Year() >= 1970 && t.Year() < 2100 {
+				return t.Truncate(time.Millisecond).In(zone), nil
+			}
+		}
+	}
+	return time.Time{}, fmt.Errorf("%q is not a time like the others: write 2031-03-01 14:30:00, or seconds since 1970", text)
+}
+
+func fits(text, layout string) bool {
+	_, err := parseTime(text, layout, time.UTC)
+	return err == nil
+}
+
+func layoutsOf(text string) (all []string) {
+	for _, layout := range append([]string{unixTime}, dateLayouts...) {
+		if fits(text, layout) {
+			all = append(all, layout)
+		}
+	}
+	return all
+}
+
+// timeLayout is the one way in which all rows can be read: D4.
+func timeLayout(rows []*row, column int) (string, error) {
+	first := rows[0].cells[column]
+	layouts := layoutsOf(first)
+	if layouts == nil {
+		return "", fmt.Errorf("line %d: %q is not a time: write 2031-03-01 14:30:00, or seconds since 1970",
+			rows[0].line, first)
+	}
+	for _, r := range rows {
+		if len(layouts) > 1 {
+			if i := slices.IndexFunc(layouts, func(l string) bool { return !fits(r.cells[column], l) }); i >= 0 {
+				layouts = slices.Delete(layouts, i, i+1)
+			}
+		}
+	}
+	for _, r := range rows {
+		if len(layouts) == 1 {
+			break
+		}
+		a, _ := parseTime(r.cells[column], layouts[0], time.UTC)
+		if b, _ := parseTime(r.cells[column], layouts[1], time.UTC); !a.Equal(b) {
+			return "", fmt.Errorf("line %d: in %q day and month can't be told apart: write dates as 2031-03-01",
+				r.line, r.cells[column])
+		}
+	}
+	return layouts[0], nil
+}
+
+var (
+	plainNumber = regexp.MustCompile(`^\+?\d+([.,]\d+)?([eE]\+?\d+)?$`)
+	// eitherWay may have a fraction or thousands.
+	eitherWay     = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
+	groupedNumber = regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:[ '’]\d{3})+([.,]\d+)?|(?:,\d{3})+(\.\d+)?|(?:\.\d{3})+(,\d+)?)$`)
+	notDigit      = regexp.MustCompile(`\D`)
+)
+
+// parseNumber reads what people and spreadsheets write. In seconds a point is always the decimal one.
+func parseNumber(text string, seconds bool) (float64, error) {
+	digits := ""
+	switch m := groupedNumber.FindStringSubmatch(text); {
+	case eitherWay.MatchString(text) && !(seconds && strings.Contains(text, ".")):
+		return 0, fmt.Errorf("%q may have a fraction or thousands: write numbers without separators", text)
+	case plainNumber.MatchString(text):
+		digits = text
+	case m != nil:
+		fraction := m[1] + m[2] + m[3]
+		digits = notDigit.ReplaceAllString(strings.TrimSuffix(text, fraction), "") + fraction
+	}
+	n, err := strconv.ParseFloat(strings.Replace(digits, ",", ".", 1), 64)
+	if err != nil || n > 1<<60 {
+		return 0, fmt.Errorf("%q is not a number from 0 up: correct it, or remove the row", text)
+	}
+	return n, nil
+}
