@@ -35,6 +35,8 @@ var floors = []floor{
 		why: "every floor reports errors and writes files"},
 	{packages: []string{"api/holdfast/v1", "internal/wire", "internal/boltfile", "internal/protoyaml", "internal/protogen", "internal/archtest", "internal/testrun", "internal/fixedseed", "internal/signature"},
 		why: "vocabulary, framing and tools of the repository know nothing of clusters"},
+	{packages: []string{"api/inband"},
+		why: "other programs import it, and get nothing but the API with it"},
 	{packages: []string{"internal/secret", "internal/audit"},
 		why: "what may be shown of a message follows from the message alone", inside: true},
 	{packages: []string{"internal/bootimage"},

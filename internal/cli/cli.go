@@ -102,7 +102,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 		a.applyCommand(), a.diffCommand(), a.exportCommand(), a.eventsCommand(), a.notifierCommand(), a.userCommand(), a.explainCommand(), a.simulateCommand(), a.operationCommand(),
 		a.diskCommand(), a.diskGroupCommand(), a.volumeCommand(), a.plexCommand(), a.volumeSetCommand(), a.taskCommand(), a.setupCommand(), a.versionCommand(),
 	)
-	root.AddCommand(a.snapshotsCommand())
+	root.AddCommand(a.snapshotsCommand(), a.replicaCommand())
 	root.AddCommand(a.guestCommand())
 	root.AddCommand(a.metricsCommand(), a.mapCommand(), a.doctorCommand(), a.supportBundleCommand())
 	root.AddCommand(a.pathCommand(), a.vxdmpadmCommand())

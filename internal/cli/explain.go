@@ -78,7 +78,7 @@ changed it. To find an event's number, run holdfast events.`,
 		}),
 	})
 	return grouped(&cobra.Command{Use: "explain", Short: "Explain a state or a decision"}, group, resource, machine,
-		event, inact)
+		event, inact, a.replicaExplain("replica"))
 }
 
 func writePeerinact(w io.Writer, m *v1.ShowClusterResponse) {

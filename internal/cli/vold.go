@@ -24,6 +24,11 @@ type volumes struct {
 
 	snapshots v1.SnapshotServiceClient
 
+	sites    v1.SiteServiceClient
+	replicas v1.ReplicaServiceClient
+	messages v1.MessageServiceClient
+	loads    v1.LoadServiceClient
+
 	moves   v1.MoveServiceClient
 	disks   v1.DiskServiceClient
 	groups  v1.DiskGroupServiceClient
@@ -56,6 +61,11 @@ func (a *app) dialVolumes() (*volumes, error) {
 		space:       v1.NewSpaceServiceClient(h, base),
 
 		snapshots: v1.NewSnapshotServiceClient(h, base),
+
+		sites:    v1.NewSiteServiceClient(h, base),
+		replicas: v1.NewReplicaServiceClient(h, base),
+		messages: v1.NewMessageServiceClient(h, base),
+		loads:    v1.NewLoadServiceClient(h, base),
 
 		client:  &client{address: address, start: "volumes need holdfast volumed on their machine; in a cluster a resource of type VolumeDaemon starts it"},
 		moves:   v1.NewMoveServiceClient(h, base),

@@ -5381,10 +5381,13 @@ func (x *AdviseResponse) GetLogSize() int64 {
 type LoadSample struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its beginning.
-	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
-	Length        *durationpb.Duration   `protobuf:"bytes,2,opt,name=length,proto3" json:"length,omitempty"`
-	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Writes        int64                  `protobuf:"varint,4,opt,name=writes,proto3" json:"writes,omitempty"`
+	Time   *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Length *durationpb.Duration   `protobuf:"bytes,2,opt,name=length,proto3" json:"length,omitempty"`
+	Bytes  int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Writes int64                  `protobuf:"varint,4,opt,name=writes,proto3" json:"writes,omitempty"`
+	// Bytes that a log takes for them, and the highest rate of those in bytes a second. A peak of 0: it was even.
+	Logged        int64 `protobuf:"varint,5,opt,name=logged,proto3" json:"logged,omitempty"`
+	Peak          int64 `protobuf:"varint,6,opt,name=peak,proto3" json:"peak,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5443,6 +5446,20 @@ func (x *LoadSample) GetBytes() int64 {
 func (x *LoadSample) GetWrites() int64 {
 	if x != nil {
 		return x.Writes
+	}
+	return 0
+}
+
+func (x *LoadSample) GetLogged() int64 {
+	if x != nil {
+		return x.Logged
+	}
+	return 0
+}
+
+func (x *LoadSample) GetPeak() int64 {
+	if x != nil {
+		return x.Peak
 	}
 	return 0
 }
@@ -5877,13 +5894,15 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x0eAdviseResponse\x121\n" +
 	"\asamples\x18\x01 \x03(\v2\x17.holdfast.v1.LoadSampleR\asamples\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x19\n" +
-	"\blog_size\x18\x03 \x01(\x03R\alogSize\"\x9d\x01\n" +
+	"\blog_size\x18\x03 \x01(\x03R\alogSize\"\xc9\x01\n" +
 	"\n" +
 	"LoadSample\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x121\n" +
 	"\x06length\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06length\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x16\n" +
-	"\x06writes\x18\x04 \x01(\x03R\x06writes2\xf6\x02\n" +
+	"\x06writes\x18\x04 \x01(\x03R\x06writes\x12\x16\n" +
+	"\x06logged\x18\x05 \x01(\x03R\x06logged\x12\x12\n" +
+	"\x04peak\x18\x06 \x01(\x03R\x04peak2\xf6\x02\n" +
 	"\vSiteService\x12J\n" +
 	"\x04List\x12\x1d.holdfast.v1.ListSitesRequest\x1a\x1e.holdfast.v1.ListSitesResponse\"\x03\x90\x02\x01\x12I\n" +
 	"\x06Invite\x12\x1e.holdfast.v1.InviteSiteRequest\x1a\x1f.holdfast.v1.InviteSiteResponse\x12C\n" +

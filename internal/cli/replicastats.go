@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+)
+
+const statsLine = "%-8s  %-16s  %-10s  %-15s  %9s  %9s  %9s  %5s  %8s  %9s  %7s\n"
+
+func (a *app) replicaStats() *cobra.Command {
+	every, rounds := time.Second, int64(0)
+	c := a.withOutput(&cobra.Command{
+		Use: "stats [REPLICA]", Short: "Show the traffic of links, once or continuously", Args: args(0, 1),
+		ValidArgsFunction: a.completeVolumes(replicaNames),
+		Long: `Show the traffic of links. LOGGED is what the log has taken, DATA what the link has carried,
+and WIRE the same after compression. The first lines are totals. With --follow, each later line
+has the rates per second since the one before; JSON is one line of totals for each turn.`,
+	})
+	follow := c.Flags().BoolP("follow", "f", false, "go on until interrupted")
+	c.Flags().Var(parsed("duration", parseSpan, into(&every)), "interval", "time between turns (default 1s)")
+	c.Flags().Var(parsed("count", parseCount, into(&rounds)), "count", "end after so many turns")
+	c.RunE = a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
+		if every == 0 {
+			return usage("--interval 0: give a time such as 1s")
+		}
+		if *follow = *follow || rounds > 1 || c.Flags().Changed("interval"); !*follow {
+			rounds = 1
+		}
+		shown := statsShown{}
+		for round := int64(1); ; round++ {
+			all, err := v.chooseReplicas(ctx, args)
+			if err == nil {
+				err = a.writeStats(all, shown, round == 1, *follow)
+			}
+			if ctx.Err() != nil || err == nil && (round == rounds || rest(ctx, every) != nil) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+	})
+	return c
+}
+
+// statsShown has the counters of each link at its last line.
+type statsShown map[string]linkCounters
+
+type linkCounters struct {
+	at                 time.Time
+	logged, data, wire int64
+}
+
+func (a *app) writeStats(all []*v1.ReplicaInfo, shown statsShown, first, follow bool) error {
+	m := &v1.ListReplicasResponse{Replicas: all}
+	if follow && a.output != "table" {
+		return a.showInStream("replicas/1", m)
+	}
+	return a.show("replicas/1", m, func(w io.Writer) {
+		if first {
+			fmt.Fprintf(w, statsLine, "TIME", "REPLICA", "SITE", "LINK", "LOGGED", "DATA", "WIRE", "RATIO", "TRIP", "BEHIND", "LAG")
+		}
+		for _, r := range all {
+			for _, link := range linksOf(r) {
+				fmt.Fprint(w, shown.line(r, link, time.Now()))
+			}
+		}
+	})
+}
+
+func (shown statsShown) line(r *v1.ReplicaInfo, m *v1.ReplicaMember, at time.Time) string {
+	t, key := m.GetTraffic(), refOf(r).String()+" "+m.GetSite()
+	now := linkCounters{at, r.GetPosition(), t.GetSent() + t.GetReceived(), t.GetSentWire() + t.GetReceivedWire()}
+	was, when, seconds := shown[key], at.Format(time.TimeOnly), at.Sub(shown[key].at).Seconds()
+	if shown[key] = now; was.at.IsZero() || now.wire < was.wire || now.logged < was.logged { // or iod has restarted
+		was, when, seconds = linkCounters{}, "total", 1
+	}
+	rate := func(n int64) string { return size(int64(float64(n) / seconds)) }
+	ratio := "-"
+	if now.data > was.data && now.wire > was.wire {
+		ratio = strconv.FormatFloat(float64(now.data-was.data)/float64(now.wire-was.wire), 'f', 1, 64)
+	}
+	return fmt.Sprintf(statsLine, when, refOf(r), m.GetSite(), m.GetState(), rate(now.logged-was.logged),
+		rate(now.data-was.data), rate(now.wire-was.wire), ratio, cmp.Or(span(t.GetRoundTrip()), "-"),
+		size(m.GetBehindBytes()), roughly(m.GetBehind().AsDuration()))
+}
+
+// showInStream prints one of many results for programs: a line of JSON, or a document of YAML.
+func (a *app) showInStream(schema string, m proto.Message) error {
+	opts := protoyaml.Options{First: []protoyaml.Pair{{Key: "schema", Value: schema}}, Full: true}
+	text := opts.JSONLine(m)
+	if a.output == "yaml" {
+		text = append([]byte("---\n"), opts.YAML(m)...)
+	}
+	_, err := a.Out.Write(text)
+	return err
+}

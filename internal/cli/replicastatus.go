@@ -1,0 +1,252 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// timeOf writes a time in the local zone; unset is "".
+func timeOf(t *timestamppb.Timestamp) string {
+	if t == nil {
+		return ""
+	}
+	return t.AsTime().Local().Format(time.DateTime)
+}
+
+func yesNo(b bool) string { return cmp.Or(yes(b), "no") }
+
+// overReplicas makes a command that looks at one replica, those of a group, or all.
+func (a *app) overReplicas(use, short string, write func(io.Writer, []*v1.ReplicaInfo)) *cobra.Command {
+	return a.withOutput(&cobra.Command{
+		Use: use + " [REPLICA]", Short: short, Args: args(0, 1), ValidArgsFunction: a.completeVolumes(replicaNames),
+		RunE: a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
+			all, err := v.chooseReplicas(ctx, args)
+			if err != nil {
+				return err
+			}
+			return a.show("replicas/1", &v1.ListReplicasResponse{Replicas: all}, func(w io.Writer) { write(w, all) })
+		}),
+	})
+}
+
+// eachReplica writes them with an empty line between.
+func eachReplica(write func(io.Writer, *v1.ReplicaInfo)) func(io.Writer, []*v1.ReplicaInfo) {
+	return func(w io.Writer, all []*v1.ReplicaInfo) {
+		if len(all) == 0 {
+			fmt.Fprintln(w, "there is no replica; holdfast replica pair and holdfast replica create make one")
+		}
+		for i, r := range all {
+			fmt.Fprint(w, onlyIf(i > 0, "\n"))
+			write(w, r)
+		}
+	}
+}
+
+func (a *app) replicaStatus() *cobra.Command {
+	return a.overReplicas("status", "Show who is Primary, which copies are usable, and how far behind",
+		eachReplica(a.writeReplicaStatus))
+}
+
+func (a *app) replicaList() *cobra.Command {
+	return a.overReplicas("list", "List replicas", func(w io.Writer, all []*v1.ReplicaInfo) {
+		rows := [][]string{{"REPLICA", "STATE", "ROLE", "PRIMARY", "OTHER SITES", "VOLUMES"}}
+		for _, r := range all {
+			var sites []string
+			for _, m := range r.GetMembers() {
+				sites = append(sites, m.GetSite())
+			}
+			rows = append(rows, []string{refOf(r).String(), r.GetState(), r.GetRole(), r.GetPrimary(),
+				strings.Join(sites, ","), strings.Join(namesOf(r.GetVolumes()), ",")})
+		}
+		fit(rows, a.Width)
+		table(w, rows...)
+	})
+}
+
+func describeMode(m *v1.ReplicaMember) string {
+	switch {
+	case m.GetSynchronous():
+		return "synchronous"
+	case wantsSynchronous(m.GetSettings()):
+		return "not synchronous"
+	}
+	return "asynchronous"
+}
+
+func describeBehind(m *v1.ReplicaMember) string {
+	lag := m.GetBehind().AsDuration()
+	switch {
+	case m.GetState() == "resynchronising" && m.GetResyncBytes() > 0:
+		return fmt.Sprintf("%d %% of %s done", int(100*float64(m.GetResyncDone())/float64(m.GetResyncBytes())),
+			size(m.GetResyncBytes()))
+	case m.GetBehindBytes() == 0 && m.GetState() != "replicating":
+		return ""
+	case m.GetBehindBytes() == 0:
+		return "nothing"
+	}
+	return listed(onlyIf(lag > 0, roughly(lag)), size(m.GetBehindBytes()))
+}
+
+func describeRest(m *v1.ReplicaMember) string {
+	return onlyIf(m.GetRemaining() != nil, roughly(m.GetRemaining().AsDuration())+" left")
+}
+
+func describeLog(r *v1.ReplicaInfo) string {
+	return listed(fmt.Sprintf("%s of %s in use", size(r.GetLogUsed()), size(r.GetLogSize())),
+		"takes "+size(r.GetWriteRate())+"/s",
+		onlyIf(r.GetLogFullIn() != nil, "full in "+roughly(r.GetLogFullIn().AsDuration())+" at this rate"))
+}
+
+func (a *app) writeReplicaStatus(w io.Writer, r *v1.ReplicaInfo) {
+	a.writeNotes(w, fmt.Sprintf("%s (%s): %s", refOf(r), r.GetState(), r.GetSummary()))
+	rows := [][]string{{"SITE", "ROLE", "USABLE", "LINK", "MODE", "BEHIND"},
+		{r.GetSite() + " (here)", r.GetRole(), yesNo(r.GetUsable()), "", "", ""}}
+	for _, m := range r.GetMembers() {
+		row := []string{m.GetSite(), m.GetRole(), yesNo(m.GetUsable()), m.GetState(), "", ""}
+		if !m.GetConnected() && m.GetRole() == "unknown" {
+			row[2] = "unknown"
+		}
+		link := []string{m.GetState(), describeMode(m), listed(describeBehind(m), describeRest(m))}
+		if r.GetRole() == "primary" {
+			copy(row[3:], link)
+		} else if m.GetSite() == r.GetPrimary() { // it is this site that is behind
+			row[3] = ""
+			copy(rows[1][3:], link)
+		}
+		rows = append(rows, row)
+	}
+	table(w, rows...)
+	pairs(w, [2]string{"Log", describeLog(r)},
+		[2]string{"Newest write", onlyIf(r.GetRole() != "primary", timeOf(r.GetLastWrite()))})
+	for _, condition := range r.GetConditions() {
+		a.writeNotes(w, "! "+condition)
+	}
+}
+
+func (a *app) replicaShow() *cobra.Command {
+	return a.onReplica("show REPLICA", "Show a replica with its volumes, links and settings", 0, 0,
+		func(ctx context.Context, v *volumes, ref replicaRef, _ []string) error {
+			r, err := v.showReplica(ctx, ref)
+			if err != nil {
+				return err
+			}
+			return a.show("replica/1", r, func(w io.Writer) { writeReplica(w, r) })
+		})
+}
+
+func writeReplica(w io.Writer, r *v1.ReplicaInfo) {
+	b := r.GetBranch()
+	pairs(w, [2]string{"Replica", refOf(r).String()}, [2]string{"State", r.GetState() + ": " + r.GetSummary()},
+		[2]string{"Site", listed(r.GetSite(), r.GetRole(), onlyIf(r.GetPaused(), "paused here"))},
+		[2]string{"Primary", fmt.Sprintf("%s, in term %d", r.GetPrimary(), r.GetTerm())},
+		[2]string{"Usable", yesNo(r.GetUsable()) +
+			onlyIf(r.GetKept() != nil, "; a takeover goes back to "+timeOf(r.GetKept()))},
+		[2]string{"Log", listed(r.GetLog(), describeLog(r))},
+		[2]string{"Position", fmt.Sprintf("%d, after %s; %s not yet applied", r.GetPosition(),
+			count(int(r.GetWrites()), "write"), size(r.GetPosition()-r.GetApplied()))},
+		[2]string{"Newest write", timeOf(r.GetLastWrite())}, [2]string{"Writes", r.GetThrottle()},
+		[2]string{"Frozen for", r.GetFrozen()},
+		[2]string{"Lost branch", onlyIf(b != nil, fmt.Sprintf("%s written up to %s, kept in %s", size(b.GetWritten()),
+			timeOf(b.GetLastWrite()), cmp.Or(strings.Join(b.GetSnapshots(), ", "), "no snapshot")))},
+		[2]string{"Conditions", strings.Join(r.GetConditions(), "\n\t")})
+	rows := [][]string{{"VOLUME", "SIZE", "TO COPY"}}
+	for _, v := range r.GetVolumes() {
+		rows = append(rows, []string{v.GetName(), size(v.GetSize()), onlyIf(v.GetUncopied() > 0, size(v.GetUncopied()))})
+	}
+	section(w, "Volumes", rows...)
+	section(w, "Checkpoints", checkpointRows(r.GetCheckpoints()...)...)
+	for _, m := range r.GetMembers() {
+		fmt.Fprintln(w)
+		writeMember(w, m)
+	}
+}
+
+func writeMember(w io.Writer, m *v1.ReplicaMember) {
+	s, t := m.GetSettings(), m.GetTraffic()
+	pairs(w, [2]string{"Site", listed(m.GetSite(), m.GetRole(), onlyIf(m.GetUsable(), "usable"))},
+		[2]string{"Addresses", strings.Join(m.GetAddresses(), ", ")},
+		[2]string{"Link", m.GetState() + ": " + m.GetSummary()}, [2]string{"Next", m.GetNext()},
+		[2]string{"Behind", listed(describeBehind(m), onlyIf(m.GetBehindWrites() > 0,
+			count(int(m.GetBehindWrites()), "write")), describeRest(m))},
+		[2]string{"Synchronous", listed(s.GetSynchronous(), onlyIf(s.GetEveryWrite(), "every write"),
+			onlyIf(wantsSynchronous(s) && !m.GetSynchronous(), "not now: "+m.GetWhyNotSynchronous()))},
+		[2]string{"Log protection", s.GetLogProtection()}, [2]string{"Latency protection", describeLatency(s)},
+		[2]string{"Bandwidth", describeLimits(s)},
+		[2]string{"Compression", listed(s.GetCompression(), onlyIf(m.GetConnected() && s.GetCompression() == "auto" &&
+			t.GetCompression() != "", "now "+t.GetCompression()))},
+		[2]string{"Connections", fmt.Sprintf("%d of %d, ended by %s of silence", t.GetConnections(), s.GetConnections(),
+			span(s.GetTimeout()))},
+		[2]string{"Round trip", onlyIf(m.GetConnected(), span(t.GetRoundTrip()))},
+		[2]string{"Verification", onlyIf(m.GetVerification() != nil, describeVerification(m.GetVerification()))})
+}
+
+func (a *app) replicaExplain(verb string) *cobra.Command {
+	return a.overReplicas(verb, "Explain why a link is not synchronous, and what a failure would cost",
+		eachReplica(a.explainReplica))
+}
+
+func (a *app) explainReplica(w io.Writer, r *v1.ReplicaInfo) {
+	a.writeNotes(w, fmt.Sprintf("%s (%s): %s", refOf(r), r.GetState(), r.GetSummary()))
+	if r.GetThrottle() != "" {
+		a.writeNotes(w, "Writes are held up: "+r.GetThrottle())
+	}
+	for _, m := range linksOf(r) {
+		from, to, s := r.GetSite(), m.GetSite(), m.GetSettings()
+		if r.GetRole() != "primary" {
+			from, to = to, from
+		}
+		fmt.Fprintf(w, "\nThe link from %s to %s is %s.\n", from, to, describeMode(m))
+		why, next := m.GetWhyNotSynchronous(), m.GetNext()
+		if m.GetSynchronous() {
+			why = "it has caught up, and " + map[bool]string{false: "flushes", true: "all writes"}[s.GetEveryWrite()] +
+				" wait for it"
+		} else if !wantsSynchronous(s) {
+			why = "its setting synchronous is off"
+			next = cmp.Or(next, fmt.Sprintf("to change that, at %s: holdfast replica set %s --site %s --synchronous override",
+				from, refOf(r), to))
+		}
+		pairs(w, [2]string{"  Why", why}, [2]string{"  Now", m.GetSummary()},
+			[2]string{"  Last error", onlyIf(!m.GetConnected(), m.GetTraffic().GetError())},
+			[2]string{"  If " + from + " is lost", explainLoss(r, m)},
+			[2]string{"  While the link is down", explainCut(s)}, [2]string{"  Next", next})
+	}
+}
+
+func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
+	switch {
+	case !secondaryUsable(r, m) && r.GetKept() != nil:
+		return "a takeover goes back to the state of " + timeOf(r.GetKept())
+	case !secondaryUsable(r, m):
+		return "a takeover needs an earlier usable state, if the Secondary has had one"
+	case m.GetSynchronous() && (m.GetConnected() || r.GetRole() == "primary"):
+		return "a takeover loses nothing that was flushed"
+	case r.GetRole() != "primary":
+		return "a takeover loses what was written after " + cmp.Or(timeOf(r.GetLastWrite()), "the first copy")
+	case m.GetBehindBytes() == 0:
+		return "a takeover loses what is on its way, which is nothing now"
+	}
+	return "a takeover loses the newest writes: " + describeBehind(m)
+}
+
+func explainCut(s *v1.ReplicaSettings) string {
+	switch {
+	case s.GetSynchronous() == "fail":
+		return "writes fail (synchronous is fail)"
+	case s.GetLatencyProtection() == "fail":
+		return "writes go on up to a high mark, then fail (latency protection is fail)"
+	case s.GetLogProtection() == "fail":
+		return "writes go on until the log is full, then fail (log protection is fail)"
+	case s.GetLogProtection() == "off" || s.GetLogProtection() == "override":
+		return "writes go on; after a full log the link is stale until it is resumed"
+	}
+	return "writes go on; after a full log the change map says what to copy"
+}

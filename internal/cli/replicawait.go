@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
+)
+
+func rest(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+// pollEvery is longer where each line of progress stays.
+func (a *app) pollEvery() time.Duration {
+	if a.Terminal {
+		return 200 * time.Millisecond
+	}
+	return 500 * time.Millisecond
+}
+
+func memberOf(r *v1.ReplicaInfo, site string) (*v1.ReplicaMember, error) {
+	var sites []string
+	for _, m := range r.GetMembers() {
+		if sites = append(sites, m.GetSite()); m.GetSite() == site {
+			return m, nil
+		}
+	}
+	return nil, notThere("other site", site, sites)
+}
+
+// linksOf a member are those over which writes flow: all of a Primary, and a Secondary's to the Primary.
+func linksOf(r *v1.ReplicaInfo) []*v1.ReplicaMember {
+	return slices.DeleteFunc(slices.Clone(r.GetMembers()), func(m *v1.ReplicaMember) bool {
+		return r.GetRole() != "primary" && m.GetSite() != r.GetPrimary()
+	})
+}
+
+// secondaryUsable is about the Secondary of a link, which may be this member.
+func secondaryUsable(r *v1.ReplicaInfo, m *v1.ReplicaMember) bool {
+	if r.GetRole() == "primary" {
+		return m.GetUsable()
+	}
+	return r.GetUsable()
+}
+
+func (a *app) replicaWait() *cobra.Command {
+	var site string
+	var limit time.Duration
+	c := a.onReplica("wait REPLICA", "Wait until the copies are usable and have caught up", 0, 0,
+		func(ctx context.Context, v *volumes, r replicaRef, _ []string) error {
+			return a.changed(a.awaitReplica(ctx, v, r, site, limit))
+		})
+	c.Long = `Wait until the copies are usable, and links that should be synchronous are. On the Primary,
+the Secondaries then have all that was written before the command. An interrupt ends only the wait.`
+	a.siteFlag(c, &site, "site", "only this Secondary (default: all)")
+	c.Flags().Var(parsed("duration", parseSpan, into(&limit)), "timeout", "give up after this time (default: never)")
+	return c
+}
+
+// awaitReplica until its Secondaries have what the Primary has now. Under load they never have all.
+func (a *app) awaitReplica(
+	ctx context.Context, v *volumes, ref replicaRef, site string, limit time.Duration,
+) (*v1.ReplicaInfo, error) {
+	p := &progress{a: a}
+	defer p.end()
+	goal := int64(-1)
+	for began := time.Now(); ; {
+		r, err := v.showReplica(ctx, ref)
+		if err != nil {
+			return nil, err
+		}
+		links := linksOf(r)
+		if site != "" && site != r.GetSite() {
+			m, err := memberOf(r, site)
+			if err != nil {
+				return nil, err
+			}
+			links = []*v1.ReplicaMember{m}
+		}
+		var open []string
+		copying := slices.ContainsFunc(r.GetVolumes(), func(v *v1.ReplicaVolume) bool { return v.GetUncopied() > 0 })
+		if r.GetState() != "ok" && r.GetState() != "degraded" || copying || r.GetRole() != "primary" && len(links) == 0 {
+			open, goal = append(open, r.GetSummary()), -1
+		}
+		for _, m := range links {
+			if slices.Contains([]string{"paused", "stopped", "stale", "conflict"}, m.GetState()) && time.Since(began) > settle {
+				return nil, &failure{code: errcode.Conflict, next: m.GetNext(),
+					message: fmt.Sprintf("the link to %s does not catch up by itself: %s", m.GetSite(), m.GetSummary())}
+			}
+			has, end := r.GetPosition()-m.GetBehindBytes(), r.GetPosition()
+			if r.GetRole() != "primary" {
+				has, end = r.GetPosition(), r.GetPosition()+m.GetBehindBytes()
+			}
+			if goal < 0 && !copying && (r.GetRole() == "primary" || m.GetState() == "replicating") {
+				goal = end
+			}
+			if m.GetState() != "replicating" || !secondaryUsable(r, m) || has < goal ||
+				wantsSynchronous(m.GetSettings()) && !m.GetSynchronous() {
+				open = append(open, m.GetSite()+": "+listed(m.GetState(), describeBehind(m), describeRest(m), m.GetReason()))
+			}
+		}
+		if len(open) == 0 {
+			return r, nil
+		}
+		if limit > 0 && time.Since(began) >= limit {
+			return nil, &failure{code: errcode.WaitedTooLong, next: "holdfast replica status " + ref.String() + " follows it",
+				message: fmt.Sprintf("not caught up after %s: %s", roughly(limit), strings.Join(open, "; "))}
+		}
+		p.show(strings.Join(open, "; "))
+		if err := rest(ctx, a.pollEvery()); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// settle is how long a link may still look paused after it was resumed.
+const settle = 3 * time.Second
