@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -28,7 +29,6 @@ import (
 
 // daemon is what is asked. Its fields belong to the loop, aside from those that say otherwise.
 type daemon struct {
-	iodpb.UnimplementedIodServiceHandler
 	*datapath.Path
 	loop *ring.Loop
 	log  *slog.Logger
@@ -98,9 +98,9 @@ func newDaemon(loop *ring.Loop, devices *attach.Manager, memory budget, log *slo
 		Target: func(id target.ID) target.Config {
 			return target.Config{Sums: d.sums, Epoch: time.Duration(time.Now().UnixNano()) - loop.Now(), Event: func(e target.Event) { d.tell(datapath.EventOf(id, e)) }}
 		},
-		Memory: memory.requests,
-		Begun:  func(v *datapath.Volume) { d.volumes[v] = &volume{Volume: v, presenting: newTurn()} },
-		Ended:  func(v *datapath.Volume) { delete(d.volumes, v) },
+		Memory: memory.requests, Random: rand.Uint64, Date: time.Now,
+		Begun: func(v *datapath.Volume) { d.volumes[v] = &volume{Volume: v, presenting: newTurn()} },
+		Ended: func(v *datapath.Volume) { delete(d.volumes, v) },
 	})
 	return d
 }

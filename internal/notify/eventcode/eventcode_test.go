@@ -28,7 +28,7 @@ var rewrite = flag.Bool("rewrite", false, "write docs/reference/events.md")
 // emitters are the trees whose packages make events.
 var emitters = []string{
 	"internal/cluster/state", "internal/group", "internal/node", "internal/api", "internal/notify",
-	"internal/volume/manager",
+	"internal/volume/manager", "internal/volume/replica",
 }
 
 // others are texts of the form of a code that are none.

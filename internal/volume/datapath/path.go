@@ -9,6 +9,8 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
@@ -30,6 +32,11 @@ type Config struct {
 	Begun, Ended func(*Volume)
 	// Memory that the loop has for requests, in bytes. 0: as on a large machine.
 	Memory int
+	// Random and Date serve replicas. nil: numbers from a fixed seed, and 1970 as the loop's start.
+	Random func() uint64
+	Date   func() time.Time
+	// ReplicaChanged gets each new table of a replica, and nil when that has ended here; nil: nobody.
+	ReplicaChanged func(log replica.ID, t *replicapb.Table)
 	// Note is for the log: what people should look at.
 	Note func(text string, args ...any)
 }
@@ -44,12 +51,14 @@ type Path struct {
 	turns    map[target.ID]*turn // of disks that are being opened or closed
 	volumes  map[target.ID]*Volume
 	layers   *snapshot.Set
+	Replicas *replica.Host
 }
 
 // New path of a node, with nothing on it.
 func New(c Config) *Path {
 	p := &Path{Config: c, Disks: map[target.ID]Disk{}, turns: map[target.ID]*turn{}, volumes: map[target.ID]*Volume{}}
 	p.layers = snapshot.NewSet(snapshot.Config{Loop: c.Loop, Memory: c.Memory, Changed: p.snapshotsChanged})
+	p.Replicas = p.newReplicas()
 	return p
 }
 
@@ -62,11 +71,12 @@ type Volume struct {
 	// Lent to nodes of the cluster; nil: it is not.
 	Lent *remote.Lent
 
-	next    *tablepb.Table // being prepared, or prepared
-	batch   *batch
-	leaving bool // it is being removed
-	layer   *snapshot.Volume
-	quiet   bool // its layer has stopped
+	next       *tablepb.Table // being prepared, or prepared
+	batch      *batch
+	leaving    bool // it is being removed
+	layer      *snapshot.Volume
+	replicated *replica.Volume // above layer
+	quiet      bool            // its layer has stopped
 }
 
 // Name of the volume, for people.
@@ -122,6 +132,7 @@ func (p *Path) begin(id target.ID) *Volume {
 	c.Loop, c.Disk = p.Loop, p.device
 	v.Volume = target.New(c)
 	v.layer = p.layers.Add(id, v.Volume)
+	v.replicated = p.Replicas.Add(id, unreplicated{v})
 	p.volumes[id] = v
 	if p.Begun != nil {
 		p.Begun(v)
@@ -131,7 +142,7 @@ func (p *Path) begin(id target.ID) *Volume {
 
 func (p *Path) end(v *Volume) {
 	delete(p.volumes, v.ID)
-	v.layer.Close(block.ErrGone)
+	v.closeLayers()
 	if p.Ended != nil {
 		p.Ended(v)
 	}
@@ -273,7 +284,7 @@ func (p *Path) Revoke(ids []target.ID, withdraw Withdraw, done func()) {
 			v.Lent.Gate.Keep(func(string) bool { return false })
 		}
 		v.Refuse(block.ErrGone)
-		v.layer.Close(block.ErrGone)
+		v.closeLayers()
 		v.quiet = true
 		gone = append(gone, v)
 	}

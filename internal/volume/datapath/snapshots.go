@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
@@ -16,7 +17,7 @@ import (
 // moments come before the tables get ready, because that holds the logs and caches, too.
 func (b *batch) takeMoments(q *iodpb.PrepareRequest, then func()) {
 	for _, v := range b.volumes {
-		if err := v.layer.Check(v.next); err != nil {
+		if err := cmp.Or(v.layer.Check(v.next), v.replicated.Check(v.next)); err != nil {
 			b.end(fmt.Errorf("table of volume %s: %w", v.Name(), err))
 			return
 		}
@@ -25,6 +26,10 @@ func (b *batch) takeMoments(q *iodpb.PrepareRequest, then func()) {
 		then()
 		return
 	}
+	b.settle(q, func() { b.take(q, then) })
+}
+
+func (b *batch) take(q *iodpb.PrepareRequest, then func()) {
 	b.taking = b.p.layers.Take(q.Tables, q.Moments, func(err error) {
 		if err != nil {
 			b.end(err)
@@ -47,7 +52,7 @@ func (p *Path) snapshotsChanged(id snapshot.ID) {
 func (p *Path) needed(v *Volume) []*Volume {
 	all := []*Volume{v}
 	for i := 0; i < len(all); i++ {
-		for _, id := range snapshot.Needs(all[i].Table) {
+		for _, id := range append(snapshot.Needs(all[i].Table), replica.Needs(all[i].Table)) {
 			if other, _ := p.Find(id); other != nil && !slices.Contains(all, other) {
 				all = append(all, other)
 			}
@@ -65,7 +70,7 @@ func (p *Path) restsOn(v *Volume, disk target.ID) bool {
 
 // stopInOrder stops a volume's layer, and its targets when no other volume that is leaving needs them.
 func (p *Path) stopInOrder(v *Volume, done func(error)) {
-	v.layer.Stop(func(lost error) {
+	v.stopLayers(func(lost error) {
 		v.quiet = true
 		again := &block.Timer{}
 		again.Fire = func() {
@@ -86,7 +91,10 @@ func (p *Path) stopInOrder(v *Volume, done func(error)) {
 }
 
 // Kill ends the background work of a simulated process.
-func (p *Path) Kill() { p.layers.Kill() }
+func (p *Path) Kill() {
+	p.Replicas.Kill()
+	p.layers.Kill()
+}
 
 // Bitmaps names the snapshots since which Changed knows the changes.
 func (v *Volume) Bitmaps() []string { return v.layer.Bitmaps() }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
@@ -45,7 +46,7 @@ func CountersOf(c block.Counters) *iodpb.Counters {
 func (v *Volume) state() *iodpb.VolumeState {
 	s := v.State()
 	p := &iodpb.VolumeState{Table: v.Table, Counters: CountersOf(s.Counters)}
-	p.Snapshots, p.Cache = v.layer.State(), v.layer.CacheState()
+	p.Snapshots, p.Cache, p.Replica = v.layer.State(), v.layer.CacheState(), v.replicated.State()
 	if s.Held > 0 {
 		p.Held = max(1, s.Held.Milliseconds())
 	}
@@ -130,6 +131,8 @@ func EventOf(volume target.ID, e target.Event) *iodpb.Event {
 		p.Kind = &iodpb.Event_PlexSlow{PlexSlow: slow}
 	case target.LayerChanged:
 		p.Kind = &iodpb.Event_SnapshotsChanged{SnapshotsChanged: &iodpb.SnapshotsChanged{}}
+	case target.ReplicaNews:
+		p.Kind = &iodpb.Event_Replica{Replica: &replicapb.News{Code: e.Code, Text: e.Text}}
 	case target.DiskFailed:
 		p.Kind = &iodpb.Event_DiskFailed{DiskFailed: &iodpb.DiskFailed{Disk: e.Disk[:], Error: e.Err.Error()}}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
@@ -25,14 +26,15 @@ const (
 
 // batch is the volumes of one Prepare: P2. It ends with Resume for each of them, or after the limit for all.
 type batch struct {
-	p       *Path
-	volumes []*Volume
-	waiting []*Volume // those whose turn to get ready has not come
-	left    int       // not ready yet
-	limit   block.Timer
-	done    func(error) // nil: told
-	asker   int         // process
-	taking  *snapshot.Taking
+	p        *Path
+	volumes  []*Volume
+	waiting  []*Volume // those whose turn to get ready has not come
+	left     int       // not ready yet
+	limit    block.Timer
+	done     func(error) // nil: told
+	asker    int         // process
+	taking   *snapshot.Taking
+	settling *replica.Settling
 }
 
 // Prepare new tables. It fails at once if they can't be meant; done is told when all are ready, or why one is not. A process that asks is to decide: see
@@ -148,6 +150,9 @@ func (b *batch) release(v *Volume) {
 		if b.taking != nil {
 			b.taking.Release()
 		}
+		if b.settling != nil {
+			b.settling.Release()
+		}
 		b.tell(errors.New("the tables were given up"))
 	}
 }
@@ -196,9 +201,13 @@ func (p *Path) Resume(q *iodpb.ResumeRequest) (resumed []Resumed, err error) {
 // resume with the prepared table.
 func (v *Volume) resume() {
 	v.Table = v.next
-	v.SetLayer(nil)
-	if v.layer.Apply(v.Table) {
+	switch tracked, bound := v.layer.Apply(v.Table), v.replicated.Apply(v.Table); {
+	case bound:
+		v.SetLayer(v.replicated)
+	case tracked:
 		v.SetLayer(v.layer)
+	default:
+		v.SetLayer(nil)
 	}
 	v.batch.release(v)
 	v.Volume.Resume(false)

@@ -25,7 +25,7 @@ func (v *Volume) State() *iodpb.SnapshotsState {
 	if !s.loaded {
 		return state
 	}
-	state.Idle, state.Logged = s.idle(), int64(len(s.log.index))*page
+	state.Idle, state.Logged = s.idle(), v.Logged()
 	for _, m := range s.wanted.Moments {
 		state.Moments = append(state.Moments, s.momentState(m))
 	}
@@ -56,6 +56,14 @@ func (s *source) momentState(wanted *tablepb.Moment) *iodpb.MomentState {
 		state.Saved, state.Written = int64(r.Saved)*page, int64(r.Written)*page
 	}
 	return state
+}
+
+// Logged returns the bytes that only the volume's log has, whose old blocks may yet need room in the cache.
+func (v *Volume) Logged() int64 {
+	if v.source == nil {
+		return 0
+	}
+	return int64(len(v.source.log.index)) * page
 }
 
 // CacheState of a volume that is a cache; nil: it is none.

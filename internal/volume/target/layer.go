@@ -9,15 +9,24 @@ type Layer interface {
 }
 
 // SetLayer for the requests that begin from now on; nil: none.
-func (v *Volume) SetLayer(l Layer) { v.layer = l }
+func (v *Volume) SetLayer(l Layer) {
+	if l != v.layer {
+		v.layer, v.layers, v.former, v.layered = l, v.layers+1, v.former+v.layered, 0
+	}
+}
 
 // SubmitBelow takes a request of a layer to the root. It is held while the table changes, and has no limits.
 func (v *Volume) SubmitBelow(r *block.Request) { v.submit(r, true) }
 
-// Bypassed reports whether requests of users are under way that no layer has seen.
-func (v *Volume) Bypassed() bool { return v.bypassing > 0 }
+// Bypassed reports whether requests of users are under way that the present layer has not seen.
+func (v *Volume) Bypassed() bool { return v.bypassing+v.former > 0 }
 
 // LayerChanged: the state of the volume's layer is worth a look.
 type LayerChanged struct{}
 
 func (LayerChanged) event() {}
+
+// ReplicaNews comes from the replica whose log the volume is.
+type ReplicaNews struct{ Code, Text string }
+
+func (ReplicaNews) event() {}

@@ -117,6 +117,8 @@ type Volume struct {
 
 	layer     Layer
 	bypassing int // requests of users that have gone straight to the root
+	// layers counts changes of the layer. layered requests are in the present one, former ones in others.
+	layers, layered, former int
 }
 
 // op is one request of an exporter.
@@ -126,6 +128,7 @@ type op struct {
 	user   *block.Request
 	begun  time.Duration
 	covers uint64 // changes before it
+	layer  int    // the volume's layers, when it went there
 	next   *op
 	// above: it has gone to the layer. below: it comes from a layer. uncounted: from the volume's own.
 	above, below, uncounted bool
@@ -231,7 +234,8 @@ func (v *Volume) start(o *op) {
 		err = info.Check(&o.Request)
 	}
 	if err == nil && v.layer != nil && !o.below {
-		o.above = true
+		o.above, o.layer = true, v.layers
+		v.layered++
 		v.layer.Submit(&o.Request)
 		return
 	}
@@ -251,6 +255,11 @@ func (v *Volume) start(o *op) {
 func (o *op) Completed(*block.Request) {
 	v, r, err := o.volume, o.user, o.Err
 	if o.above {
+		if o.layer == v.layers {
+			v.layered--
+		} else {
+			v.former--
+		}
 		o.answer(err)
 		return
 	}

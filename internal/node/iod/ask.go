@@ -1,0 +1,55 @@
+//go:build linux
+
+package iod
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+)
+
+// ask the data path something whose answer takes time.
+func ask[Q, R any](
+	ctx context.Context, d *daemon, q *connect.Request[Q], f func(*Q, func(*R, error)),
+) (*connect.Response[R], error) {
+	var answer *R
+	answered := make(chan error, 1)
+	if err := d.in(func() error {
+		f(q.Msg, func(r *R, err error) { answer = r; answered <- err })
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	select {
+	case err := <-answered:
+		if err != nil {
+			return nil, coded(err)
+		}
+		return connect.NewResponse(answer), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// Changes implements iodpb.IodServiceHandler.
+func (d *daemon) Changes(
+	ctx context.Context, q *connect.Request[iodpb.ChangesRequest],
+) (*connect.Response[iodpb.ChangesResponse], error) {
+	return ask(ctx, d, q, d.Path.Changes)
+}
+
+// Replicate implements iodpb.IodServiceHandler.
+func (d *daemon) Replicate(
+	ctx context.Context, q *connect.Request[iodpb.ReplicateRequest],
+) (*connect.Response[iodpb.ReplicateResponse], error) {
+	return ask(ctx, d, q, d.Path.Replicate)
+}
+
+// Digest implements iodpb.IodServiceHandler.
+func (d *daemon) Digest(
+	ctx context.Context, q *connect.Request[iodpb.DigestRequest],
+) (*connect.Response[iodpb.DigestResponse], error) {
+	return ask(ctx, d, q, d.Path.Digest)
+}

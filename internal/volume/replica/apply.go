@@ -1,0 +1,276 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	// roundUnits of the log are applied together. A shorter round waits for gather, so that it may grow.
+	roundUnits = 4
+	gather     = 200 * time.Millisecond
+	// boundUnits is how far a Secondary lets its volumes go with one write of the header.
+	boundUnits = 32
+	// appliedAtOnce writes are on their way to the volumes.
+	appliedAtOnce = 32
+)
+
+var (
+	errInterrupted = errors.New("the round is no longer due")
+	errUnserved    = errors.New("is not served")
+)
+
+// An applier is the part of a replica that brings the log to the volumes.
+type applier struct {
+	// applying: a round is under way. atMessage: the volumes stand at one.
+	applying, atMessage bool
+	// hurry counts who waits for the volumes; draining who does not let messages stop them.
+	hurry, draining int
+	// trouble is why the volumes can't be written; "": they can.
+	trouble string
+	need    *need
+	// cramped is the room that the kept snapshots lack.
+	cramped int64
+	frozen  *message
+}
+
+// applicable is the offset up to which batches may be applied, once they are durable here: L5.
+func (r *replica) applicable() int64 {
+	switch repair := r.header.Repair; {
+	case repair != nil && (repair.Until == 0 || repair.Reverting):
+		return r.applied.offset
+	case r.primary() || r.table.Leaving:
+		return r.written
+	}
+	return min(r.told, r.written)
+}
+
+// left: a member that is leaving has nothing more for its volumes.
+func (r *replica) left() bool {
+	return r.session == nil && len(r.queue)+len(r.notes) == 0 && r.copying.volume == nil &&
+		r.written == r.head.offset && r.header.Applied.Offset >= r.applicable()
+}
+
+func (r *replica) keepApplying() {
+	due := func() bool {
+		return len(r.batches) > 0 && r.batches[0].end.offset <= r.applicable() && r.pauses == 0 &&
+			r.wantedConfig() == nil && !r.table.Abandoned
+	}
+	pressing := func() bool {
+		return !due() || r.hurry+r.draining > 0 || r.table.Leaving || !r.usable() || r.batches[0].note != nil ||
+			r.applicable()-r.applied.offset >= min(roundUnits*r.unit, r.circle().Size/4) || len(r.configs) > 0
+	}
+	for r.wait(due) {
+		if r.waitFor(gather, pressing); !due() || !r.secure(r.applicable()) || !due() {
+			continue
+		}
+		if !r.primary() && r.header.Bound <= r.applied.offset {
+			r.raiseBound()
+			continue
+		}
+		round := r.nextRound()
+		switch err := r.applyRound(round); {
+		case r.over() || errors.Is(err, errInterrupted):
+		case errors.Is(err, errUnserved) && r.Loop.Now()-r.began < arrival: // tables come in any order
+			r.waitFor(tick/5, never)
+		case err != nil:
+			if r.trouble == "" {
+				r.announce("replica.failed", "%v", err)
+			}
+			r.trouble = err.Error()
+			r.waitFor(retry, never)
+		default:
+			for _, b := range round {
+				r.applied = b.end
+				r.forget(b)
+			}
+			r.trouble, r.inherited = "", min(r.inherited, r.head.offset-r.applied.offset)
+		}
+	}
+}
+
+// raiseBound notes how far a Secondary's volumes may get, so that it knows after a crash where they are consistent.
+func (r *replica) raiseBound() {
+	bound, limit := r.applied.offset, min(r.applicable(), r.durable)
+	for _, b := range r.batches {
+		if b.end.offset > limit || b.from-r.applied.offset >= boundUnits*r.unit {
+			break
+		}
+		if bound = b.end.offset; b.note.GetMessage() != nil {
+			break
+		}
+	}
+	r.applying = true
+	r.save(func(h *replicapb.Header) { h.Bound = max(h.Bound, bound) })
+	r.applying = false
+}
+
+// nextRound returns durable batches that may be applied at once: writes, or one note.
+func (r *replica) nextRound() (round []*batch) {
+	limit := min(r.durable, r.applied.offset+roundUnits*r.unit)
+	if !r.primary() {
+		limit = min(limit, r.header.Bound)
+	}
+	for _, b := range r.batches {
+		if b.end.offset > limit || len(round) > 0 && b.note != nil {
+			break
+		}
+		if round = append(round, b); b.note != nil {
+			break
+		}
+	}
+	return round
+}
+
+// A change is an entry with its data.
+type change struct {
+	*entry
+	to   *Volume
+	data []byte
+}
+
+func (r *replica) applyRound(round []*batch) error {
+	if len(round) == 0 {
+		return errInterrupted
+	}
+	if round[0].note != nil {
+		r.stopAt(round[0])
+		return nil
+	}
+	size := round[len(round)-1].end.offset - round[0].from
+	for _, b := range round {
+		for _, e := range b.entries {
+			if e.flags&flagZero != 0 {
+				size += int64(e.length)
+			}
+		}
+	}
+	same := func() bool { return len(r.batches) > 0 && r.batches[0] == round[0] && r.applicable() > round[0].from }
+	if !r.usable() && !r.awaitRoom(size, same) || !r.wait(func() bool { return r.pauses == 0 }) || !same() {
+		return errInterrupted
+	}
+	r.applying = true
+	defer func() { r.applying = false }()
+	changes, release, err := r.load(round)
+	defer release()
+	for len(changes) > 0 && err == nil && !r.over() {
+		var wave []change
+		wave, changes = nextWave(changes)
+		err = r.writeWave(wave)
+	}
+	return err
+}
+
+// load the writes of a round, in their order. One that a later one repeats exactly is left out.
+func (r *replica) load(round []*batch) (changes []change, release func(), _ error) {
+	var pinned []*batch
+	var buffer []byte
+	release = func() {
+		for _, b := range pinned {
+			r.release(b)
+		}
+		if buffer != nil {
+			r.Loop.Free(buffer)
+		}
+	}
+	from, to := round[0].from, round[0].from
+	for _, b := range round {
+		if b.data == nil {
+			to = b.end.offset
+		} else {
+			b.users++
+			pinned = append(pinned, b)
+		}
+	}
+	if to > from {
+		buffer = r.Loop.Alloc(int(to - from))
+		if err := r.readLog(from, buffer); err != nil {
+			return nil, release, fmt.Errorf("the log can't be read: %w", err)
+		}
+	}
+	type place struct {
+		volume, length uint32
+		offset         int64
+	}
+	seen := map[place]bool{}
+	for _, b := range slices.Backward(round) {
+		data := b.data
+		if b.from < to {
+			data = buffer[b.from-from:]
+		}
+		for i := len(b.entries) - 1; i >= 0; i-- {
+			c := change{entry: &b.entries[i], to: r.volume(b.entries[i].volume)}
+			if c.flags&flagZero == 0 {
+				if c.data = c.in(data); b.from < to && checksum(0, c.data) != c.sum {
+					r.fail(fmt.Errorf("the log is damaged at offset %d", b.from)) // recovery finds out what is left
+					return nil, release, r.failure
+				}
+			}
+			switch at := (place{c.volume, c.length, c.offset}); {
+			case seen[at]:
+			case c.to != nil && c.end() <= c.to.length():
+				seen[at], changes = true, append(changes, c)
+			case !r.dropped(c.volume):
+				return nil, release, fmt.Errorf("volume %s %w", volumeIn(b.end.config, c.volume).GetName(), errUnserved)
+			}
+		}
+	}
+	slices.Reverse(changes)
+	return changes, release, nil
+}
+
+// dropped: the volume was never created here, and never will be.
+func (r *replica) dropped(number uint32) bool {
+	bound := func(v *Volume) bool { return v.number() == number }
+	return volumeIn(r.table.Config, number) == nil && !slices.ContainsFunc(r.bound, bound) &&
+		(r.table.Leaving || volumeIn(r.head.config, number) == nil && volumeIn(r.header.Applied.Config, number) == nil)
+}
+
+// nextWave takes changes up to the first that overlaps another, and sorts them by place: L1.
+func nextWave(changes []change) (wave, rest []change) {
+	for n, c := range changes {
+		i, _ := slices.BinarySearchFunc(wave, c, func(a, b change) int {
+			return cmp.Or(cmp.Compare(a.volume, b.volume), cmp.Compare(a.offset, b.offset))
+		})
+		if i > 0 && wave[i-1].volume == c.volume && wave[i-1].end() > c.offset ||
+			i < len(wave) && wave[i].volume == c.volume && c.end() > wave[i].offset {
+			return wave, changes[n:]
+		}
+		wave = slices.Insert(wave, i, c)
+	}
+	return wave, nil
+}
+
+func (r *replica) writeWave(wave []change) (first error) {
+	t, requests := transfer{host: r.Host}, make([]block.Request, len(wave))
+	for i, c := range wave {
+		q := &requests[i]
+		if *q = (block.Request{Op: block.Write, Offset: c.offset, Length: int64(c.length), Data: c.data}); c.data == nil {
+			if q.Op = block.Zero; c.flags&flagUnmap != 0 {
+				q.Flags = block.Unmap
+			}
+		}
+		if t.submit(c.to.below, q); t.left == appliedAtOnce {
+			_ = t.drain(appliedAtOnce / 2) // each request has its own error
+		}
+	}
+	_ = t.drain(0)
+	for _, c := range wave {
+		c.to.trouble = nil
+	}
+	for i, c := range wave {
+		if err := requests[i].Err; err != nil {
+			c.to.trouble = err
+			first = cmp.Or(first, fmt.Errorf("volume %s can't be written: %w", c.to.table.Name, err))
+		} else {
+			c.to.dirty = true
+		}
+	}
+	return first
+}

@@ -1,0 +1,41 @@
+package replica
+
+import "github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+
+// A circle maps the endless offsets of a log to the space that it has.
+type circle struct{ *replicapb.Circle }
+
+// place returns where an offset lies, and how many bytes follow it there.
+func (c circle) place(offset int64) (at, run int64) {
+	if offset < c.Lap {
+		return offset - c.Lap + c.Former, c.Lap - offset
+	}
+	at = (offset - c.Lap) % c.Size
+	return at, c.Size - at
+}
+
+// limit is how far the log may grow without overwriting an offset.
+func (c circle) limit(offset int64) int64 {
+	if offset < c.Lap {
+		return offset + c.Former
+	}
+	return offset + c.Size
+}
+
+// oldest offset that a log with this end has not overwritten.
+func (c circle) oldest(end int64) int64 {
+	if end <= c.Lap+c.Former {
+		return max(c.Floor, end-c.Former)
+	}
+	return max(c.Floor, c.Lap, end-c.Size)
+}
+
+// grown lets the present lap run on into new space. Nothing that the log has moves.
+func (c circle) grown(end, size int64) *replicapb.Circle {
+	next := &replicapb.Circle{Lap: c.Lap, Size: size, Former: c.Former, Salt: c.Salt}
+	if laps := (end - c.Lap) / c.Size; laps > 0 {
+		next.Lap, next.Former = c.Lap+laps*c.Size, c.Size
+	}
+	next.Floor = max(c.Floor, next.Lap-next.Former)
+	return next
+}

@@ -1,0 +1,170 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	// maxConfig leaves the header room for two of them.
+	maxConfig = 96 << 10
+	// progressUnits of an added range are copied between two notes that say so.
+	progressUnits = 256
+)
+
+func checkConfig(c *replicapb.Config, unit int64) error {
+	switch {
+	case len(c.GetId()) != len(ID{}) || c.Term == 0:
+		return errors.New("a replica needs an identity and a term")
+	case c.MapPages == 0 || c.MapPages > maxMapPages:
+		return fmt.Errorf("a change map has 1 to %d pages", maxMapPages)
+	case int64(proto.Size(c)) > min(maxConfig, unit/2):
+		return fmt.Errorf("the configuration of a replica has at most %d KiB: use fewer volumes", maxConfig>>10)
+	}
+	for i, v := range c.Volumes {
+		switch {
+		case v.Number == 0 || i > 0 && v.Number <= c.Volumes[i-1].Number:
+			return errors.New("the volumes of a replica have rising numbers")
+		case v.Length <= 0 || v.Length > maxVolume || v.Uncopied < 0 || v.Uncopied > v.Length:
+			return fmt.Errorf("a replicated volume has at most %d TiB", maxVolume>>40)
+		case v.RegionShift < 12 || v.RegionShift > 50:
+			return errors.New("a region has at least 4 KiB")
+		}
+	}
+	return nil
+}
+
+// checkForeign checks a configuration that another member has sent.
+func (r *replica) checkForeign(c *replicapb.Config) error {
+	if own := r.table.Config; !bytes.Equal(c.GetId(), own.Id) || c.MapPages != own.MapPages {
+		return errors.New("the configuration of another replica")
+	}
+	return checkConfig(c, r.unit)
+}
+
+func memberIn(c *replicapb.Config, name string) *replicapb.Member {
+	for _, m := range c.GetMembers() {
+		if m.Name == name {
+			return m
+		}
+	}
+	return nil
+}
+
+func sameVersion(a, b *replicapb.Config) bool {
+	return a.GetTerm() == b.GetTerm() && a.GetVersion() == b.GetVersion()
+}
+
+// edited: this Primary's manager has made a configuration that the log does not have yet.
+func (r *replica) edited() bool {
+	c := r.table.Config
+	return r.primary() && !r.table.Leaving && c.Term == r.header.Term && c.Version > r.head.config.GetVersion()
+}
+
+// wantedConfig is the configuration that the volumes have reached and the table has not; nil: there is none.
+func (r *replica) wantedConfig() *replicapb.Config {
+	c, table := r.applied.config, r.table.Config
+	if c == nil || sameVersion(c, table) || r.table.Leaving || r.edited() ||
+		slices.ContainsFunc(r.configs, func(later *replicapb.Config) bool { return sameVersion(later, table) }) {
+		return nil
+	}
+	return c
+}
+
+// keepConfig writes the manager's changes into the log.
+func (r *replica) keepConfig() {
+	for r.wait(func() bool { return r.leading && r.edited() && len(r.notes) == 0 }) {
+		next := proto.CloneOf(r.table.Config)
+		for _, v := range next.Volumes {
+			was := volumeIn(r.head.config, v.Number)
+			v.Uncopied = min(v.Length, max(0, was.GetUncopied()+v.Length-was.GetLength()))
+		}
+		r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}})
+	}
+}
+
+// keepCopying writes ranges that were added through the log, as they are. So the other volumes' copies stay usable
+// meanwhile, and members that are away need nothing special.
+func (r *replica) keepCopying() {
+	var v *replicapb.Volume
+	due := func() bool {
+		all := r.head.config.GetVolumes()
+		if !r.primary() || r.starting || r.table.Leaving {
+			return false
+		}
+		for _, v = range all {
+			if v.Uncopied > 0 && r.volume(v.Number) != nil {
+				return true
+			}
+		}
+		return false
+	}
+	for r.wait(due) {
+		from, epoch := v.Length-v.Uncopied, r.epochEnd
+		to, at := min(v.Length, from+progressUnits*r.unit), from
+		for same := func() bool { return r.primary() && r.epochEnd == epoch }; at < to && same() && !r.over(); {
+			x := span{v, at, min(r.unit/2, to-at)}
+			if !r.wait(func() bool { return !same() || r.roomToCopy() }) || !same() || r.copySpan(x) != nil {
+				r.waitFor(retry, never)
+				break
+			}
+			at += x.length
+		}
+		if r.wait(func() bool { return len(r.notes) == 0 }) && at > from && r.primary() && r.epochEnd == epoch {
+			r.noteCopied(v.Number, at)
+		}
+	}
+}
+
+// roomToCopy leaves users most of the log.
+func (r *replica) roomToCopy() bool {
+	crowded := func(l *link) bool {
+		return l.protected() && l.reachable() && r.head.offset-l.acked > r.circle().Size/4
+	}
+	return r.holds == 0 && r.head.offset-r.applied.offset < 4*r.unit && !slices.ContainsFunc(r.links, crowded)
+}
+
+func (r *replica) copySpan(x span) error {
+	v, sealed := r.volume(x.volume.Number), r.head.offset
+	if v == nil || r.table.Leaving || volumeIn(r.head.config, x.volume.Number) == nil {
+		return errStopped
+	}
+	r.copying = x
+	defer func() { r.copying = span{} }()
+	buffer := r.Loop.Alloc(int(x.length))
+	defer r.Loop.Free(buffer)
+	if !r.wait(func() bool { return r.written >= sealed }) {
+		return errStopped
+	}
+	if err := r.readNow(v, request(block.Read, 0, x.offset, buffer)); err != nil {
+		return err
+	}
+	q := request(block.Write, 0, x.offset, buffer)
+	if !slices.ContainsFunc(buffer, func(b byte) bool { return b != 0 }) {
+		q.Op, q.Flags, q.Data = block.Zero, block.Unmap, nil
+	}
+	if !r.primary() || r.over() || r.table.Leaving || volumeIn(r.head.config, x.volume.Number) == nil {
+		return errStopped
+	}
+	t, o := &transfer{host: r.Host}, &op{user: q, number: x.volume.Number}
+	t.submit(func(*block.Request) { r.queue = slices.Insert(r.queue, 0, o) }, q)
+	if !r.wait(func() bool { return t.left == 0 }) {
+		return errStopped
+	}
+	return t.err
+}
+
+func (r *replica) noteCopied(number uint32, upTo int64) {
+	next := proto.CloneOf(r.head.config)
+	if v := volumeIn(next, number); v != nil && !r.table.Leaving {
+		v.Uncopied = v.Length - upTo
+		r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}})
+	}
+}

@@ -1,0 +1,255 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	// lazyFlush is how long a Secondary's log stays unflushed when nobody waits for it.
+	lazyFlush = 50 * time.Millisecond
+	// journalledAtOnce batches are on their way to a Secondary's disk.
+	journalledAtOnce = 32
+)
+
+// A follower is the part of a replica that only a Secondary uses.
+type follower struct {
+	// session that is under way; nil: none.
+	session *session
+	// told is the offset up to which the Primary has called the log durable.
+	told int64
+	// last is what the Primary has said last about itself and this member.
+	last *replicapb.Batches
+	// patching: volumes are being written by a pass. progress is how far it has come since the last checkpoint.
+	patching bool
+	progress *replicapb.Repair
+}
+
+// A session is one request for what another member has and this one lacks.
+type session struct {
+	*replica
+	id   uint64
+	link *link
+	// hello and greetings are the link's, as the session knows them. It ends when they change.
+	hello     *replicapb.Hello
+	greetings int
+	// goesOn reports whether the session is still wanted.
+	goesOn func() bool
+	asked  *replicapb.Follow
+	// diverged: this log has writes that the other one never had.
+	diverged bool
+	// inbox has what has come and is not done yet, and waiting its bytes. received is the end of its last batch.
+	inbox    []delivery
+	waiting  int64
+	received mark
+	ack      *replicapb.Ack
+	repairing
+}
+
+// A delivery is a batch, or a frame of a pass with its data.
+type delivery struct {
+	batch *batch
+	frame *replicapb.Frame
+	data  []byte
+}
+
+func (s *session) alive() bool {
+	return s.session == s && !s.over() && s.link.hello == s.hello && s.link.greetings == s.greetings && s.goesOn()
+}
+
+// await a condition; false: the session has ended.
+func (s *session) await(holds func() bool) bool {
+	s.wait(func() bool { return !s.alive() || holds() })
+	return s.alive()
+}
+
+func (s *session) say(f *replicapb.Frame, data []byte) {
+	if f.Session = s.id; s.alive() {
+		s.link.send(f, data)
+	}
+}
+
+// source is the Primary that this member is to follow now; nil: none.
+func (r *replica) source() *link {
+	if r.primary() || r.changing.Held() || r.table.Paused || r.header.Repair.GetReverting() {
+		return nil
+	}
+	for _, l := range r.links {
+		if l.hello.GetRole() == primary && l.hello.Term == r.header.Term && l.name == r.header.Primary {
+			return l
+		}
+	}
+	return nil
+}
+
+func (r *replica) keepFollowing() {
+	r.greetAll()
+	for wasPaused := r.table.Paused; r.wait(func() bool { return r.source() != nil || r.table.Paused != wasPaused }); {
+		if l := r.source(); r.table.Paused != wasPaused {
+			wasPaused = r.table.Paused
+			r.greetAll()
+		} else {
+			r.follow(l, func() bool { return r.source() == l })
+		}
+	}
+}
+
+// follow a member for one session.
+func (r *replica) follow(l *link, goesOn func() bool) {
+	s := &session{replica: r, id: r.random(), link: l, hello: l.hello, greetings: l.greetings, goesOn: goesOn}
+	r.session = s
+	if r.rest() && s.alive() {
+		s.ask()
+		r.work(s.keepAcknowledging)
+		s.take()
+	}
+	for _, d := range s.inbox {
+		s.free(d)
+	}
+	r.session = nil
+}
+
+// meet returns the offset up to which this log is the same as another member's, and whether what lies beyond it here
+// is a branch of its own.
+func (r *replica) meet(hello *replicapb.Hello) (common int64, diverged bool) {
+	common, tentative := history{r.head.epochs, r.head.offset}.common(historyOf(hello))
+	return common, common < r.head.offset && (!tentative || common < r.header.Bound || common < r.applied.offset)
+}
+
+// ask for all that this member lacks.
+func (s *session) ask() {
+	common, diverged := s.meet(s.hello)
+	repair := s.header.Repair
+	s.asked = &replicapb.Follow{From: -1, NeedsPass: true, Unkept: repair != nil && repair.Label == ""}
+	sameTerm := repair.GetTerm() == s.hello.Term && repair.GetPrimary() == s.hello.Primary
+	seed := memberIn(s.table.Config, s.table.Member).GetSeed()
+	switch {
+	case repair == nil && diverged:
+		if s.diverged = true; common >= s.header.Horizon {
+			s.asked.From = common
+		}
+	case repair == nil, sameTerm && repair.Until > 0 && !diverged:
+		s.truncate(common)
+		s.asked.From, s.asked.NeedsPass = common, false
+	case sameTerm && repair.Until == 0:
+		s.asked.From, s.asked.Since, s.asked.Cursor = repair.Base, repair.Since, repair.Cursor
+	case repair.Term == 0 && repair.Damage == "" && seed != nil && historyOf(s.hello).has(seed):
+		s.asked.From = seed.Offset
+	}
+	var ours selection
+	if s.asked.NeedsPass && s.asked.From >= 0 {
+		ours = s.changes.since(s.asked.From)
+	}
+	s.received, s.told = s.head, min(s.told, s.head.offset)
+	s.say(&replicapb.Frame{Kind: &replicapb.Frame_Follow{Follow: s.asked}}, ours)
+}
+
+func (s *session) receive(f *replicapb.Frame, data []byte) error {
+	if s.waiting += int64(len(data)); s.waiting > 2*windowUnits*s.unit || len(s.inbox) > 1<<14 {
+		return errors.New("more than its window")
+	}
+	news := f.GetBatches()
+	if news == nil {
+		s.inbox = append(s.inbox, delivery{frame: f, data: s.keep(data)})
+		return nil
+	}
+	if s.asked == nil || s.asked.NeedsPass || s.announced != nil {
+		return errors.New("batches during a pass")
+	}
+	for len(data) > 0 {
+		b, err := decodeBatch(data, s.received)
+		if err != nil {
+			return err
+		}
+		if b.end.offset-b.from > s.unit {
+			return errors.New("too long a batch")
+		}
+		if c := b.note.GetConfig(); c != nil {
+			if err := s.checkForeign(c); err != nil {
+				return err
+			}
+		}
+		b.data, data = s.keep(data[:b.end.offset-b.from]), data[b.end.offset-b.from:]
+		s.inbox, s.received = append(s.inbox, delivery{batch: b, data: b.data}), b.end
+	}
+	s.told, s.last = max(s.told, news.Durable), news
+	s.want(news.Flush)
+	return nil
+}
+
+// keep bytes in memory that disks can take.
+func (s *session) keep(data []byte) []byte {
+	if len(data) == 0 {
+		return nil
+	}
+	kept := s.Loop.Alloc(len(data))
+	copy(kept, data)
+	return kept
+}
+
+func (s *session) free(d delivery) {
+	if s.waiting -= int64(len(d.data)); d.data != nil {
+		s.Loop.Free(d.data)
+	}
+}
+
+// take what comes: batches, and then perhaps a pass.
+func (s *session) take() {
+	due := func() bool {
+		return len(s.inbox) > 0 && (s.inbox[0].batch == nil || s.fits(maxIndexed) && len(s.writing) < journalledAtOnce)
+	}
+	for s.await(due) {
+		d := s.inbox[0]
+		if d.batch == nil {
+			if err := s.repair(); err != nil && s.alive() {
+				s.link.close(err)
+			}
+			return
+		}
+		s.inbox[0], s.inbox = delivery{}, s.inbox[1:]
+		s.waiting -= int64(len(d.data))
+		s.link.advance += int64(len(d.data))
+		s.append(d.batch)
+	}
+}
+
+// keepAcknowledging tells the sender how far this member is, and flushes what nobody else asks for.
+func (s *session) keepAcknowledging() {
+	sent := &replicapb.Ack{}
+	urgent := func() bool {
+		return s.ack == nil || s.durable != sent.Durable || s.written-sent.Written >= s.unit ||
+			s.patches != sent.Patches || s.ready != sent.Ready
+	}
+	news := func() bool {
+		return urgent() || s.written > s.durable || s.applied.offset != sent.Applied || s.usable() != sent.Usable ||
+			s.hindered() != sent.Waiting
+	}
+	for s.await(news) {
+		if !urgent() && !s.waitFor(lazyFlush, urgent) || s.written-s.durable >= 2*s.unit {
+			s.want(s.written)
+		}
+		next := &replicapb.Ack{
+			Written: s.written, Durable: s.durable, Applied: s.applied.offset, Writes: s.writesAt(s.durable),
+			Usable: s.usable(), Patches: s.patches, Ready: s.ready, Waiting: s.hindered(),
+		}
+		if urgent() || !proto.Equal(next, sent) {
+			sent, s.ack = next, next
+			s.say(&replicapb.Frame{Kind: &replicapb.Frame_Ack{Ack: next}}, nil)
+		}
+	}
+}
+
+// writesAt counts the writes up to the end of a batch.
+func (r *replica) writesAt(offset int64) int64 {
+	for _, b := range slices.Backward(r.batches) {
+		if b.end.offset <= offset {
+			return b.end.writes
+		}
+	}
+	return r.applied.writes
+}

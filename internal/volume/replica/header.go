@@ -1,0 +1,159 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	// checkpointUnits bounds what a start applies again, and checkpointEvery how old that is.
+	checkpointUnits = 64
+	checkpointEvery = 2 * time.Second
+)
+
+// save a change of the header. It writes one copy after the other, so a crash spoils one at most, and later damage
+// to one does not bring an older header back.
+func (r *replica) save(edit func(h *replicapb.Header)) bool {
+	defer r.fibers.Lock(&r.saving)()
+	if r.over() {
+		return false
+	}
+	h := proto.CloneOf(r.header)
+	if h.Serial++; edit != nil {
+		edit(h)
+	}
+	if h.Role == primary {
+		h.Bound = max(h.Bound, r.durable)
+	}
+	b, err := encodeHeader(r.log.id, h)
+	if err == nil {
+		buffer := r.Loop.Alloc(int(pages(int64(len(b)))))
+		defer r.Loop.Free(buffer)
+		clear(buffer[copy(buffer, b):])
+		if err = r.do(r.log.below, request(block.Write, block.FUA, r.firstSlot, buffer)); err == nil {
+			err = r.do(r.log.below, request(block.Write, block.FUA, headerSlot-r.firstSlot, buffer))
+		}
+	}
+	if err != nil {
+		r.fail(fmt.Errorf("the log's header can't be written: %w", err))
+		return false
+	}
+	r.header = h
+	return !r.over()
+}
+
+// checkpoint makes durable what the volumes have got, and then frees that part of the log. edit may change more.
+func (r *replica) checkpoint(edit func(h *replicapb.Header)) bool {
+	defer r.fibers.Lock(&r.checkpointing)()
+	return r.checkpointLocked(edit)
+}
+
+func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
+	applied, progress, messages := r.applied, r.progress, r.pendingMessages()
+	dirty := slices.DeleteFunc(slices.Clone(r.bound), func(v *Volume) bool { return !v.dirty })
+	err := together(r.Host, dirty, func(v *Volume) error {
+		v.dirty = false
+		if err := r.do(v.below, &block.Request{Op: block.Flush}); err != nil {
+			return fmt.Errorf("volume %s can't be flushed: %w", v.table.Name, err)
+		}
+		return nil
+	})
+	if err == nil && !r.over() {
+		if err = r.writeChanges(); err != nil {
+			err = fmt.Errorf("the change map can't be written: %w", err)
+		}
+	}
+	if err != nil {
+		r.fail(err)
+		return false
+	}
+	repaired := false
+	saved := r.save(func(h *replicapb.Header) {
+		h.Applied, h.Messages = applied.proto(), messages
+		r.recordLinks(h)
+		if repair := h.Repair; repair != nil && progress != nil && !before(progress.Cursor, repair.Cursor) {
+			repair.Since, repair.Cursor = progress.Since, progress.Cursor
+		}
+		if edit != nil {
+			edit(h)
+		}
+		if repaired = complete(h.Repair, h.Applied.Offset); repaired {
+			h.Repair, h.Horizon = nil, min(h.Horizon, h.Applied.Offset)
+		}
+	})
+	if r.progress == progress {
+		r.progress = nil
+	}
+	if saved && repaired {
+		r.changes.clamp(max(r.head.offset, r.header.Applied.Offset))
+		r.announce("replica.resync-done", "this copy is usable, and follows the log")
+	}
+	return saved
+}
+
+// complete: volumes that have the log up to an offset are a state that the Primary had.
+func complete(repair *replicapb.Repair, applied int64) bool {
+	return repair.GetUntil() > 0 && !repair.Reverting && applied >= repair.Until
+}
+
+func before(a, b *replicapb.Cursor) bool {
+	return cmp.Or(cmp.Compare(a.GetVolume(), b.GetVolume()), cmp.Compare(a.GetOffset(), b.GetOffset())) < 0
+}
+
+func (r *replica) keepCheckpointing() {
+	behind := func() int64 { return r.applied.offset - r.header.Applied.Offset }
+	pressing := func() bool {
+		limit := r.circle().limit(r.header.Applied.Offset)
+		return behind() >= min(checkpointUnits*r.unit, r.circle().Size/4) || complete(r.header.Repair, r.applied.offset) ||
+			behind() > 0 && (r.head.offset+2*r.unit > limit || r.table.Leaving || r.configMoved())
+	}
+	grown := func() bool { return r.space() > r.circle().Size }
+	due := func() bool {
+		return behind() > 0 || r.progress != nil || grown() || pressing() ||
+			len(r.header.Messages) > r.countPending() || r.primary() && r.linksMoved()
+	}
+	for r.wait(due) {
+		if r.waitFor(checkpointEvery, func() bool { return grown() || pressing() }); grown() {
+			r.holds++
+			r.save(func(h *replicapb.Header) { h.Circle = circle{h.Circle}.grown(r.head.offset, r.space()) })
+			r.holds--
+		} else if !r.over() {
+			r.checkpoint(nil)
+		}
+	}
+}
+
+func (r *replica) configMoved() bool {
+	return !sameVersion(r.applied.config, r.header.Applied.Config)
+}
+
+// restart the log at a mark: all that it has is dropped. The caller has stopped appending and applying.
+func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
+	defer r.fibers.Lock(&r.checkpointing)()
+	if !r.rest() || !r.wait(func() bool { return !r.applying && !r.atMessage }) {
+		return false
+	}
+	r.pauses++
+	defer func() { r.pauses-- }()
+	saved := r.checkpointLocked(func(h *replicapb.Header) {
+		h.Applied, h.Bound, h.Circle, h.Messages = m.proto(), m.offset, r.emptyCircle(m.offset), nil
+		edit(h)
+	})
+	if saved {
+		r.truncate(r.applied.offset)
+		r.applied, r.head, r.told = m, m, m.offset
+		r.truncate(m.offset)
+	}
+	return saved
+}
+
+func (r *replica) emptyCircle(from int64) *replicapb.Circle {
+	return &replicapb.Circle{Lap: from, Size: r.space(), Former: r.space(), Floor: from, Salt: uint32(r.Random())}
+}

@@ -1,0 +1,101 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// maxEpochs that a member remembers. One that has missed more compares everything.
+const maxEpochs = 256
+
+// An era is what the notes up to some batch have said. It never changes.
+type era struct {
+	epochs []*replicapb.Epoch
+	config *replicapb.Config
+}
+
+func (e *era) after(n *replicapb.Note) *era {
+	switch kind := n.Kind.(type) {
+	case *replicapb.Note_Epoch:
+		return &era{append(slices.Clone(e.epochs[max(0, len(e.epochs)+1-maxEpochs):]), kind.Epoch), e.config}
+	case *replicapb.Note_Config:
+		return &era{e.epochs, kind.Config}
+	}
+	return e
+}
+
+// epoch is the newest; nil: there is none.
+func (e *era) epoch() *replicapb.Epoch {
+	if len(e.epochs) == 0 {
+		return nil
+	}
+	return e.epochs[len(e.epochs)-1]
+}
+
+// A mark is the end of a batch, with all that the log needs to go on from there.
+type mark struct {
+	offset, writes, time int64
+	sum                  uint32
+	*era
+}
+
+func markOf(m *replicapb.Mark) mark {
+	return mark{m.GetOffset(), m.GetWrites(), m.GetTime(), m.GetSum(), &era{m.GetEpochs(), m.GetConfig()}}
+}
+
+func (m mark) proto() *replicapb.Mark {
+	return &replicapb.Mark{
+		Offset: m.offset, Sum: m.sum, Writes: m.writes, Time: m.time, Epochs: m.epochs, Config: m.config,
+	}
+}
+
+func (m mark) position() *replicapb.Position {
+	return &replicapb.Position{Epoch: m.epoch().GetId(), Offset: m.offset}
+}
+
+// A history is the epochs of a member and the end of its log.
+type history struct {
+	epochs []*replicapb.Epoch
+	end    int64
+}
+
+const maxOffset = 1<<63 - 1
+
+// historyOf another member. The last epoch of a Primary goes on after its hello, and has all that anybody has of it.
+func historyOf(hello *replicapb.Hello) history {
+	if hello.Role == primary {
+		return history{hello.Epochs, maxOffset}
+	}
+	return history{hello.Epochs, hello.End}
+}
+
+// find an epoch, and where it ends in this history; -1: it is not there.
+func (h history) find(id uint64) (index int, end int64) {
+	index = slices.IndexFunc(h.epochs, func(e *replicapb.Epoch) bool { return e.GetId() == id })
+	if index >= 0 && index+1 < len(h.epochs) {
+		return index, h.epochs[index+1].GetFrom()
+	}
+	return index, h.end
+}
+
+// common returns the offset up to which two histories are the same; -1: nowhere. tentative says that what h has beyond
+// it is only what its Primary has lost in a crash, before that was durable there: L5.
+func (h history) common(other history) (offset int64, tentative bool) {
+	for _, e := range slices.Backward(h.epochs) {
+		there, theirs := other.find(e.Id)
+		if there < 0 {
+			continue
+		}
+		_, ours := h.find(e.Id)
+		restarted := there+1 < len(other.epochs) && other.epochs[there+1].GetTerm() == e.Term
+		return min(ours, theirs), restarted && h.epochs[len(h.epochs)-1].Term == e.Term
+	}
+	return -1, false
+}
+
+// has reports whether a position lies in the history.
+func (h history) has(p *replicapb.Position) bool {
+	index, end := h.find(p.Epoch)
+	return p.Epoch == 0 && p.Offset == 0 || index >= 0 && p.Offset <= end
+}

@@ -1,0 +1,163 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	page = 4096
+	// retry is the pause after work on a disk has failed.
+	retry = time.Second
+	// tick is how often conditions that depend on the clock are checked.
+	tick = 250 * time.Millisecond
+)
+
+// ID is the identity of a volume.
+type ID = [16]byte
+
+// Config of a host. None of its functions may call the host.
+type Config struct {
+	Loop block.Loop
+	// Random numbers become identities of epochs and sessions.
+	Random func() uint64
+	// Date is the time of day. Only people see it.
+	Date func() time.Time
+	// News of the replica that has this log.
+	News func(log ID, n *replicapb.News)
+	// Changed reports a replica's new table to the driver of links; nil: the replica has ended here.
+	Changed func(log ID, t *replicapb.Table)
+	// Room reports whether the snapshots of a volume survive so many more overwritten bytes.
+	Room func(volume ID, bytes int64) bool
+}
+
+// A Host is the volumes of one loop. Requests of users run as callbacks; all that has many steps runs in fibers.
+type Host struct {
+	Config
+	fibers  fiber.Scheduler
+	timer   block.Timer
+	woken   bool
+	volumes map[ID]*Volume
+	// unit is the longest batch. Buffers and windows are multiples of it, so simulations can shrink them all.
+	unit int64
+}
+
+// NewHost without volumes.
+func NewHost(c Config) *Host {
+	h := &Host{Config: c, volumes: map[ID]*Volume{}, unit: MaxData}
+	h.fibers.Now = c.Loop.Now
+	h.timer.Fire = func() {
+		h.woken = true // Run looks again by itself
+		next := h.fibers.Run()
+		if h.woken = false; next != fiber.Never {
+			h.Loop.Set(&h.timer, next)
+		}
+	}
+	return h
+}
+
+// Kill ends all work where it is, as the death of the process would. It is for simulations.
+func (h *Host) Kill() { h.fibers.Kill() }
+
+// Endpoint is the replica that has a log; nil: there is none.
+func (h *Host) Endpoint(log ID) Endpoint {
+	if r := h.replica(log[:]); r != nil {
+		return r
+	}
+	return nil
+}
+
+func (h *Host) replica(log []byte) *replica {
+	if len(log) == len(ID{}) {
+		if v := h.volumes[ID(log)]; v != nil {
+			return v.replica
+		}
+	}
+	return nil
+}
+
+// wake the fibers: something has happened that one of them may wait for.
+func (h *Host) wake() {
+	if !h.woken {
+		h.woken = true
+		h.Loop.Set(&h.timer, h.Loop.Now())
+	}
+}
+
+func (h *Host) spawn(run func()) {
+	h.fibers.Go(run)
+	h.wake()
+}
+
+func (h *Host) until(holds func() bool) { h.fibers.Until(context.Background(), holds) }
+
+func (h *Host) within(d time.Duration, holds func() bool) bool {
+	return holds() || h.fibers.Within(context.Background(), d, holds)
+}
+
+// together runs f for each item in a fiber, and returns the first error when all have ended.
+func together[T any](h *Host, items []T, f func(T) error) (first error) {
+	left := len(items)
+	for _, item := range items {
+		h.spawn(func() {
+			err := f(item)
+			first, left = cmp.Or(first, err), left-1
+		})
+	}
+	h.until(func() bool { return left == 0 })
+	return first
+}
+
+// A transfer is requests that one fiber waits for.
+type transfer struct {
+	host *Host
+	left int
+	err  error
+}
+
+func (t *transfer) submit(to func(*block.Request), r *block.Request) {
+	t.left++
+	r.Owner = t
+	to(r)
+}
+
+// Completed implements [block.Owner].
+func (t *transfer) Completed(r *block.Request) {
+	t.left, t.err = t.left-1, cmp.Or(t.err, r.Err)
+	t.host.wake()
+}
+
+// drain waits until at most so many requests are under way.
+func (t *transfer) drain(to int) error {
+	if t.left > to {
+		t.host.until(func() bool { return t.left <= to })
+	}
+	return t.err
+}
+
+// do one request, and wait for it.
+func (h *Host) do(to func(*block.Request), r *block.Request) error {
+	t := transfer{host: h}
+	t.submit(to, r)
+	return t.drain(0)
+}
+
+func request(op block.Op, flags block.Flags, offset int64, data []byte) *block.Request {
+	return &block.Request{Op: op, Flags: flags, Offset: offset, Length: int64(len(data)), Data: data}
+}
+
+func (h *Host) random() uint64 { return h.Random() | 1 }
+
+func pages(n int64) int64 { return (n + page - 1) / page * page }
+
+func without[T comparable](all []T, one T) []T {
+	return slices.DeleteFunc(all, func(x T) bool { return x == one })
+}
+
+func never() bool { return false }

@@ -1,0 +1,202 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	paused  = replicapb.Activity_ACTIVITY_PAUSED
+	stopped = replicapb.Activity_ACTIVITY_STOPPED
+
+	defaultTimeout = 5 * time.Second
+	// windowUnits may be on their way to one member.
+	windowUnits = 8
+)
+
+// A link is another member, whether it is connected or not.
+type link struct {
+	replica *replica
+	name    string
+	member  *replicapb.Member
+	// end of the connection; nil: there is none, and reason says why.
+	end    *end
+	reason string
+	// hello is what it has said last on this connection. greetings counts ours.
+	hello     *replicapb.Hello
+	greetings int
+	// known is its last hello on any connection.
+	known *replicapb.Hello
+	// service is its request for this member's log; nil: there is none.
+	service *service
+	standing
+	// advance counts the bytes by which the Secondary of the two has got on.
+	advance int64
+	rate    meter
+	told    struct{ conflict, filling, override bool }
+}
+
+// An end is the replica's side of one connection.
+type end struct {
+	link *link
+	conn Conn
+}
+
+func (l *link) settings() *replicapb.Settings { return l.member.GetSettings() }
+func (l *link) activity() replicapb.Activity  { return l.member.GetActivity() }
+
+func (l *link) timeout() time.Duration {
+	return cmp.Or(time.Duration(l.settings().GetTimeout())*time.Millisecond, defaultTimeout)
+}
+
+// reachable is what protections call connected.
+func (l *link) reachable() bool {
+	if l.activity() != 0 || l.hello.GetPaused() || l.conflicts() {
+		return false
+	}
+	return l.end != nil || l.replica.Loop.Now() < l.graceUntil
+}
+
+// conflicts: it knows another Primary of the same term.
+func (l *link) conflicts() bool {
+	h := l.replica.header
+	return l.hello != nil && h != nil && l.hello.Term == h.Term && l.hello.Primary != h.Primary
+}
+
+func (r *replica) link(name string) *link {
+	for _, l := range r.links {
+		if l.name == name {
+			return l
+		}
+	}
+	return nil
+}
+
+// relink follows the table.
+func (r *replica) relink() {
+	var links []*link
+	for _, m := range r.table.Config.Members {
+		if m.Name != r.table.Member && !r.table.Leaving && !r.stopped {
+			l := cmp.Or(r.link(m.Name), &link{replica: r, name: m.Name})
+			l.member, links = m, append(links, l)
+		}
+	}
+	for _, l := range r.links {
+		if !slices.Contains(links, l) {
+			l.close(errors.New("it is no member here any more"))
+		}
+	}
+	slices.SortFunc(links, func(a, b *link) int { return strings.Compare(a.name, b.name) })
+	if r.links = links; r.open {
+		r.answer()
+	}
+}
+
+// Connect implements [Endpoint].
+func (r *replica) Connect(member string, c Conn) Receiver {
+	l := r.link(member)
+	if l == nil {
+		c.Close(fmt.Errorf("%s is no member of replica %s", member, r.name()))
+		return &end{link: &link{replica: r}}
+	}
+	if l.end == nil {
+		r.announce("replica.connected", "%s is connected", l.name)
+	} else {
+		l.end.conn.Close(errors.New("a newer connection takes its place"))
+	}
+	l.end, l.reason, l.hello, l.service = &end{l, c}, "", nil, nil
+	l.greet()
+	r.wake()
+	return l.end
+}
+
+// close the connection, if there is one.
+func (l *link) close(why error) {
+	if e := l.end; e != nil {
+		e.Closed(why)
+		e.conn.Close(why)
+	}
+}
+
+// Closed implements [Receiver].
+func (e *end) Closed(why error) {
+	l := e.link
+	if l.end != e {
+		return
+	}
+	r := l.replica
+	if s := l.service; s != nil && s.passing {
+		r.announce("replica.resync-paused", "the resynchronisation of %s waits for its link", l.name)
+	}
+	l.end, l.hello, l.service, l.graceUntil, l.reason = nil, nil, nil, 0, fmt.Sprint(why)
+	if !r.stopped {
+		r.announce("replica.disconnected", "%s is disconnected: %v", l.name, why)
+	}
+	r.wake()
+}
+
+func (l *link) send(f *replicapb.Frame, data []byte) {
+	if l.end != nil {
+		l.end.conn.Send(f, data)
+	}
+}
+
+// greet describes this member. That ends the sessions on the link, in both directions.
+func (l *link) greet() {
+	r := l.replica
+	hello := &replicapb.Hello{}
+	if h := r.header; r.open {
+		hello = &replicapb.Hello{
+			Role: r.role, Term: h.Term, Primary: h.Primary, Epochs: r.head.epochs, End: r.written,
+			Usable: r.usable(), Paused: r.table.Paused && !r.primary(), Offer: h.Offer, Horizon: h.Horizon,
+		}
+		if r.role != h.Role || r.primary() && !r.leading {
+			hello.Role = 0
+		}
+	}
+	l.greetings++
+	l.service = nil
+	l.send(&replicapb.Frame{Kind: &replicapb.Frame_Hello{Hello: hello}}, nil)
+}
+
+func (r *replica) greetAll() {
+	for _, l := range r.links {
+		l.greet()
+	}
+}
+
+// Receive implements [Receiver].
+func (e *end) Receive(f *replicapb.Frame, data []byte) {
+	l := e.link
+	if l.end != e {
+		return
+	}
+	r := l.replica
+	defer r.wake()
+	var err error
+	switch kind := f.Kind.(type) {
+	case *replicapb.Frame_Hello:
+		l.hello, l.known, l.service = kind.Hello, kind.Hello, nil
+	case *replicapb.Frame_Probe:
+		l.greet()
+	case *replicapb.Frame_Follow:
+		err = l.serve(f.Session, kind.Follow, data)
+	case *replicapb.Frame_Ack, *replicapb.Frame_Sums:
+		if s := l.service; s != nil && s.id == f.Session {
+			err = s.receive(f, data)
+		}
+	default:
+		if s := r.session; s != nil && s.id == f.Session && s.link == l && s.alive() {
+			err = s.receive(f, data)
+		}
+	}
+	if err != nil {
+		l.close(fmt.Errorf("it has sent what it must not: %w", err))
+	}
+}

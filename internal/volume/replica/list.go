@@ -1,0 +1,216 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// joinUnits is how close a member must be before flushes begin to wait for it.
+const joinUnits = 2
+
+// A standing is what a Primary knows of another member's log.
+type standing struct {
+	// acked is the offset up to which that log is durable.
+	acked, ackedWrites int64
+	// logged: this log has all from there on. stale: it has not, and the member waits for a person.
+	logged, stale bool
+	// awaited: flushes wait for it. listed: it lacks no answered flush, and the header says so.
+	awaited, listed bool
+	// joinAt is what it must have before it is listed; flushTo what somebody waits for.
+	joinAt, flushTo int64
+	// slow: it has been awaited, and has not advanced in time.
+	slow     bool
+	advanced time.Duration
+	// graceUntil: a Primary that has just started gives it so long to connect.
+	graceUntil time.Duration
+}
+
+// wantEverywhere asks for the log to be durable up to an offset, here and on all members that flushes wait for.
+func (r *replica) wantEverywhere(offset int64) {
+	r.want(offset)
+	for _, l := range r.links {
+		if l.awaited && offset > l.flushTo {
+			if l.acked >= l.flushTo {
+				l.advanced = r.Loop.Now()
+			}
+			l.flushTo = offset
+		}
+	}
+}
+
+// safe is the offset up to which flushes may be answered.
+func (r *replica) safe() int64 {
+	offset := r.durable
+	for _, l := range r.links {
+		if l.awaited {
+			offset = min(offset, l.acked)
+		}
+	}
+	return offset
+}
+
+// hindrance says why a member can't take flushes now; "": it can.
+func (l *link) hindrance() string {
+	switch {
+	case l.activity() == stopped:
+		return "it is stopped"
+	case l.activity() == paused || l.hello.GetPaused():
+		return "it is paused"
+	case !l.reachable():
+		return "it is disconnected"
+	case l.stale:
+		return "it is stale"
+	case !l.logged || l.service != nil && l.service.ack != nil && !l.service.ack.Usable:
+		return "it is being resynchronised"
+	case l.slow:
+		return "it has not answered a flush in time"
+	}
+	return ""
+}
+
+func (l *link) synchronous() replicapb.Protection {
+	if l.activity() == stopped {
+		return protectionOff
+	}
+	return l.settings().GetSynchronous()
+}
+
+// insists: writes fail rather than go on without the member. That holds once it has been listed.
+func (l *link) insists() bool { return l.listed && l.synchronous() == protectionFail }
+
+func (l *link) bySynchronous() throttle {
+	if l.insists() && l.hindrance() != "" {
+		return throttle{bySynchronous, l.name, true}
+	}
+	return throttle{}
+}
+
+// unsynchronised returns the error for writes and flushes while a member that must have them does not take them.
+func (r *replica) unsynchronised() error {
+	for _, l := range r.links {
+		if t := l.bySynchronous(); t.fails {
+			return t.err()
+		}
+	}
+	return nil
+}
+
+// listStep returns the next change of the member's standing; nil: none is due.
+func (l *link) listStep() func(*link) {
+	r, wanted := l.replica, l.synchronous() != protectionOff
+	stuck := l.acked < l.flushTo && r.Loop.Now()-l.advanced > l.timeout()
+	switch {
+	case l.awaited && stuck && !l.slow:
+		return func(l *link) { l.slow = true }
+	case l.slow && l.acked >= l.flushTo:
+		return func(l *link) { l.slow = false }
+	case l.awaited && (!wanted || l.hindrance() != "" && !l.insists()):
+		return (*link).unlist
+	case !l.awaited && wanted && l.streaming() && l.hindrance() == "" && r.head.offset-l.acked <= joinUnits*r.unit:
+		return (*link).await
+	case l.awaited && !l.listed && l.acked >= l.joinAt:
+		return (*link).list
+	}
+	return nil
+}
+
+func (l *link) await() {
+	r := l.replica
+	l.awaited, l.joinAt = true, r.head.offset
+	r.wantEverywhere(l.joinAt)
+}
+
+func (l *link) list() {
+	l.listed = true
+	if r := l.replica; r.save(r.recordLinks) {
+		r.announce("replica.synchronous", "flushes wait for %s", l.name)
+	}
+}
+
+// unlist a member. Flushes go on without it only when that is durable: L12.
+func (l *link) unlist() {
+	r, was, why := l.replica, l.listed, cmp.Or(l.hindrance(), "synchronous is off")
+	if l.listed = false; was && !r.save(r.recordLinks) {
+		return
+	}
+	if l.awaited = false; was {
+		r.announce("replica.asynchronous", "flushes go on without %s: %s", l.name, why)
+	}
+}
+
+// keepList moves members on and off the list, and ends the start of a Primary.
+func (r *replica) keepList() {
+	var step func(*link)
+	var next *link
+	due := func() bool {
+		if step = nil; !r.primary() || !r.leading {
+			return false
+		}
+		for _, next = range r.links {
+			if step = next.listStep(); step != nil {
+				return true
+			}
+		}
+		return r.starting && r.started() || len(r.flushing) > 0 && r.unsynchronised() != nil
+	}
+	for r.wait(due) {
+		if step != nil {
+			step(next)
+		} else if r.starting && r.started() {
+			r.starting, r.down = false, nil
+		}
+		r.answer()
+	}
+}
+
+// started: the listed members have this epoch (L5), and all others had a moment to report a higher term.
+func (r *replica) started() bool {
+	unheard := func(l *link) bool { return l.hello == nil && l.activity() != stopped }
+	return r.safe() >= r.epochEnd && !r.outranked() &&
+		(r.Loop.Now() >= r.listenUntil || !slices.ContainsFunc(r.links, unheard))
+}
+
+func (r *replica) recordLinks(h *replicapb.Header) {
+	if h.Role != primary || !r.primary() {
+		return
+	}
+	h.Links = nil
+	for _, l := range r.links {
+		if l.logged || l.listed || l.stale {
+			h.Links = append(h.Links, &replicapb.LinkRecord{
+				Member: l.name, Offset: l.acked, Writes: l.ackedWrites, Listed: l.listed, Stale: l.stale,
+			})
+		}
+	}
+}
+
+func (r *replica) recordOf(l *link) *replicapb.LinkRecord {
+	for _, record := range r.header.Links {
+		if record.Member == l.name {
+			return record
+		}
+	}
+	return nil
+}
+
+func (r *replica) linksMoved() bool {
+	return slices.ContainsFunc(r.links, func(l *link) bool {
+		record := r.recordOf(l)
+		return l.logged && l.acked != record.GetOffset() || l.stale != record.GetStale()
+	})
+}
+
+// restoreLinks from the header, when a Primary begins.
+func (r *replica) restoreLinks() {
+	for _, l := range r.links {
+		l.standing = standing{graceUntil: r.Loop.Now() + l.timeout(), advanced: r.Loop.Now()}
+		if record := r.recordOf(l); record != nil {
+			l.acked, l.ackedWrites = min(record.Offset, r.head.offset), record.Writes
+			l.logged = l.acked >= r.circle().oldest(r.head.offset) && !record.Stale
+			l.awaited, l.listed, l.stale = record.Listed, record.Listed, record.Stale
+		}
+	}
+}

@@ -1,0 +1,227 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// cacheUnits is how much of the log's end stays in memory, for the volumes and the links.
+const cacheUnits = 8
+
+// A batch is writes, or one note, that the volumes do not have yet.
+type batch struct {
+	from    int64
+	end     mark
+	entries []entry
+	note    *replicapb.Note
+	// data is the batch as the log has it; nil: it is no longer in memory.
+	data []byte
+	// users of data: the cache, the write to the log, and readers.
+	users   int32
+	written bool
+	// own: this member has sealed it since it last read its log.
+	own bool
+}
+
+func (b *batch) writes() []entry {
+	if b.note != nil {
+		return nil
+	}
+	return b.entries
+}
+
+func (r *replica) release(b *batch) {
+	if b.users--; b.users == 0 {
+		r.Loop.Free(b.data)
+		b.data = nil
+	}
+}
+
+func (r *replica) circle() circle { return circle{r.header.Circle} }
+
+func (r *replica) circleStart() int64 { return mapStart + int64(len(r.changes.dirty))*page }
+
+// space that the log volume has for the circle.
+func (r *replica) space() int64 { return (r.log.length() - r.circleStart()) / page * page }
+
+// fits reports whether another batch leaves all that recovery needs in the circle, and the index within its bound.
+func (r *replica) fits(indexed int) bool {
+	return r.holds == 0 && r.index.size < indexed && r.head.offset+r.unit <= r.circle().limit(r.header.Applied.Offset)
+}
+
+// requests returns those that move a range of the log: one, or two where it wraps.
+func (r *replica) requests(op block.Op, flags block.Flags, offset int64, data []byte) (all []*block.Request) {
+	for len(data) > 0 {
+		at, run := r.circle().place(offset)
+		n := min(run, int64(len(data)))
+		all = append(all, request(op, flags, r.circleStart()+at, data[:n]))
+		offset, data = offset+n, data[n:]
+	}
+	return all
+}
+
+func (r *replica) readLog(offset int64, data []byte) error {
+	t := transfer{host: r.Host}
+	for _, q := range r.requests(block.Read, 0, offset, data) {
+		t.submit(r.log.below, q)
+	}
+	return t.drain(0)
+}
+
+// remember a batch as the log's newest.
+func (r *replica) remember(b *batch) {
+	if next := b.note.GetConfig(); next != nil {
+		r.configs = append(r.configs, next)
+		for _, v := range r.head.config.GetVolumes() {
+			if volumeIn(next, v.Number) == nil { // if another history keeps the volume, it has changed there
+				r.changes.note(v, 0, v.Length, b.end.offset)
+			}
+		}
+	}
+	for _, e := range b.writes() {
+		if v := volumeIn(b.end.config, e.volume); v != nil {
+			r.changes.note(v, e.offset, int64(e.length), b.end.offset)
+		}
+	}
+	r.index.add(b)
+	r.batches, r.head = append(r.batches, b), b.end
+}
+
+// forget the oldest batch, or the newest.
+func (r *replica) forget(b *batch) {
+	r.index.remove(b)
+	r.batches = trim(r.batches, b)
+	if c := b.note.GetConfig(); c != nil {
+		r.configs = without(r.configs, c)
+	}
+	if len(r.cache) > 0 && b.from >= r.cache[0].from {
+		r.uncache(b)
+	}
+}
+
+func (r *replica) uncache(b *batch) {
+	r.cache = trim(r.cache, b)
+	r.release(b)
+}
+
+// trim a list by its first or its last batch.
+func trim(list []*batch, b *batch) []*batch {
+	if list[0] == b {
+		list[0] = nil
+		return list[1:]
+	}
+	list[len(list)-1] = nil
+	return list[:len(list)-1]
+}
+
+// cached returns the batches from an offset on, if they are in memory.
+func (r *replica) cached(offset int64) []*batch {
+	i, found := slices.BinarySearchFunc(r.cache, offset, func(b *batch, at int64) int { return cmp.Compare(b.from, at) })
+	if !found {
+		return nil
+	}
+	return r.cache[i:]
+}
+
+// An appending is a batch on its way to the log's disk.
+type appending struct {
+	replica *replica
+	batch   *batch
+	left    int
+	fua     bool
+}
+
+// append a batch that follows the head. Its data becomes the log's.
+func (r *replica) append(b *batch) {
+	durable, flags := int64(0), block.Flags(0)
+	if r.primary() { // a Secondary may drop a tail that it had made durable
+		durable = r.durable
+	}
+	if r.wanted >= b.end.offset && r.durable == b.from {
+		flags = block.FUA
+	}
+	heading(b.data).stamp(r.circle().Salt, durable)
+	r.remember(b)
+	b.users, r.cache, r.writing = 2, append(r.cache, b), append(r.writing, b)
+	for r.head.offset-r.cache[0].from > cacheUnits*r.unit && r.cache[0].end.offset <= r.written {
+		r.uncache(r.cache[0])
+	}
+	all := r.requests(block.Write, flags, b.from, b.data)
+	a := &appending{replica: r, batch: b, left: len(all), fua: flags != 0}
+	r.workers++
+	for _, q := range all {
+		q.Owner = a
+		r.log.below(q)
+	}
+}
+
+// Completed implements [block.Owner].
+func (a *appending) Completed(q *block.Request) {
+	r, b := a.replica, a.batch
+	defer r.wake()
+	if q.Err != nil {
+		r.fail(fmt.Errorf("the log can't be written: %w", q.Err))
+	}
+	if a.left--; a.left > 0 {
+		return
+	}
+	r.workers--
+	r.release(b)
+	if r.over() {
+		return
+	}
+	for b.written = true; len(r.writing) > 0 && r.writing[0].written; {
+		r.written = r.writing[0].end.offset
+		r.writing = trim(r.writing, r.writing[0])
+	}
+	if a.fua {
+		r.durable = max(r.durable, b.end.offset)
+	}
+	r.answer()
+}
+
+// want the log to be durable up to an offset.
+func (r *replica) want(offset int64) { r.wanted = max(r.wanted, offset) }
+
+// keepFlushing the log for whoever wants that. All who ask during one flush share the next.
+func (r *replica) keepFlushing() {
+	flush := &block.Request{Op: block.Flush}
+	for due := func() bool { return r.wanted > r.durable && r.written > r.durable }; r.wait(due); {
+		upTo := r.written
+		r.flushes = true
+		err := r.do(r.log.below, flush)
+		if r.flushes = false; err != nil {
+			r.fail(fmt.Errorf("the log can't be flushed: %w", err))
+			return
+		}
+		r.durable = max(r.durable, upTo)
+		r.answer()
+	}
+}
+
+// secure the log up to an offset.
+func (r *replica) secure(offset int64) bool {
+	r.want(offset)
+	return r.wait(func() bool { return r.durable >= offset })
+}
+
+// rest waits until the whole log is durable and its disk has nothing to do. The caller has stopped all appending.
+func (r *replica) rest() bool {
+	return r.secure(r.head.offset) && r.wait(func() bool { return !r.flushes })
+}
+
+// truncate drops a tail that no volume has. The next batch overwrites it.
+func (r *replica) truncate(offset int64) {
+	for len(r.batches) > 0 && r.head.offset > offset {
+		r.forget(r.batches[len(r.batches)-1])
+		if r.head = r.applied; len(r.batches) > 0 {
+			r.head = r.batches[len(r.batches)-1].end
+		}
+	}
+	end := r.head.offset
+	r.written, r.durable, r.wanted, r.told = end, end, end, min(r.told, end)
+}

@@ -1,0 +1,92 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// A need is work that the replica waits for, and that only the volume manager can do.
+type need struct {
+	*replicapb.Need
+	met bool
+}
+
+// post a need. Whoever does clears it again.
+func (r *replica) post(n *replicapb.Need) *need {
+	n.Id = r.random()
+	r.need = &need{Need: n}
+	return r.need
+}
+
+func (r *replica) proceed(id uint64) {
+	if r.need != nil && r.need.Id == id {
+		r.need.met = true
+	}
+}
+
+// currentNeed is what the volume manager is to do now; nil: nothing.
+func (r *replica) currentNeed() *replicapb.Need {
+	switch c := r.wantedConfig(); {
+	case r.need != nil && !r.need.met:
+		return r.need.Need
+	case c != nil:
+		return &replicapb.Need{Id: c.Term<<32 | c.Version, Kind: &replicapb.Need_Config{Config: c}}
+	case r.cramped > 0:
+		return &replicapb.Need{Id: 1, Kind: &replicapb.Need_Room{Room: r.cramped}}
+	}
+	return nil
+}
+
+// kept is the label of the snapshots that a takeover would go back to, or soon will.
+func (r *replica) kept() string {
+	if n := r.need; n != nil && n.met && n.Purpose != replicapb.Purpose_PURPOSE_MESSAGE && n.GetSnapshot() != "" {
+		return n.GetSnapshot()
+	}
+	return r.header.Repair.GetLabel()
+}
+
+// awaitRoom waits until so many bytes can be overwritten without breaking the kept snapshots: L9.
+func (r *replica) awaitRoom(bytes int64, goesOn func() bool) bool {
+	cramped := func() bool {
+		for _, v := range r.bound {
+			if r.header.Repair.GetLabel() != "" && bytes > 0 && !r.Room(v.id, bytes) {
+				return true
+			}
+		}
+		return false
+	}
+	for cramped() && goesOn() && !r.over() {
+		r.cramped = bytes
+		r.waitFor(tick/5, func() bool { return !goesOn() })
+	}
+	r.cramped = 0
+	return goesOn() && !r.over()
+}
+
+// hindered says what a Secondary waits for before it applies more; "": nothing.
+func (r *replica) hindered() string {
+	switch {
+	case r.trouble != "":
+		return r.trouble
+	case r.frozen != nil:
+		return "it is frozen at a message"
+	case r.cramped > 0:
+		return "the snapshots that keep its old state need more room: add a disk to its disk group"
+	case r.need != nil:
+		return "its volume manager has yet to take or restore snapshots"
+	case r.wantedConfig() != nil:
+		return "its volume manager has yet to follow the configuration"
+	}
+	return ""
+}
+
+// absent says which volume of a configuration the replica can't use; "": it has all.
+func (r *replica) absent(c *replicapb.Config) string {
+	for _, want := range c.GetVolumes() {
+		if v := r.volume(want.Number); v == nil || v.length() < want.Length {
+			return fmt.Sprintf("volume %s is not served with %d bytes", want.Name, want.Length)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// openPatience is how long an order waits for the log to be read.
+const openPatience = 2 * time.Second
+
+// Order something of the replica whose log this is. done is called within the loop.
+func (v *Volume) Order(o *replicapb.Order, done func(*replicapb.Answer, error)) {
+	r := v.replica
+	if r == nil {
+		done(nil, errors.New("it is not the log of a replica"))
+		return
+	}
+	r.spawn(func() {
+		if !r.within(openPatience, func() bool { return r.open && !r.over() }) {
+			done(nil, fmt.Errorf("its log is not ready: %w", cmp.Or(r.down, errors.New("try again"))))
+			return
+		}
+		r.workers++
+		answer, err := r.carryOut(o)
+		if r.workers--; err != nil {
+			done(nil, err)
+		} else {
+			done(cmp.Or(answer, &replicapb.Answer{}), nil)
+		}
+	})
+}
+
+func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
+	switch kind := o.GetKind().(type) {
+	case *replicapb.Order_Migrate:
+		return r.migrate(kind.Migrate)
+	case *replicapb.Order_Takeover:
+		return r.takeOver(kind.Takeover.GetForce())
+	case *replicapb.Order_Proceed:
+		r.proceed(kind.Proceed)
+		return nil, nil
+	case *replicapb.Order_Resume:
+		if l := r.link(kind.Resume); l != nil {
+			l.stale = false
+			return nil, nil
+		}
+		return nil, fmt.Errorf("%s is no other member of this replica", kind.Resume)
+	case *replicapb.Order_Position:
+		return r.position()
+	case *replicapb.Order_Register:
+		return nil, r.register(kind.Register)
+	case *replicapb.Order_Unregister:
+		return nil, r.unregister(kind.Unregister)
+	case *replicapb.Order_Unfreeze:
+		return nil, r.unfreeze(kind.Unfreeze)
+	case *replicapb.Order_Send:
+		return r.sendMessage(kind.Send)
+	case *replicapb.Order_Receive:
+		return r.receiveMessage(kind.Receive)
+	}
+	return nil, errors.New("the data path does not know this order: upgrade it")
+}
+
+func (r *replica) position() (*replicapb.Answer, error) {
+	if !r.waitFor(openPatience, func() bool { return r.leading || !r.primary() }) || !r.primary() {
+		return nil, fmt.Errorf("this site is not the Primary: run that at %s", r.header.Primary)
+	}
+	at := r.head
+	if !r.secure(at.offset) {
+		return nil, cmp.Or(r.failure, errStopped)
+	}
+	return &replicapb.Answer{Position: at.position(), Time: at.time}, nil
+}

@@ -1,0 +1,228 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// repairing is the part of a session that takes a pass.
+type repairing struct {
+	// announced pass; nil: none has come. ready: the old state is kept.
+	announced *replicapb.Pass
+	ready     bool
+	// patches that are written, the bytes that they stand for, and those that they have brought.
+	patches, done, copied int64
+}
+
+// repair the volumes by a pass, which is next in the inbox.
+func (s *session) repair() error {
+	s.announced = s.inbox[0].frame.GetPass()
+	if s.announced.GetMark() == nil || s.announced.Base < -1 || s.announced.Mark.Offset%page != 0 {
+		return errors.New("it has sent a part of a pass that it has not announced")
+	}
+	if err := s.checkForeign(s.announced.Mark.Config); err != nil {
+		return err
+	}
+	s.free(s.inbox[0])
+	if s.inbox = s.inbox[1:]; !s.beginRepair() {
+		return nil
+	}
+	for s.ready = true; s.await(func() bool { return len(s.inbox) > 0 && s.pauses == 0 }); {
+		if end := s.inbox[0].frame.GetPassEnd(); end != nil {
+			s.endRepair(end.Until)
+			return nil
+		}
+		n := 1
+		for n < min(len(s.inbox), readsAtOnce) && s.inbox[n].frame.GetPassEnd() == nil {
+			n++
+		}
+		if err := s.takeChunks(slices.Clone(s.inbox[:n])); err != nil {
+			s.waitFor(retry, never)
+			return err
+		}
+		for _, d := range s.inbox[:n] {
+			s.free(d)
+		}
+		s.inbox = s.inbox[n:]
+	}
+	return nil
+}
+
+// beginRepair applies the whole log, keeps that state in snapshots, and notes that the volumes are no longer it: L9.
+func (s *session) beginRepair() bool {
+	was, p := s.header.Repair, s.announced
+	repair := &replicapb.Repair{
+		Base: p.Base, Term: s.hello.Term, Primary: s.hello.Primary, Label: was.GetLabel(), Kept: was.GetKept(),
+	}
+	if p.Base == s.asked.From {
+		repair.Since, repair.Cursor = s.asked.Since, s.asked.Cursor
+	}
+	if was == nil || !s.asked.NeedsPass {
+		s.draining++
+		s.told = s.head.offset
+		drained := s.secure(s.head.offset) && s.await(func() bool { return s.applied.offset == s.head.offset })
+		if s.draining--; !drained || !s.checkpoint(nil) {
+			return false
+		}
+		if s.usable() && was != nil { // the earlier repair has just ended, and its snapshots go
+			was, repair.Label, repair.Kept = nil, "", nil
+			if s.asked.Unkept { // it would zero the holes, for which the new snapshots may have no room
+				return false
+			}
+		}
+	}
+	var branch *replicapb.Branch
+	if was == nil {
+		if branch = s.branch(); !s.keepState(repair, branch) {
+			return false
+		}
+	}
+	at := s.applied
+	at.era = markOf(p.Mark).era
+	saved := s.restart(at, func(h *replicapb.Header) {
+		if h.Repair, h.Offer = repair, nil; branch != nil {
+			h.Branch = branch
+		}
+		if was != nil && was.Term == 0 { // its volumes began as a copy, whose history it does not know
+			h.Horizon = max(0, p.Base)
+		}
+	})
+	if s.need = nil; saved && branch != nil {
+		s.announce("replica.branch-kept", "writes to %d KiB never reached the new Primary; snapshots %s keep them",
+			branch.Bytes>>10, branch.Label)
+	}
+	return saved && s.await(func() bool { return s.wantedConfig() == nil && s.absent(at.config) == "" })
+}
+
+// branch describes the writes that only this member has; nil: there are none.
+func (s *session) branch() *replicapb.Branch {
+	if !s.diverged {
+		return nil
+	}
+	b := &replicapb.Branch{From: s.asked.From, To: s.head.offset, Time: s.head.time}
+	if b.Bytes = s.changes.bytesSince(s.head.config, b.From); b.Bytes == 0 {
+		return nil
+	}
+	return b
+}
+
+// keepState has snapshots taken. Their label names the position, so asking twice takes none twice.
+func (s *session) keepState(repair *replicapb.Repair, branch *replicapb.Branch) bool {
+	kind, purpose := "resync", replicapb.Purpose_PURPOSE_RESYNC
+	if branch != nil {
+		kind, purpose = "branch", replicapb.Purpose_PURPOSE_BRANCH
+	}
+	repair.Label = fmt.Sprintf("%s-%04x-%x", kind, s.head.epoch().GetId()>>48, s.head.offset/page)
+	if repair.Kept = s.head.proto(); branch != nil {
+		branch.Label = repair.Label
+	}
+	n := s.post(&replicapb.Need{Kind: &replicapb.Need_Snapshot{Snapshot: repair.Label}, Purpose: purpose})
+	if !s.await(func() bool { return n.met }) {
+		s.need = nil
+	}
+	return s.need != nil
+}
+
+// endRepair goes on with the log from where the pass began. The volumes are consistent once it is applied up to until.
+func (s *session) endRepair(until int64) {
+	p := s.announced
+	s.restart(markOf(p.Mark), func(h *replicapb.Header) {
+		h.Repair.Until, h.Repair.Cursor = max(until, p.Mark.Offset), nil
+		if p.Base < 0 {
+			h.Horizon = max(h.Horizon, s.hello.Horizon)
+		}
+	})
+}
+
+// takeChunks answers comparisons and writes patches, side by side.
+func (s *session) takeChunks(all []delivery) error {
+	var bytes int64
+	for _, d := range all {
+		for _, run := range d.frame.GetPatch().GetRuns() {
+			bytes += run.Length
+		}
+	}
+	if !s.awaitRoom(bytes, s.alive) || s.absent(s.applied.config) != "" {
+		return errors.New("its volumes are not served")
+	}
+	s.patching = true
+	err := together(s.Host, all, func(d delivery) error {
+		if p := d.frame.GetPatch(); p != nil {
+			return s.patch(p, d.data)
+		}
+		return s.sendSums(d.frame.GetCompare())
+	})
+	s.patching = false
+	for i := 0; err == nil && i < len(all); i++ {
+		if c := all[i].frame.GetPatch().GetChunk(); c != nil {
+			s.patches, s.done, s.copied = s.patches+1, s.done+c.Length, s.copied+int64(len(all[i].data))
+			s.link.advance += c.Length
+			cursor := &replicapb.Cursor{Volume: c.Volume, Offset: c.Offset + c.Length}
+			s.progress = &replicapb.Repair{Since: s.announced.Mark.Offset, Cursor: cursor}
+		}
+	}
+	return err
+}
+
+// locate a chunk that another member has named.
+func (s *session) locate(c *replicapb.Chunk, longest int64) (*Volume, *replicapb.Volume, error) {
+	v, config := s.volume(c.GetVolume()), volumeIn(s.applied.config, c.GetVolume())
+	if v == nil || config == nil || c.Offset < 0 || c.Offset%page != 0 || c.Length <= 0 || c.Length > longest ||
+		c.Length > config.Length-c.Offset {
+		return nil, nil, errors.New("it has named a range that no volume has")
+	}
+	return v, config, nil
+}
+
+func (s *session) sendSums(c *replicapb.Chunk) error {
+	v, config, err := s.locate(c, s.chunkSize())
+	if err != nil {
+		return err
+	}
+	buffer := s.Loop.Alloc(int(c.Length))
+	defer s.Loop.Free(buffer)
+	sums := make([]byte, 0, pages(c.Length)/page*sumSize)
+	switch err := s.do(v.below, request(block.Read, 0, c.Offset, buffer)); {
+	case errors.Is(err, block.ErrIO): // no block has this sum, so all of them come and replace the bad one
+		sums = slices.Repeat([]byte{0xff}, cap(sums))
+	case err != nil:
+		return fmt.Errorf("volume %s can't be read on the Secondary: %w", config.Name, err)
+	default:
+		for b := range slices.Chunk(buffer, page) {
+			sum := sumOf(b)
+			sums = append(sums, sum[:]...)
+		}
+	}
+	s.say(&replicapb.Frame{Kind: &replicapb.Frame_Sums{Sums: c}}, sums)
+	return nil
+}
+
+func (s *session) patch(p *replicapb.Patch, data []byte) error {
+	v, config, err := s.locate(p.Chunk, holeUnits*s.unit)
+	if err != nil {
+		return err
+	}
+	t := transfer{host: s.Host}
+	for _, run := range p.Runs {
+		if run.Offset < 0 || run.Offset%page != 0 || run.Length <= 0 || run.Length > p.Chunk.Length-run.Offset ||
+			!run.Zero && run.Length > int64(len(data)) {
+			t.err = errors.New("a patch does not fit its chunk")
+			break
+		}
+		q := &block.Request{Op: block.Zero, Flags: block.Unmap, Offset: p.Chunk.Offset + run.Offset, Length: run.Length}
+		if !run.Zero {
+			q, data = request(block.Write, 0, q.Offset, data[:run.Length]), data[run.Length:]
+		}
+		t.submit(v.below, q)
+	}
+	err = t.drain(0)
+	if v.dirty = v.dirty || len(p.Runs) > 0; err != nil {
+		return fmt.Errorf("volume %s can't be written on the Secondary: %w", config.Name, err)
+	}
+	s.changes.note(config, p.Chunk.Offset, p.Chunk.Length, min(p.Changed, s.announced.Mark.Offset))
+	return nil
+}

@@ -1,0 +1,187 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	primary   = replicapb.Role_ROLE_PRIMARY
+	secondary = replicapb.Role_ROLE_SECONDARY
+)
+
+var errStopped = errors.New("the replica has stopped here")
+
+// A replica is this member of a replicated set. It reads its log, works until something fails, and reads it again: a
+// failed write or flush leaves nothing that memory could be trusted about.
+type replica struct {
+	*Host
+	log   *Volume
+	table *replicapb.Table
+	// bound volumes, sorted by number.
+	bound []*Volume
+	// links to the other members, sorted by name.
+	links []*link
+	// stopped for good; ended: and nothing of it runs any more.
+	stopped, ended bool
+	// down is why it does not serve, and since when; nil: it serves, or is still on its first start.
+	down      error
+	downSince time.Duration
+	// pauses of applying, and holds of appending.
+	pauses, holds int
+	// promised are the offsets up to which writes were acknowledged and called durable before the last failure.
+	promised     struct{ written, durable int64 }
+	applications []*application
+	rate         meter
+	life
+}
+
+// A life lasts from one reading of the log to the next.
+type life struct {
+	// open: the log has been read. failure ends the life, once its workers have ended.
+	open    bool
+	failure error
+	workers int
+	began   time.Duration
+
+	// header as it is durable. saving is held by who writes it, checkpointing by who moves its Applied.
+	header                *replicapb.Header
+	firstSlot             int64
+	saving, checkpointing fiber.Lock
+	changes               changeMap
+
+	// applied ≤ durable ≤ written ≤ head. Somebody waits for durable to reach wanted.
+	applied, head            mark
+	durable, written, wanted int64
+	flushes                  bool
+	// batches after applied. cache and writing are its ends that are in memory, and on their way to the disk.
+	batches, cache, writing []*batch
+	configs                 []*replicapb.Config // in batches
+	index                   index
+	logReaders              int
+
+	role replicapb.Role
+	// changing is held by who changes the role. No session begins meanwhile.
+	changing fiber.Lock
+	writer
+	applier
+	follower
+}
+
+func (r *replica) primary() bool { return r.role == primary }
+func (r *replica) usable() bool  { return r.open && r.header.Repair == nil }
+func (r *replica) over() bool    { return r.failure != nil || r.stopped }
+func (r *replica) name() string  { return r.table.Config.Name }
+
+// fail ends this life.
+func (r *replica) fail(err error) {
+	r.failure = cmp.Or(r.failure, err)
+	r.wake()
+}
+
+// wait for a condition; false: the life is over.
+func (r *replica) wait(holds func() bool) bool {
+	if !r.over() && !holds() {
+		r.until(func() bool { return r.over() || holds() })
+	}
+	return !r.over()
+}
+
+// waitFor a condition, for a limited time, and report whether it holds.
+func (r *replica) waitFor(d time.Duration, holds func() bool) bool {
+	return r.within(d, func() bool { return r.over() || holds() }) && !r.over()
+}
+
+// work in a fiber that this life waits for.
+func (r *replica) work(run func()) {
+	r.workers++
+	r.spawn(func() {
+		run()
+		r.workers--
+	})
+}
+
+// announce an event. Package eventcode lists the codes.
+func (r *replica) announce(code, format string, args ...any) {
+	r.News(r.log.id, &replicapb.News{Code: code, Text: "replica " + r.name() + ": " + fmt.Sprintf(format, args...)})
+}
+
+func (r *replica) run() {
+	for !r.stopped {
+		r.began = r.Loop.Now()
+		if err := r.recover(); err != nil {
+			r.fail(err)
+		} else if !r.over() {
+			r.open = true
+			for _, run := range []func(){
+				r.keepFlushing, r.keepSealing, r.keepApplying, r.keepCheckpointing, r.keepRole, r.keepFollowing,
+				r.keepList, r.keepConfig, r.keepCopying, r.keepWatching,
+			} {
+				r.work(run)
+			}
+		}
+		r.until(r.over)
+		r.open = false
+		r.greetAll()
+		r.until(func() bool { return r.workers == 0 })
+		again := r.down != nil
+		r.endLife()
+		if again {
+			r.within(retry, func() bool { return r.stopped })
+		}
+	}
+	r.ended = true
+}
+
+// endLife frees what it had. Requests without an answer begin again: nobody may rely on them yet.
+func (r *replica) endLife() {
+	if r.primary() {
+		r.promised.written = max(r.promised.written, r.acknowledged)
+		r.promised.durable = max(r.promised.durable, r.durable)
+	}
+	for len(r.cache) > 0 {
+		r.uncache(r.cache[0])
+	}
+	unanswered, failure := r.takeOps(nil), r.failure
+	r.life = life{}
+	if failure != nil && !r.stopped {
+		if r.down == nil {
+			r.downSince = r.Loop.Now()
+			r.announce("replica.failed", "%v", failure)
+		}
+		r.down = failure
+	}
+	for _, o := range unanswered {
+		if o.volume == nil {
+			r.Loop.Complete(o.user, errStopped)
+		} else {
+			o.volume.Submit(o.user)
+		}
+	}
+}
+
+// retable takes a new table.
+func (r *replica) retable(t *replicapb.Table) {
+	r.table = t
+	r.relink()
+	if t.Leaving {
+		t = nil
+	}
+	r.Changed(r.log.id, t)
+	r.wake()
+}
+
+// stop for good. What is under way still ends.
+func (r *replica) stop() {
+	if !r.stopped {
+		r.stopped = true
+		r.relink()
+		r.Changed(r.log.id, nil)
+		r.wake()
+	}
+}

@@ -1,0 +1,162 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// newsDelay is how long the news that more is durable waits for a batch to travel with.
+const newsDelay = 20 * time.Millisecond
+
+// A service answers one Follow: with the log while that has what the member lacks, and else with a pass.
+type service struct {
+	*link
+	id     uint64
+	asked  *replicapb.Follow
+	theirs selection
+	// ack is the member's last one; nil: none has come.
+	ack *replicapb.Ack
+	// next is the offset of the first batch that has not been sent; said what the last frame has said.
+	next int64
+	said *replicapb.Batches
+	pass
+}
+
+func (l *link) serve(id uint64, f *replicapb.Follow, theirs []byte) error {
+	r := l.replica
+	if !r.open || r.over() || r.primary() && !r.leading {
+		return nil // it asks again after the next hello
+	}
+	if len(theirs) != 0 && len(theirs) != (len(r.changes.entries)+7)/8 {
+		return errors.New("a change map of another size")
+	}
+	if f.From > r.head.offset || f.From < -1 || f.From < 0 && !f.NeedsPass {
+		return errors.New("a request for what this log never had")
+	}
+	s := &service{link: l, id: id, asked: f, theirs: slices.Clone(theirs), next: f.From, said: &replicapb.Batches{}}
+	l.service = s
+	r.work(s.run)
+	return nil
+}
+
+func (s *service) alive() bool { return s.service == s && !s.replica.over() }
+
+// wait for a condition, and for the link not to be paused; false: the service has ended.
+func (s *service) wait(holds func() bool) bool {
+	r := s.replica
+	r.wait(func() bool { return !s.alive() || (!r.primary() || s.activity() == 0 && !s.stale) && holds() })
+	return s.alive()
+}
+
+func (s *service) say(f *replicapb.Frame, data []byte) {
+	if f.Session = s.id; s.alive() {
+		s.send(f, data)
+	}
+}
+
+func (l *link) streaming() bool {
+	return l.service != nil && l.service.ack != nil && !l.service.passing && l.logged
+}
+
+func (s *service) receive(f *replicapb.Frame, data []byte) error {
+	r, ack := s.replica, f.GetAck()
+	switch {
+	case ack == nil:
+		return s.takeSums(f.GetSums(), data)
+	case s.asked.NeedsPass || s.passing:
+	case ack.Durable > s.next || ack.Written > s.next:
+		return errors.New("an acknowledgement of what was not sent")
+	case r.primary():
+		if ack.Durable > s.acked || ack.Written > s.ack.GetWritten() {
+			s.advanced = r.Loop.Now()
+		}
+		s.advance += max(0, ack.Durable-s.acked)
+		s.acked, s.ackedWrites = ack.Durable, ack.Writes
+	}
+	s.ack = ack
+	r.answer()
+	return nil
+}
+
+func (s *service) run() {
+	r := s.replica
+	has := func() bool { return s.next >= r.circle().oldest(r.head.offset) }
+	if r.primary() {
+		s.logged, s.acked = !s.asked.NeedsPass && has() && !s.stale, max(s.next, 0)
+	}
+	if !s.asked.NeedsPass {
+		s.stream(func() bool { return has() && (s.logged || !r.primary()) })
+	}
+	if s.alive() && r.primary() {
+		s.logged = false
+		s.sendPass()
+	}
+}
+
+// stream the log for as long as it has what the member lacks. It sends before this disk has it: L5.
+func (s *service) stream(has func() bool) {
+	r := s.replica
+	buffer := r.Loop.Alloc(int(r.unit))
+	defer r.Loop.Free(buffer)
+	batches := func() bool {
+		return s.next < r.head.offset && s.next-max(s.ack.GetWritten(), s.asked.From) < windowUnits*r.unit
+	}
+	urgent := func() bool {
+		return !has() || batches() || r.primary() && (s.flushTo > s.said.Flush || s.listed != s.said.Listed)
+	}
+	news := func() bool {
+		return urgent() || r.primary() && (r.durable > s.said.Durable || r.head.offset > s.said.End)
+	}
+	for s.wait(news) {
+		if !urgent() {
+			r.waitFor(newsDelay, urgent)
+		}
+		if !s.wait(news) || !has() {
+			return
+		}
+		var data []byte
+		if batches() {
+			if data = s.fetch(buffer); data == nil {
+				return
+			}
+		}
+		if s.said = (&replicapb.Batches{End: r.head.offset}); r.primary() {
+			s.said.Durable, s.said.Flush, s.said.Listed = r.durable, s.flushTo, s.listed
+		}
+		s.next += int64(len(data))
+		s.say(&replicapb.Frame{Kind: &replicapb.Frame_Batches{Batches: s.said}}, data)
+	}
+}
+
+// fetch whole batches from the next one on; nil: the log does not have it any more, or has it damaged.
+func (s *service) fetch(buffer []byte) []byte {
+	r, n := s.replica, 0
+	if cached := r.cached(s.next); cached != nil {
+		if len(cached) == 1 {
+			return cached[0].data
+		}
+		for i := 0; i < len(cached) && n+len(cached[i].data) <= len(buffer); i++ {
+			n += copy(buffer[n:], cached[i].data)
+		}
+		return buffer[:n]
+	}
+	data, salt := buffer[:min(r.unit, r.written-s.next)], r.circle().Salt
+	if r.readLog(s.next, data) != nil {
+		return nil
+	}
+	var entries []entry
+	for h := heading(data); h.at(s.next+int64(n), salt); h = data[n:] {
+		var err error
+		if entries, err = decodeEntries(h, entries[:0]); err != nil {
+			break
+		}
+		n += int(h.length())
+	}
+	if n == 0 {
+		return nil
+	}
+	return data[:n]
+}

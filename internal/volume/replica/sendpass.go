@@ -1,0 +1,227 @@
+package replica
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	sumSize = 16
+	// chunksAtOnce may be on their way, and readsAtOnce be read together.
+	chunksAtOnce = 4 * windowUnits
+	readsAtOnce  = 8
+	// holeUnits is the most that one patch zeroes.
+	holeUnits = 64
+)
+
+var zeroPage [page]byte
+
+// A pass brings the regions of a member that may differ up to a mark. The member sends hashes of what it has, and
+// gets the blocks that differ. Then it follows the log from that mark: L9.
+type pass struct {
+	passing bool
+	// jobs are the chunks that have no patch yet, in order. issued counts all.
+	jobs   []*job
+	issued int64
+	// Bytes of all chunks, of those that have a patch, and of the data in these.
+	total, done, copied int64
+}
+
+type job struct {
+	span
+	// sums of the member; nil: they have not come. A hole needs none.
+	sums  []byte
+	hole  bool
+	patch *replicapb.Patch
+	data  []byte
+}
+
+func (s span) chunk() *replicapb.Chunk {
+	return &replicapb.Chunk{Volume: s.volume.Number, Offset: s.offset, Length: s.length}
+}
+
+func (h *Host) chunkSize() int64 { return max(h.unit/4, page) }
+
+// sumOf a block. That of zeroes is zeroes, which spares both sides the hashing of empty space.
+func sumOf(block []byte) (sum [sumSize]byte) {
+	if !isZero(block) {
+		all := sha256.Sum256(block)
+		copy(sum[:], all[:])
+	}
+	return sum
+}
+
+func isZero(block []byte) bool { return bytes.Equal(block, zeroPage[:len(block)]) }
+
+func (s *service) takeSums(c *replicapb.Chunk, sums []byte) error {
+	i := slices.IndexFunc(s.jobs, func(j *job) bool { return j.volume.Number == c.Volume && j.offset == c.Offset })
+	if i < 0 || int64(len(sums)) != pages(s.jobs[i].length)/page*sumSize {
+		return errors.New("sums that nobody has asked for")
+	}
+	s.jobs[i].sums = slices.Clone(sums)
+	return nil
+}
+
+func (s *service) sendPass() {
+	r := s.replica
+	if !s.wait(func() bool { return true }) {
+		return
+	}
+	s.passing, s.ack = true, nil
+	from, base := r.head, s.next
+	if base < r.header.Horizon {
+		base = -1
+	}
+	pick := s.choose(base)
+	for x := range r.changes.spans(from.config, pick) {
+		s.total += x.length
+	}
+	if !r.secure(from.offset) {
+		return
+	}
+	announcement := &replicapb.Pass{Mark: from.proto(), Base: base, Bytes: s.total}
+	s.say(&replicapb.Frame{Kind: &replicapb.Frame_Pass{Pass: announcement}}, nil)
+	if !s.wait(func() bool { return s.ack.GetReady() }) {
+		return
+	}
+	r.announce("replica.resync-started", "%d MiB are compared with %s", (s.total+1<<20-1)>>20, s.name)
+	err := s.sendSpans(from.config, pick)
+	if until := r.written; err == nil && r.secure(until) {
+		s.say(&replicapb.Frame{Kind: &replicapb.Frame_PassEnd{PassEnd: &replicapb.PassEnd{Until: until}}}, nil)
+	} else if s.alive() {
+		s.reason = fmt.Sprint(err)
+		if r.waitFor(retry, never); s.alive() {
+			s.greet() // the member asks again, from where it is
+		}
+	}
+}
+
+// choose the regions of a pass: those that have changed on either side since the base. Where an earlier pass has been,
+// only what has changed here since that began.
+func (s *service) choose(base int64) func(*replicapb.Volume, int64) selection {
+	changes := &s.replica.changes
+	all := changes.since(base)
+	for i := range s.theirs {
+		all[i] |= s.theirs[i]
+	}
+	cursor, recent := s.asked.Cursor, all
+	if cursor != nil && base == s.asked.From && s.asked.Since >= s.replica.header.Horizon {
+		recent = changes.since(s.asked.Since)
+	}
+	return func(v *replicapb.Volume, end int64) selection {
+		if v.Number < cursor.GetVolume() || v.Number == cursor.GetVolume() && end <= cursor.Offset {
+			return recent
+		}
+		return all
+	}
+}
+
+func (s *service) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, int64) selection) error {
+	r := s.replica
+	for x := range r.changes.spans(c, pick) {
+		for x.length > 0 {
+			if err := s.patchUntil(func() bool { return s.issued-s.ack.Patches < chunksAtOnce }); err != nil {
+				return err
+			}
+			j := &job{span: span{x.volume, x.offset, min(x.length, r.chunkSize())}}
+			if hole := s.hole(x); hole >= j.length {
+				j.length, j.hole = hole, true
+			} else {
+				s.say(&replicapb.Frame{Kind: &replicapb.Frame_Compare{Compare: j.chunk()}}, nil)
+			}
+			s.jobs, s.issued = append(s.jobs, j), s.issued+1
+			x.offset, x.length = x.offset+j.length, x.length-j.length
+		}
+	}
+	return s.patchUntil(func() bool { return len(s.jobs) == 0 })
+}
+
+// hole returns how much at the beginning of a span is known to read as zeroes, if the member may simply zero that.
+func (s *service) hole(x span) int64 {
+	r := s.replica
+	q := &block.Request{Op: block.Status, Offset: x.offset, Length: min(x.length, holeUnits*r.unit)}
+	v := r.volume(x.volume.Number)
+	if !s.asked.Unkept || v == nil || r.readNow(v, q) != nil || len(q.Extents) == 0 || !q.Extents[0].Zero {
+		return 0
+	}
+	if n := q.Extents[0].Length; n < x.length {
+		return n / page * page
+	}
+	return x.length
+}
+
+// patchUntil sends patches for the chunks whose sums have come, until a condition holds.
+func (s *service) patchUntil(holds func() bool) error {
+	r := s.replica
+	ready := func(i int) bool { return i < len(s.jobs) && (s.jobs[i].hole || s.jobs[i].sums != nil) }
+	for s.wait(func() bool { return holds() || ready(0) }) {
+		if holds() {
+			return nil
+		}
+		n := 1
+		for n < readsAtOnce && ready(n) {
+			n++
+		}
+		jobs := s.jobs[:n]
+		err := together(r.Host, jobs, s.compare)
+		// A crash may take back what is not durable, and then no map would know that the member has it.
+		if err == nil && slices.ContainsFunc(jobs, func(j *job) bool { return j.patch.Changed > r.durable }) {
+			r.secure(r.written)
+		}
+		for _, j := range jobs {
+			if err == nil {
+				s.say(&replicapb.Frame{Kind: &replicapb.Frame_Patch{Patch: j.patch}}, j.data)
+				s.done, s.copied, s.advance = s.done+j.length, s.copied+int64(len(j.data)), s.advance+j.length
+			}
+			if j.data != nil {
+				r.Loop.Free(j.data[:j.length])
+			}
+		}
+		if s.jobs = s.jobs[n:]; err != nil {
+			return err
+		}
+	}
+	return errStopped
+}
+
+// compare a chunk with the member's sums, and make its patch.
+func (s *service) compare(j *job) error {
+	r := s.replica
+	j.patch = &replicapb.Patch{Chunk: j.chunk()}
+	defer func() { j.patch.Changed = min(r.changes.last(j.volume, j.offset, j.length), r.written) }()
+	if j.hole {
+		j.patch.Runs = []*replicapb.Run{{Length: j.length, Zero: true}}
+		return nil
+	}
+	v := r.volume(j.volume.Number)
+	if v == nil || v.length() < j.offset+j.length {
+		return fmt.Errorf("volume %s is not served here", j.volume.Name)
+	}
+	buffer := r.Loop.Alloc(int(j.length))
+	j.data = buffer[:0]
+	if err := r.readNow(v, request(block.Read, 0, j.offset, buffer)); err != nil {
+		return fmt.Errorf("volume %s can't be read here: %w", j.volume.Name, err)
+	}
+	var last *replicapb.Run
+	for at := int64(0); at < j.length; at += page {
+		ours, theirs := buffer[at:min(at+page, j.length)], [sumSize]byte(j.sums[at/page*sumSize:])
+		zero := isZero(ours)
+		if empty := theirs == [sumSize]byte{}; zero && empty || !zero && !empty && sumOf(ours) == theirs {
+			continue
+		}
+		if last == nil || last.Zero != zero || last.Offset+last.Length != at {
+			last = &replicapb.Run{Offset: at, Zero: zero}
+			j.patch.Runs = append(j.patch.Runs, last)
+		}
+		if last.Length += int64(len(ours)); !zero {
+			j.data = append(j.data, ours...) // it moves down within the buffer
+		}
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// A Settling keeps replicated volumes between two batches while their snapshots are taken: L7.
+type Settling struct {
+	host     *Host
+	released bool
+}
+
+// Release the volumes. After that done is not called.
+func (s *Settling) Release() {
+	s.released = true
+	s.host.wake()
+}
+
+// Settle brings the volumes that are replicated to one position, and calls done; nil: none of them is. On a Primary
+// they then have all that was acknowledged before. Users go on writing to the log, unless the volumes belong to
+// several replicas or some to none. With a label they must stand where their replica asks for that snapshot.
+func (h *Host) Settle(volumes []ID, label string, done func(error)) *Settling {
+	var replicas []*replica
+	var unserved error
+	mixed := false
+	for _, id := range volumes {
+		switch v := h.volumes[id]; {
+		case v == nil || v.table.GetBinding() == nil || v.isReleased():
+			mixed = true
+		case v.owner == nil:
+			unserved = fmt.Errorf("the log of volume %s is not served", v.table.Name)
+		case !slices.Contains(replicas, v.owner):
+			replicas = append(replicas, v.owner)
+		}
+	}
+	if replicas == nil && unserved == nil {
+		return nil
+	}
+	s := &Settling{host: h}
+	h.spawn(func() {
+		var undo []func()
+		err := unserved
+		for i := 0; err == nil && i < len(replicas); i++ {
+			if err = s.settle(replicas[i], label, mixed || len(replicas) > 1, &undo); err != nil {
+				err = fmt.Errorf("no snapshot of replica %s: %w", replicas[i].name(), err)
+			}
+		}
+		if !s.released {
+			done(err)
+		}
+		h.until(func() bool { return s.released || err != nil })
+		for _, f := range undo {
+			f()
+		}
+	})
+	return s
+}
+
+func (s *Settling) settle(r *replica, label string, hold bool, undo *[]func()) error {
+	if !r.open || r.over() {
+		return errors.New("its log has not been read")
+	}
+	r.workers++
+	defer func() { r.workers-- }()
+	wait := func(holds func() bool) bool {
+		return r.wait(func() bool { return s.released || holds() }) && !s.released
+	}
+	if label == "" {
+		r.hurry++
+		target := r.visible()
+		reached := wait(func() bool { return r.applied.offset >= target || r.atMessage && !r.primary() })
+		if reached && hold && r.primary() {
+			r.holds++
+			*undo = append(*undo, func() { r.holds-- })
+			reached = wait(func() bool { return r.applied.offset >= r.head.offset })
+		}
+		if r.hurry--; !reached {
+			return errStopped
+		}
+	}
+	r.pauses++
+	*undo = append(*undo, func() { r.pauses-- })
+	switch {
+	case !wait(func() bool { return !r.applying }):
+		return errStopped
+	case label != "" && (r.need == nil || r.need.GetSnapshot() != label):
+		return fmt.Errorf("it no longer waits for snapshot %s", label)
+	case !r.usable():
+		return errors.New("this copy is being resynchronised: wait for that")
+	case r.trouble != "":
+		return errors.New(r.trouble)
+	}
+	return nil
+}

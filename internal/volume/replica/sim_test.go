@@ -1,0 +1,272 @@
+package replica
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+var (
+	firstSeed  = flag.Uint64("first", 1, "first seed of TestSimulation")
+	seeds      = flag.Uint64("seeds", 60, "how many seeds it runs")
+	traceLines = flag.Int("trace", 40, "last lines of the trace that a failure prints")
+)
+
+// TestSimulation has users write at whoever is Primary, while sites crash, links are cut, disks fail, logs overflow,
+// and people hand over, take over and change the configuration. The judge looks at every snapshot, every read, the
+// beginning of every reign, and the end (spec 10.01 to 10.05, 10.10 to 10.12, 10.14 to 10.16, 10.24, 10.25).
+func TestSimulation(t *testing.T) {
+	writes, images, events := 0, 0, map[string]int{}
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := simulate(t, seed)
+			writes, images = writes+w.acknowledged, images+w.images
+			for _, s := range w.sites {
+				for _, code := range s.events {
+					events[code]++
+				}
+			}
+		})
+	}
+	t.Logf("%d writes acknowledged, %d images judged; %v", writes, images, events)
+	for _, code := range []string{"overflowed", "branch-kept", "deposed", "secondary", "resync-paused", "synchronous"} {
+		if *seeds >= 60 && images > 0 && events["replica."+code] == 0 {
+			t.Errorf("no seed has come to replica.%s", code)
+		}
+	}
+}
+
+func simulate(t *testing.T, seed uint64) *world {
+	w := newWorld(t, seed, options{sites: 2 + int(seed%2), log: 128 << 10 << (seed / 2 % 4)})
+	m := &mischief{world: w, planned: seed%5 == 0}
+	for _, x := range w.wires {
+		x.latency, x.perKiB = w.between(0, 5*ms), w.between(0, 1)*w.between(0, 200*time.Microsecond)
+	}
+	w.await("the first Primary", func() bool { w.sites[0].open(); return w.sites[0].reign != nil })
+	w.sites[0].edit(m.settings)
+	working := true
+	w.every(w.between(ms, 12*ms), func() {
+		for _, s := range w.sites {
+			if working {
+				s.use()
+			}
+		}
+		if leaders := slices.DeleteFunc(slices.Clone(w.sites), func(s *site) bool { return !s.leads() }); m.planned && len(leaders) > 1 {
+			t.Errorf("UNSAFE: two Primaries, and nobody has taken over")
+		}
+	})
+	for range 30 {
+		w.runFor(w.between(0, []time.Duration{5 * ms, 100 * ms, 700 * ms}[w.rand.IntN(3)]))
+		m.strike(w.sites[w.rand.IntN(len(w.sites))])
+	}
+	w.runFor(3 * time.Second) // all faults end
+	working = false
+	m.repair()
+	w.converge()
+	for _, s := range w.sites {
+		w.await("all memory is freed", func() bool { return s.memory.used <= (len(w.sites)-1)*testUnit })
+	}
+	return w
+}
+
+// mischief is what goes wrong, and what people do. planned: nobody takes over.
+type mischief struct {
+	*world
+	planned bool
+}
+
+func (m *mischief) settings(c *replicapb.Config) {
+	for _, member := range c.Members {
+		member.Activity = []replicapb.Activity{0, 0, 0, 0, 0, 0, paused, stopped}[m.rand.IntN(8)]
+		member.Settings = &replicapb.Settings{
+			Synchronous: []replicapb.Protection{0, 1, 1, 2}[m.rand.IntN(4)], EveryWrite: m.rand.IntN(4) == 0,
+			LogProtection:     []replicapb.LogProtection{0, 0, 0, 0, 1, 2, 3, 4}[m.rand.IntN(8)],
+			LatencyProtection: []replicapb.Protection{0, 0, 0, 0, 1, 2}[m.rand.IntN(6)], HighWrites: 20, LowWrites: 10,
+			Timeout: 400,
+		}
+	}
+}
+
+func (m *mischief) tell(s *site, o *replicapb.Order, then func(*replicapb.Answer)) {
+	m.say("%s is ordered: %v", s.name, o)
+	s.volumes[0].Order(o, func(a *replicapb.Answer, err error) {
+		if m.say("%s answers %v: %v %v", s.name, o, a, err); err == nil && then != nil {
+			then(a)
+		}
+	})
+}
+
+func (m *mischief) primary() *site {
+	leaders := slices.DeleteFunc(slices.Clone(m.sites), func(s *site) bool { return !s.leads() })
+	if len(leaders) == 0 {
+		return nil
+	}
+	return leaders[m.rand.IntN(len(leaders))]
+}
+
+func (m *mischief) strike(s *site) {
+	p, duration := m.primary(), m.between(0, []time.Duration{30 * ms, 2500 * ms}[m.rand.IntN(2)])
+	if s.host == nil {
+		return
+	}
+	switch m.rand.IntN(16) {
+	case 0, 1, 2:
+		s.crash(m.rand.IntN(3) > 0)
+		m.after(duration, s.start)
+	case 3, 4:
+		x := m.wires[m.rand.IntN(len(m.wires))]
+		m.say("%s-%s is cut for %v", x.sites[0].name, x.sites[1].name, duration)
+		x.cutOff()
+		m.after(duration, func() { x.cut = false })
+	case 5, 6:
+		if p != nil {
+			m.migrate(p, s)
+		}
+	case 7, 8:
+		if !m.planned {
+			m.takeOver(p, s, duration)
+		}
+	case 9:
+		if p != nil && p.edit(m.settings) {
+			m.say("%s sets %v", p.name, p.table.Config.Members)
+			m.tell(p, resume(s), nil)
+		}
+	case 10:
+		if p != nil && p.edit(m.reshape) {
+			m.say("%s reshapes: %v, log %d", p.name, p.table.Config.Volumes, p.table.Config.LogSize)
+		}
+	case 11:
+		m.failDisk(s, duration)
+	case 12:
+		m.say("%s: the manager is away, or the Secondary pauses, for %v", s.name, duration)
+		state := []*bool{&s.absent, &s.cramped, &s.table.Paused}[m.rand.IntN(3)]
+		set := func(to bool) {
+			if *state = to; s.host != nil {
+				s.retable()
+			}
+		}
+		set(true)
+		m.after(duration, func() { set(false) })
+	case 13:
+		if p != nil {
+			message := &replicapb.Message{Snapshot: fmt.Sprint("message-", m.tick()), SnapshotOnPrimary: true}
+			m.tell(p, &replicapb.Order{Kind: &replicapb.Order_Send{Send: message}}, nil)
+		}
+	}
+	if s.host != nil && !s.busy {
+		s.snapshot("", func([]byte) {})
+	}
+}
+
+func (m *mischief) reshape(c *replicapb.Config) {
+	switch v := c.Volumes[m.rand.IntN(len(c.Volumes))]; m.rand.IntN(3) {
+	case 0:
+		c.LogSize = min(c.LogSize+m.rand.Int64N(64)*page, logStart+largestLog)
+	case 1:
+		v.Length = min(v.Length+m.rand.Int64N(200)*sector, diskSize)
+	default:
+		if len(c.Volumes) == 3 {
+			c.Volumes = c.Volumes[:2]
+		} else if !slices.ContainsFunc(m.sites, func(s *site) bool { return s.bound[3] }) {
+			c.Volumes = append(c.Volumes, testVolume(3))
+		}
+	}
+}
+
+// failDisk has writes fail for a while, and on data disks flushes, too.
+func (m *mischief) failDisk(s *site, duration time.Duration) {
+	n := m.rand.IntN(3)
+	m.say("%s: disk %d fails for %v", s.name, n, duration)
+	s.disks[n].Fault = func(r *block.Request) error {
+		if (r.Op == block.Write || r.Op == block.Flush && n > 0) && m.rand.IntN(3) == 0 {
+			return block.ErrIO
+		}
+		return nil
+	}
+	m.after(duration, func() { s.disks[n].Fault = nil })
+}
+
+func (m *mischief) migrate(p, to *site) {
+	reign := p.reign
+	m.tell(p, migrateTo(to), func(a *replicapb.Answer) {
+		if a.Position != nil && reign != nil && reign == m.lastReign(p) && to.reign == nil && to.leads() &&
+			to.core().header.Term == p.core().header.Term && to.lastReignBefore(reign) {
+			to.debt = &debt{reign: reign, all: m.tick(), why: "in a hand-over"}
+		}
+	})
+}
+
+func (w *world) lastReign(s *site) *reign {
+	for _, r := range slices.Backward(w.reigns) {
+		if r.site == s {
+			return r
+		}
+	}
+	return nil
+}
+
+// lastReignBefore: the site has not reigned since another reign began.
+func (s *site) lastReignBefore(r *reign) bool {
+	return slices.Index(s.w.reigns, s.w.lastReign(s)) < slices.Index(s.w.reigns, r)
+}
+
+// takeOver at a site, mostly after its Primary has lost power or its links. A listed member owes all flushes.
+func (m *mischief) takeOver(p, s *site, duration time.Duration) {
+	var owed *debt
+	if p != nil && p != s {
+		r := p.core()
+		if l := r.link(s.name); p.reign != nil && p.term == r.header.Term && l.listed && r.recordOf(l).GetListed() {
+			owed = &debt{reign: p.reign, all: p.reign.flushed, fuas: m.tick(), why: "that it had synchronously"}
+		}
+		if m.rand.IntN(2) == 0 {
+			p.crash(true)
+			m.after(duration, p.start)
+		} else if x := m.wire(p, s); m.rand.IntN(4) > 0 {
+			x.cutOff()
+			m.after(duration, func() { x.cut = false })
+		}
+	}
+	reigns, force := len(m.reigns), s.core().usable() && m.rand.IntN(8) == 0
+	if force && s.core().session != nil && s.core().session.asked.GetNeedsPass() || !s.core().usable() {
+		force = false // it would accept a copy that is not usable
+	}
+	m.tell(s, takeover(force), func(a *replicapb.Answer) {
+		if owed != nil && len(m.reigns) == reigns && a.Position != nil {
+			s.debt = owed
+		}
+	})
+}
+
+// repair what only people can: they end pauses, and choose among Primaries.
+func (m *mischief) repair() {
+	for round := 0; round < 40 && !m.reaches(time.Second, m.agreed) && !m.t.Failed(); round++ {
+		p := m.primary()
+		if p == nil {
+			if m.planned {
+				continue
+			}
+			s := m.sites[m.rand.IntN(len(m.sites))]
+			m.tell(s, takeover(false), nil)
+			continue
+		}
+		for _, s := range m.sites {
+			if s != p && p.linkTo(s).Phase == replicapb.Phase_PHASE_CONFLICT {
+				m.tell(p, takeover(true), nil)
+				break
+			}
+			m.tell(p, resume(s), nil)
+		}
+		if slices.ContainsFunc(p.table.Config.Members, func(x *replicapb.Member) bool { return x.Activity != 0 }) {
+			p.edit(func(c *replicapb.Config) {
+				for _, member := range c.Members {
+					member.Activity = 0
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,313 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// arrival is how long requests wait for a log that is not served, or fails.
+const arrival = 30 * time.Second
+
+// Body is a volume below its replica.
+type Body interface {
+	Submit(r *block.Request)
+	Info() block.Info
+	// Bypassed reports whether requests are under way that began before the volume was bound.
+	Bypassed() bool
+}
+
+// A Volume of a host. Its table makes it a log, binds it to one, or neither.
+type Volume struct {
+	host  *Host
+	id    ID
+	body  Body
+	table *tablepb.Table
+	// replica whose log it is, and owner whose log has its writes; nil: that one is not served.
+	replica, owner *replica
+	// ready: what was written before it was bound is durable.
+	ready bool
+	// released: the log has nothing for it any more, and never will.
+	released bool
+	stopped  bool
+	// dirty: the replica has written to it since its last flush.
+	dirty   bool
+	waiting []*block.Request
+	// trouble is why the replica can't write to it. lapse is what the next flush is told.
+	trouble, lapse, closed error
+}
+
+// Add a volume that has no table yet.
+func (h *Host) Add(id ID, body Body) *Volume {
+	h.volumes[id] = &Volume{host: h, id: id, body: body}
+	return h.volumes[id]
+}
+
+func (v *Volume) length() int64  { return v.table.GetRoot().GetLength() }
+func (v *Volume) number() uint32 { return v.table.GetBinding().GetNumber() }
+
+// below passes a request to the body.
+func (v *Volume) below(r *block.Request) {
+	if v.closed != nil {
+		v.host.Loop.Complete(r, v.closed)
+	} else {
+		v.body.Submit(r)
+	}
+}
+
+// Check whether a table may follow the one in force.
+func (v *Volume) Check(t *tablepb.Table) error {
+	b, was := t.Binding, v.table.GetBinding()
+	switch {
+	case b != nil && (t.Replica != nil || len(b.Log) != len(ID{}) || b.Number == 0):
+		return errors.New("a replicated volume has a number, and another volume as its log")
+	case b != nil && t.GetRoot().GetLength() > maxVolume:
+		return fmt.Errorf("a replicated volume has at most %d TiB", maxVolume>>40)
+	case was != nil && !proto.Equal(b, was) && v.owner != nil && !v.isReleased():
+		return errors.New("its replica still has writes for it: try again")
+	case (was != nil && b != nil || v.replica != nil) && t.GetRoot().GetLength() < v.length():
+		return errors.New("it can't shrink while it belongs to a replica")
+	case t.Replica == nil:
+		return nil
+	case v.replica != nil && t.Replica.Config.GetMapPages() != v.replica.table.Config.MapPages:
+		return errors.New("the change map of a replica keeps its size")
+	}
+	if err := checkConfig(t.Replica.Config, v.host.unit); err != nil {
+		return err
+	}
+	if least := mapStart + int64(t.Replica.Config.MapPages)*page + 4*v.host.unit; t.GetRoot().GetLength() < least {
+		return fmt.Errorf("the log of this replica needs at least %d KiB", least>>10)
+	}
+	return nil
+}
+
+// Apply a table that was checked and is decided. It reports whether users' requests are to go to Submit.
+func (v *Volume) Apply(t *tablepb.Table) (layered bool) {
+	h, was := v.host, v.table
+	v.table = t
+	if v.replica != nil && t.Replica == nil {
+		v.replica.stop()
+		v.replica = nil
+	}
+	if t.Replica != nil && v.replica == nil {
+		v.replica = &replica{Host: h, log: v, downSince: h.Loop.Now()}
+		h.spawn(v.replica.run)
+	}
+	if v.replica != nil && !proto.Equal(v.replica.table, t.Replica) {
+		v.replica.retable(t.Replica)
+	}
+	rebound := !proto.Equal(was.GetBinding(), t.Binding)
+	if rebound {
+		v.ready, v.released = false, false
+	}
+	if rebound && t.Binding != nil {
+		h.spawn(v.prepare)
+	}
+	if rebound || (was.GetReplica() == nil) != (t.Replica == nil) {
+		h.bind()
+	}
+	if v.owner != nil || v.replica != nil {
+		h.wake()
+	}
+	return t.Binding != nil
+}
+
+// bind volumes to the logs that are served.
+func (h *Host) bind() {
+	all := slices.SortedFunc(maps.Values(h.volumes), func(a, b *Volume) int {
+		return cmp.Or(cmp.Compare(a.number(), b.number()), bytes.Compare(a.id[:], b.id[:]))
+	})
+	for _, v := range all {
+		if v.replica != nil {
+			v.replica.bound = nil
+		}
+	}
+	for _, v := range all {
+		if v.owner = h.replica(v.table.GetBinding().GetLog()); v.owner != nil {
+			v.owner.bound = append(v.owner.bound, v)
+		}
+	}
+	h.wake()
+}
+
+// prepare a volume that has been bound. From then on a flush reaches only the log.
+func (v *Volume) prepare() {
+	h := v.host
+	for v.body.Bypassed() && v.closed == nil {
+		h.within(time.Millisecond, never)
+	}
+	v.lapse = cmp.Or(v.lapse, h.do(v.below, &block.Request{Op: block.Flush}))
+	v.ready = true
+}
+
+// volume returns a bound one that the replica can use; nil: there is none.
+func (r *replica) volume(number uint32) *Volume {
+	i, found := slices.BinarySearchFunc(r.bound, number, func(v *Volume, n uint32) int {
+		return cmp.Compare(v.number(), n)
+	})
+	if !found || !r.bound[i].ready || r.bound[i].stopped {
+		return nil
+	}
+	return r.bound[i]
+}
+
+// isReleased reports whether the volume is an ordinary one again: no replay and no Primary will write to it.
+func (v *Volume) isReleased() bool {
+	r, n := v.owner, v.number()
+	switch {
+	case v.released || r == nil:
+	case r.table.Leaving && r.table.Abandoned:
+		v.released = !r.applying && r.session == nil
+	case !r.open:
+	case r.table.Leaving:
+		v.released = r.left()
+	default:
+		v.released = volumeIn(r.head.config, n) == nil && volumeIn(r.table.Config, n) == nil && r.usable() &&
+			len(r.configs) == 0 && volumeIn(r.header.Applied.Config, n) == nil
+	}
+	return v.released
+}
+
+// Submit a request of a user.
+func (v *Volume) Submit(q *block.Request) {
+	if len(v.waiting) == 0 && v.admits(q) {
+		v.take(q)
+	} else if v.waiting = append(v.waiting, q); len(v.waiting) == 1 {
+		v.host.spawn(v.admit)
+	}
+}
+
+// admit the requests that wait, in their order.
+func (v *Volume) admit() {
+	h := v.host
+	for since := h.Loop.Now(); len(v.waiting) > 0; {
+		q, r := v.waiting[0], v.owner
+		switch now := h.Loop.Now(); {
+		case v.admits(q):
+			v.take(q)
+		case r == nil && now-since >= arrival:
+			h.Loop.Complete(q, fmt.Errorf("%w: the log of its replica is not served", block.ErrGone))
+		case r != nil && r.down != nil && now-r.downSince >= arrival:
+			h.Loop.Complete(q, fmt.Errorf("%w: %v", block.ErrIO, r.down))
+		default:
+			h.within(tick, func() bool { return v.admits(q) })
+			continue
+		}
+		v.waiting = v.waiting[1:]
+	}
+}
+
+// admits reports whether a request can be begun or refused now.
+func (v *Volume) admits(q *block.Request) bool {
+	r := v.owner
+	switch {
+	case v.closed != nil || v.table.Binding == nil || v.isReleased():
+		return true
+	case r == nil || !r.open || r.over() || !v.ready || v.stopped || r.table.Leaving:
+		return false
+	case !r.primary():
+		return true
+	case r.starting:
+		return r.unsynchronised() != nil
+	}
+	c := volumeIn(r.head.config, v.number())
+	return c != nil && (q.End() <= c.Length || q.Op == block.Read || q.Op == block.Status)
+}
+
+func (v *Volume) take(q *block.Request) {
+	r, loop := v.owner, v.host.Loop
+	switch reads := q.Op == block.Read || q.Op == block.Status; {
+	case v.closed != nil || v.table.Binding == nil || v.released:
+		v.below(q)
+	case r.primary() && r.starting:
+		loop.Complete(q, r.unsynchronised())
+	case reads && !r.usable():
+		loop.Complete(q, fmt.Errorf("%w: this copy is not complete yet", block.ErrIO))
+	case reads:
+		r.read(v, q)
+	case !r.primary():
+		// A flush fails, too: it may be about writes from the time as Primary, which the new one does not have.
+		loop.Complete(q, errSecondary)
+	default:
+		r.write(v, q)
+	}
+}
+
+var errSecondary = fmt.Errorf("%w: this site is a Secondary", block.ErrReadOnly)
+
+// Stop holds new requests, and makes durable what was acknowledged. The log keeps what the volumes lack.
+func (v *Volume) Stop(done func(error)) {
+	r := cmp.Or(v.replica, v.owner)
+	if r == nil {
+		done(nil)
+		return
+	}
+	v.host.spawn(func() {
+		lost, busy := v.lapse, r.open && !r.over()
+		if busy {
+			r.work(func() {
+				r.pauses++
+				if v.stopped = true; !r.secure(r.head.offset) {
+					lost = cmp.Or(lost, r.failure)
+				} else if r.wait(func() bool { return !r.applying && !r.patching }) {
+					r.checkpoint(nil) // it only shortens the next start
+				}
+				r.pauses--
+				busy = false
+			})
+		}
+		v.host.until(func() bool { return !busy })
+		if v.stopped = true; v.replica != nil {
+			v.host.until(func() bool { return r.pauses == 0 || r.over() }) // the other volumes are stopping
+			r.stop()
+			v.host.until(func() bool { return r.ended })
+		}
+		done(lost)
+	})
+}
+
+// Close a volume for good: what waits in it fails.
+func (v *Volume) Close(err error) {
+	if v.closed != nil {
+		return
+	}
+	v.closed = err
+	delete(v.host.volumes, v.id)
+	if r := v.owner; r != nil {
+		for _, o := range r.takeOps(v) {
+			r.Loop.Complete(o.user, err)
+		}
+		if v.dirty || r.applying || r.patching { // nobody can flush it now
+			r.fail(fmt.Errorf("volume %s has ended: %w", v.table.Name, err))
+		}
+	}
+	if v.replica != nil {
+		v.replica.stop()
+	}
+	if v.replica != nil || v.table.GetBinding() != nil {
+		v.host.bind()
+	}
+}
+
+// Needs is the log that a volume with this table uses; nil: none.
+func Needs(t *tablepb.Table) []byte { return t.GetBinding().GetLog() }
+
+func volumeIn(c *replicapb.Config, number uint32) *replicapb.Volume {
+	i, found := slices.BinarySearchFunc(c.GetVolumes(), number, func(v *replicapb.Volume, n uint32) int {
+		return cmp.Compare(v.Number, n)
+	})
+	if !found {
+		return nil
+	}
+	return c.Volumes[i]
+}

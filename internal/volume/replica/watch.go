@@ -1,0 +1,118 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// calm is how long writes must pass before a throttle counts as over. It comes and goes many times a second.
+const calm = 2 * time.Second
+
+// A glance is what the volume manager acts on.
+type glance struct {
+	role             replicapb.Role
+	term, need       uint64
+	usable, starting bool
+	kept             string
+	released         int
+}
+
+func (r *replica) glance() glance {
+	g := glance{role: r.role, term: r.header.Term, usable: r.usable(), starting: r.starting, kept: r.kept()}
+	if r.need != nil || r.cramped > 0 || r.wantedConfig() != nil {
+		g.need = r.currentNeed().GetId()
+	}
+	for _, v := range r.bound {
+		if v.released {
+			g.released++
+		}
+	}
+	return g
+}
+
+// keepWatching reports what has changed. Its tick also has all other fibers look at the clock.
+func (r *replica) keepWatching() {
+	var seen glance
+	var told throttle
+	var throttled time.Duration
+	for !r.over() {
+		for _, v := range r.bound {
+			v.isReleased()
+		}
+		if now := r.glance(); now != seen {
+			seen = now
+			r.News(r.log.id, &replicapb.News{})
+		}
+		switch t := r.throttling(); {
+		case t != throttle{}:
+			if throttled = r.Loop.Now(); t != told && t.fails {
+				r.announce("replica.writes-fail", "%v", t)
+			} else if t != told {
+				r.announce("replica.throttled", "%v", t)
+			}
+			told = t
+		case told != throttle{} && r.Loop.Now()-throttled >= calm:
+			told = throttle{}
+			r.announce("replica.unthrottled", "writes pass again")
+		}
+		r.expire()
+		r.rate.note(r.head.offset, r.Loop.Now())
+		for _, l := range r.links {
+			l.watch()
+		}
+		r.waitFor(tick, func() bool { return r.glance() != seen || told == throttle{} && r.throttling() != told })
+	}
+}
+
+// throttling is why writes wait or fail now.
+func (r *replica) throttling() throttle {
+	if !r.primary() || !r.leading {
+		return throttle{}
+	}
+	if t := r.verdict(); t.fails || len(r.queue) > 0 {
+		return t
+	}
+	return throttle{}
+}
+
+func (l *link) watch() {
+	r := l.replica
+	l.rate.note(l.advance, r.Loop.Now())
+	begins := func(told *bool, is bool) bool {
+		was := *told
+		*told = is
+		return is && !was
+	}
+	if begins(&l.told.conflict, l.conflicts()) {
+		r.announce("replica.conflict", "%s and %s have both taken over: run holdfast replica takeover --force at "+
+			"the one whose writes are to count", r.header.Primary, l.hello.Primary)
+	}
+	protected := r.primary() && l.protected()
+	percent := (r.head.offset - l.acked) * 100 / r.circle().Size
+	if begins(&l.told.filling, protected && (percent >= 80 || l.told.filling && percent >= 50)) {
+		r.announce("replica.log-filling", "what %s lacks fills %d %% of the log", l.name, percent)
+	}
+	overrides := l.settings().GetLatencyProtection() == replicapb.Protection_PROTECTION_OVERRIDE
+	if begins(&l.told.override, protected && overrides && !l.reachable() && l.behind(false)) {
+		r.announce("replica.latency-overridden", "%s is disconnected and beyond its high mark; writes go on", l.name)
+	}
+}
+
+// A meter knows by how much a count has lately risen in a second.
+type meter struct {
+	count int64
+	at    time.Duration
+	rate  float64
+}
+
+func (m *meter) note(count int64, now time.Duration) {
+	const memory = 5 * time.Second
+	if took := now - m.at; m.at == 0 || count < m.count {
+		*m = meter{count: count, at: now}
+	} else if took >= tick {
+		weight := min(1, float64(took)/float64(memory))
+		m.rate += weight * (float64(count-m.count)/took.Seconds() - m.rate)
+		m.count, m.at = count, now
+	}
+}

@@ -1,0 +1,263 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	// sealedAtOnce batches are on their way to the disk. What comes meanwhile shares the next one.
+	sealedAtOnce = 4
+	// backlogUnits is how far a Primary's volumes may fall behind its log.
+	backlogUnits = 64
+)
+
+// A writer is the part of a replica that only a Primary uses.
+type writer struct {
+	// leading: its epoch is durable. starting: it answers nothing yet (L5), at least until listenUntil.
+	leading, starting bool
+	listenUntil       time.Duration
+	// epochEnd is the end of the epoch's first batch.
+	epochEnd int64
+	// Requests wait in queue for a batch, in sealed for the log's disk, and in flushing for durability.
+	queue, sealed, flushing []*op
+	notes                   []*noting
+	unused                  []*op
+	// acknowledged is the end of the last write that was answered.
+	acknowledged int64
+	// inherited is the backlog that it had when it began, as far as that is left.
+	inherited int64
+	// copying: no write that overlaps this range is sealed.
+	copying span
+	// throttle is why writes wait or fail.
+	throttle throttle
+	ages     ages
+}
+
+// An op is a write, a zeroing or a flush.
+type op struct {
+	user *block.Request
+	// volume is nil where the replica itself writes.
+	volume *Volume
+	number uint32
+	// sealed bytes so far, and the offset that the log must reach for the answer.
+	sealed, end int64
+}
+
+// A noting is a note that waits for its batch.
+type noting struct {
+	note *replicapb.Note
+	end  *replicapb.Position // nil: it is not sealed yet
+}
+
+func (r *replica) write(v *Volume, q *block.Request) {
+	err := r.unsynchronised()
+	switch {
+	case q.Op == block.Flush && v.lapse != nil:
+		err, v.lapse = v.lapse, nil
+	case q.Op != block.Flush && v.trouble != nil:
+		err = v.trouble
+	case q.Flags&block.Fast != 0 && (!v.body.Info().FastZero || v.table.Snapshots != nil):
+		err = block.ErrNotFast // all members must have the same bytes, so even a discard is a write
+	}
+	if err != nil {
+		r.Loop.Complete(q, err)
+		return
+	}
+	var o *op
+	if n := len(r.unused); n > 0 {
+		o, r.unused = r.unused[n-1], r.unused[:n-1]
+	} else {
+		o = &op{}
+	}
+	if *o = (op{user: q, volume: v, number: v.number()}); q.Op == block.Flush {
+		o.end, r.flushing = r.acknowledged, append(r.flushing, o)
+		r.wantEverywhere(o.end)
+		r.answer()
+	} else {
+		r.queue = append(r.queue, o)
+	}
+	r.wake()
+}
+
+// needsFlush reports whether a write is answered only when it is durable.
+func (r *replica) needsFlush(o *op) bool {
+	return o.user.Flags&block.FUA != 0 ||
+		slices.ContainsFunc(r.links, func(l *link) bool { return l.awaited && l.settings().GetEveryWrite() })
+}
+
+// answer the requests that the log and the listed members have: L3, L4.
+func (r *replica) answer() {
+	if !r.primary() {
+		return
+	}
+	n := 0
+	for ; n < len(r.sealed) && r.sealed[n].end <= r.written; n++ {
+		if o := r.sealed[n]; r.needsFlush(o) {
+			r.flushing = append(r.flushing, o)
+			r.wantEverywhere(o.end)
+		} else {
+			r.finish(o, nil)
+		}
+	}
+	if r.sealed = slices.Delete(r.sealed, 0, n); len(r.flushing) == 0 {
+		return
+	}
+	safe, refusal := r.safe(), r.unsynchronised()
+	r.flushing = slices.DeleteFunc(r.flushing, func(o *op) bool {
+		switch {
+		case o.end <= safe:
+			r.finish(o, nil)
+		case refusal != nil:
+			r.finish(o, refusal)
+		default:
+			return false
+		}
+		return true
+	})
+}
+
+func (r *replica) finish(o *op, err error) {
+	if err == nil {
+		r.acknowledged = max(r.acknowledged, o.end)
+	}
+	r.Loop.Complete(o.user, err)
+	r.unused = append(r.unused, o)
+}
+
+// takeOps removes the requests of one volume, or of all, that have no answer.
+func (r *replica) takeOps(v *Volume) (taken []*op) {
+	for _, list := range []*[]*op{&r.flushing, &r.sealed, &r.queue} {
+		*list = slices.DeleteFunc(*list, func(o *op) bool {
+			if v == nil || o.volume == v {
+				taken = append(taken, o)
+			}
+			return v == nil || o.volume == v
+		})
+	}
+	return taken
+}
+
+// note appends a note before all writes that wait, and returns its end; nil: this is no Primary any more.
+func (r *replica) note(note *replicapb.Note) *replicapb.Position {
+	n := &noting{note: note}
+	r.notes = append(r.notes, n)
+	r.wait(func() bool { return n.end != nil || !r.primary() })
+	r.notes = without(r.notes, n)
+	return n.end
+}
+
+func (r *replica) keepSealing() {
+	// Notes are not throttled by links: a pause or an epoch must get through to end that.
+	noteDue := func() bool { return len(r.notes) > 0 && r.notes[0].end == nil && r.fits(2*maxIndexed) }
+	writeDue := func() bool {
+		if len(r.queue) == 0 || r.starting || r.holds > 0 || r.collides(r.queue[0]) {
+			return false
+		}
+		t := r.verdict()
+		return t != r.throttle || t.fails || t == throttle{} && r.hasRoom()
+	}
+	due := func() bool { return r.primary() && len(r.writing) < sealedAtOnce && (noteDue() || writeDue()) }
+	for r.wait(due) {
+		if noteDue() {
+			r.sealNote(r.notes[0])
+			continue
+		}
+		switch r.throttle = r.verdict(); {
+		case r.throttle.fails:
+			for _, o := range r.queue {
+				r.finish(o, r.throttle.err())
+			}
+			r.queue = r.queue[:0]
+		case r.throttle == throttle{} && r.hasRoom():
+			r.sealWrites()
+		}
+	}
+}
+
+// hasRoom bounds the backlog, so that a start has little to read. A takeover may begin with far more.
+func (r *replica) hasRoom() bool {
+	return r.fits(maxIndexed+maxIndexed/8) && r.head.offset-r.applied.offset < r.inherited+backlogUnits*r.unit
+}
+
+func (r *replica) collides(o *op) bool {
+	c := r.copying
+	return c.volume != nil && o.volume != nil && o.number == c.volume.Number &&
+		o.user.Offset < c.offset+c.length && c.offset < o.user.End()
+}
+
+func (r *replica) sealNote(n *noting) {
+	switch kind := n.note.Kind.(type) {
+	case *replicapb.Note_Epoch:
+		kind.Epoch.From = r.head.offset
+	case *replicapb.Note_Message:
+		kind.Message.Offset = r.head.offset
+	}
+	text, _ := proto.MarshalOptions{Deterministic: true}.Marshal(n.note) // its texts came as valid messages
+	b := &batch{note: n.note, entries: []entry{{length: uint32(len(text)), at: page}}}
+	b.data = r.Loop.Alloc(int(page + pages(int64(len(text)))))
+	copy(b.data[page:], text)
+	r.want(r.head.offset + int64(len(b.data)))
+	r.seal(b, r.head.era.after(n.note), 0)
+	n.end, r.notes = r.head.position(), r.notes[1:]
+}
+
+// sealWrites makes one batch of the requests that wait. A long one takes several.
+func (r *replica) sealWrites() {
+	b := &batch{entries: make([]entry, 0, min(len(r.queue), maxEntries))}
+	size, whole := int64(page), 0
+	for _, o := range r.queue {
+		q := o.user
+		e := entry{volume: o.number, offset: q.Offset + o.sealed, at: uint32(size)}
+		left := q.Length - o.sealed
+		if e.length = uint32(min(left, r.unit-size)); q.Op == block.Zero {
+			if e.length, e.flags = uint32(min(left, maxZero)), flagZero; q.Flags&block.Unmap != 0 {
+				e.flags |= flagUnmap
+			}
+		}
+		if e.length == 0 || len(b.entries) == maxEntries || r.collides(o) {
+			break
+		}
+		if b.entries = append(b.entries, e); q.Op == block.Write {
+			size += pages(int64(e.length))
+		}
+		if o.sealed += int64(e.length); o.sealed < q.Length {
+			break
+		}
+		whole++
+	}
+	b.data = r.Loop.Alloc(int(size))
+	for i, e := range b.entries {
+		o := r.queue[i]
+		if o.user.Op == block.Write {
+			copy(e.in(b.data), o.user.Data[e.offset-o.user.Offset:])
+		}
+		if o.end = r.head.offset + size; i < whole && r.needsFlush(o) {
+			r.wantEverywhere(o.end)
+		}
+	}
+	r.sealed = append(r.sealed, r.queue[:whole]...)
+	r.queue = slices.Delete(r.queue, 0, whole)
+	r.seal(b, r.head.era, int64(whole))
+}
+
+func (r *replica) seal(b *batch, e *era, writes int64) {
+	b.from, b.own = r.head.offset, true
+	b.end = mark{offset: b.from + int64(len(b.data)), writes: r.head.writes + writes, time: r.Date().UnixNano(), era: e}
+	encodeBatch(b, r.head.sum)
+	r.ages.note(b.from, r.Loop.Now())
+	r.overrun(b.end.offset)
+	r.append(b)
+}
+
+// refuseOps ends all requests that have no answer.
+func (r *replica) refuseOps(err error) {
+	for _, o := range r.takeOps(nil) {
+		r.finish(o, err)
+	}
+}
