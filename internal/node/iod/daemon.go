@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 	"github.com/holdfast-ha/holdfast/internal/volume/serve"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
@@ -44,6 +45,7 @@ type daemon struct {
 	left []keeper.Item
 
 	sharing
+	links *sitelink.Driver
 
 	volumes map[*datapath.Volume]*volume
 	// sums and clients are memory that all volumes share.
@@ -102,6 +104,7 @@ func newDaemon(loop *ring.Loop, devices *attach.Manager, memory budget, log *slo
 		Begun: func(v *datapath.Volume) { d.volumes[v] = &volume{Volume: v, presenting: newTurn()} },
 		Ended: func(v *datapath.Volume) { delete(d.volumes, v) },
 	})
+	d.linkReplicas()
 	return d
 }
 
@@ -254,6 +257,7 @@ func (d *daemon) stop(successor bool) {
 		})
 	}
 	stopped.Wait()
+	d.links.Close()
 	if successor {
 		return
 	}

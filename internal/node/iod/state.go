@@ -23,6 +23,7 @@ func (d *daemon) State(context.Context, *connect.Request[iodpb.StateRequest]) (*
 			}
 			return list
 		})
+		d.addTraffic(state)
 		for _, i := range d.left {
 			if device := attach.Attached(i); device != nil {
 				state.Left = append(state.Left, device.Volume)

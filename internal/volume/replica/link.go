@@ -88,8 +88,10 @@ func (r *replica) relink() {
 		}
 	}
 	for _, l := range r.links {
-		if !slices.Contains(links, l) {
-			l.close(errors.New("it is no member here any more"))
+		if r.stopped {
+			l.close(fmt.Errorf("%s has stopped serving the replica on that machine", r.table.Member))
+		} else if !slices.Contains(links, l) {
+			l.close(fmt.Errorf("%s and %s are no longer members of one replica", r.table.Member, l.name))
 		}
 	}
 	slices.SortFunc(links, func(a, b *link) int { return strings.Compare(a.name, b.name) })
