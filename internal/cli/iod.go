@@ -112,8 +112,13 @@ func (a *app) iodCommands() []*cobra.Command {
 
 func tableOf(w io.Writer, rows [][]string) { table(w, rows...) }
 
-// keepVolume leaves only the volume that was named, if one was.
+// keepVolume leaves only the volume that was named, if one was. No site's key is ever shown.
 func keepVolume(m *iodpb.StateResponse, args []string) {
+	for _, v := range m.GetVolumes() {
+		if replica := v.GetTable().GetReplica(); replica != nil {
+			replica.Key = nil
+		}
+	}
 	if len(args) == 0 {
 		return
 	}
