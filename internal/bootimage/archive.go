@@ -3,6 +3,7 @@ package bootimage
 import (
 	"bufio"
 	"compress/gzip"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -86,6 +87,20 @@ func (a *Archive) File(name, from string, mode uint32) {
 		a.err = err
 	}
 	a.Bytes(name, content, mode)
+}
+
+// Program adds a copy of a program, and the libraries of this machine that it loads.
+func (a *Archive) Program(ctx context.Context, name, from string) {
+	a.File(name, from, 0o755)
+	libraries, err := run(ctx, "", "ldd", from)
+	if err != nil && a.err == nil && !strings.Contains(err.Error(), "not a dynamic executable") {
+		a.err = err
+	}
+	for word := range strings.FieldsSeq(libraries) {
+		if filepath.IsAbs(word) {
+			a.File(word[1:], word, 0o755)
+		}
+	}
 }
 
 // Link adds a symbolic link.

@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"fmt"
 	"path/filepath"
-	"strings"
 )
 
 //go:embed counter.sh
@@ -35,24 +34,14 @@ func Counter(ctx context.Context, initrd string) (kernel string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// QEMU needs the same libraries, so this machine has them.
-	agent := filepath.Join(root, "usr/sbin/qemu-ga")
-	libraries, err := run(ctx, "", "ldd", agent)
-	if err != nil {
-		return "", err
-	}
 	a, err := NewArchive(initrd)
 	if err != nil {
 		return "", err
 	}
 	a.Bytes("init", counterInit, 0o755)
 	a.File("bin/busybox", k.Busybox, 0o755)
-	a.File("bin/qemu-ga", agent, 0o755)
-	for word := range strings.FieldsSeq(libraries) {
-		if filepath.IsAbs(word) {
-			a.File(word[1:], word, 0o755)
-		}
-	}
+	// QEMU needs the same libraries, so this machine has them.
+	a.Program(ctx, "bin/qemu-ga", filepath.Join(root, "usr/sbin/qemu-ga"))
 	for i, path := range modules {
 		content, err := ReadModule(ctx, path)
 		if a.err == nil {

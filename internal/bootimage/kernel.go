@@ -24,6 +24,9 @@ const (
 	busyboxPackage = "busybox-static"
 )
 
+// retries is the option of apt-get for a mirror that drops connections.
+const retries = "-oAcquire::Retries=5"
+
 // Kernel is what was unpacked.
 type Kernel struct {
 	Release, Image, Busybox string
@@ -33,11 +36,7 @@ type Kernel struct {
 
 // Fetch unpacks a kernel and busybox into the cache, unless they are there.
 func Fetch(ctx context.Context, cache, general string) (*Kernel, error) {
-	name, err := newestKernel(ctx, general)
-	var root string
-	if err == nil {
-		root, err = unpack(ctx, cache, name)
-	}
+	root, err := unpackKernel(ctx, cache, general)
 	if err != nil {
 		// Without package lists, or without a network, one that was unpacked before will do.
 		kept, _ := filepath.Glob(filepath.Join(cache, "linux-image-*[0-9]"+strings.TrimPrefix(general, "linux-image")))
@@ -64,6 +63,25 @@ func Fetch(ctx context.Context, cache, general string) (*Kernel, error) {
 		return nil, fmt.Errorf("%s lacks what it should hold: remove it", box)
 	}
 	return k, nil
+}
+
+// unpackKernel unpacks the newest kernel. Mirrors drop old kernels, so root gets new package lists if that fails.
+func unpackKernel(ctx context.Context, cache, general string) (string, error) {
+	try := func() (string, error) {
+		name, err := newestKernel(ctx, general)
+		if err != nil {
+			return "", err
+		}
+		return unpack(ctx, cache, name)
+	}
+	root, err := try()
+	if err == nil || os.Geteuid() != 0 {
+		return root, err
+	}
+	if _, failed := run(ctx, "", "apt-get", "update", "-q", retries); failed != nil {
+		return "", errors.Join(err, failed)
+	}
+	return try()
 }
 
 // kernelIn a directory into which its packages were unpacked.
@@ -121,7 +139,7 @@ func unpackAll(ctx context.Context, root string, apt []string, names ...string) 
 		return "", err
 	}
 	defer os.RemoveAll(tmp)
-	if _, err := run(ctx, tmp, "apt-get", append(append(apt, "download", "-q"), names...)...); err != nil {
+	if _, err := run(ctx, tmp, "apt-get", append(append(apt, "download", "-q", retries), names...)...); err != nil {
 		return "", err
 	}
 	debs, _ := filepath.Glob(filepath.Join(tmp, "*.deb"))
@@ -252,7 +270,7 @@ func Cache() (string, error) {
 // run a program in a directory, and return what it has printed.
 func run(ctx context.Context, dir, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir = dir
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "LC_ALL=C")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), cmp.Or(context.Cause(ctx), err), out)

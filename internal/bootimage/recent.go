@@ -49,7 +49,7 @@ func fetchRecent(ctx context.Context, cache, root string) error {
 		"-o", "Dir::Etc::sourcelist=" + dir + "/sources.list", "-o", "Dir::Etc::sourceparts=/dev/null", "-o", "Dir::State::lists=" + dir + "/lists",
 		"-o", "Dir::Cache=" + dir + "/cache", "-o", "APT::Sandbox::User=root",
 	}
-	if _, err := run(ctx, "", "apt-get", append(slices.Clone(apt), "update", "-q")...); err != nil {
+	if _, err := run(ctx, "", "apt-get", append(slices.Clone(apt), "update", "-q", retries)...); err != nil {
 		return err
 	}
 	out, err := exec.CommandContext(ctx, "apt-cache", append(slices.Clone(apt), "depends", "--important", FullKernel)...).Output()

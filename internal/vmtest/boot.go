@@ -22,6 +22,8 @@ const (
 	qemu = "qemu-system-x86_64"
 	// bootLimit for one machine, from power-on to the end.
 	bootLimit = 4 * time.Minute
+	// Self-tests of ciphers and defences against speculation only slow an emulated processor.
+	kernelArguments = "console=ttyS0 panic=-1 loglevel=5 no_timer_check rdinit=/init cryptomgr.notests mitigations=off"
 )
 
 // Lines of the console that vminit and tests write.
@@ -72,7 +74,7 @@ func (m *machine) boot(ctx context.Context, k *bootimage.Kernel, image, work str
 	args := append([]string{
 		"-machine", "q35,accel=tcg", "-cpu", "max", "-smp", "2", "-m", "1024",
 		"-display", "none", "-monitor", "none", "-serial", "stdio", "-no-reboot",
-		"-kernel", k.Image, "-initrd", image, "-append", "console=ttyS0 panic=-1 loglevel=5 no_timer_check rdinit=/init vmtest=" + m.run,
+		"-kernel", k.Image, "-initrd", image, "-append", kernelArguments + " vmtest=" + m.run,
 	}, m.qemu...)
 	if m.disk != "" {
 		path := filepath.Join(work, m.name+".disk")

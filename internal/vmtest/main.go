@@ -95,16 +95,35 @@ func main() {
 	only := flag.String("only", "", "run these machines only (comma-separated)")
 	limit := flag.Duration("limit", 10*time.Minute, "for everything together")
 	verbose := flag.Bool("v", false, "show the consoles")
+	fetchOnly := flag.Bool("fetch", false, "only put the kernels into the cache")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	ctx, cancel := context.WithTimeoutCause(ctx, *limit, fmt.Errorf("not done within %v", *limit))
-	err := runAll(ctx, *only, *verbose)
+	var err error
+	if *fetchOnly {
+		err = fetch(ctx)
+	} else {
+		err = runAll(ctx, *only, *verbose)
+	}
 	cancel()
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "vmtest:", err)
 		os.Exit(1)
 	}
+}
+
+func fetch(ctx context.Context) error {
+	cache, err := bootimage.Cache()
+	if err != nil {
+		return err
+	}
+	k, err := bootimage.Fetch(ctx, cache, bootimage.FullKernel)
+	if err != nil {
+		return err
+	}
+	_, err = bootimage.Recent(ctx, cache, k.Busybox)
+	return err
 }
 
 func runAll(ctx context.Context, only string, verbose bool) error {
@@ -137,7 +156,7 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	if err := build(ctx, work, "init", "./internal/vmtest/vminit"); err != nil {
+	if err := command(ctx, "go", "build", "-o", filepath.Join(work, "init"), "./internal/vmtest/vminit"); err != nil {
 		return err
 	}
 	fmt.Printf("kernel %s, %v\n", k.Release, time.Since(start).Round(time.Second))
@@ -164,14 +183,17 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 	return errors.Join(failed...)
 }
 
-// build a program that needs nothing of the machine that it runs on.
-func build(ctx context.Context, work, name, pkg string) error {
-	return command(ctx, []string{"CGO_ENABLED=0"}, "go", "build", "-o", filepath.Join(work, name), pkg)
+// tests builds the test binary of a package, once. It has the flags of every other build, so little is compiled anew.
+func tests(ctx context.Context, work, pkg string) (string, error) {
+	test := filepath.Join(work, filepath.Base(pkg)+".test")
+	if _, err := os.Stat(test); err == nil {
+		return test, nil
+	}
+	return test, command(ctx, "go", "test", "-c", "-vet=off", "-tags=vm", "-ldflags=-s -w", "-o", test, pkg)
 }
 
-func command(ctx context.Context, env []string, name string, args ...string) error {
+func command(ctx context.Context, name string, args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), cause(ctx, err), out)
@@ -189,11 +211,8 @@ func cause(ctx context.Context, err error) error {
 
 // image builds the initramfs of a machine.
 func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (string, error) {
-	test := filepath.Join(work, m.name+".test")
-	if err := command(ctx, nil, "go", "vet", "-tags", "vm", m.pkg); err != nil {
-		return "", err
-	}
-	if err := command(ctx, []string{"CGO_ENABLED=0"}, "go", "test", "-c", "-tags", "vm", "-o", test, m.pkg); err != nil {
+	test, err := tests(ctx, work, m.pkg)
+	if err != nil {
 		return "", err
 	}
 	load, err := k.Order(m.modules)
@@ -205,8 +224,8 @@ func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (
 	if err != nil {
 		return "", err
 	}
-	a.File("init", filepath.Join(work, "init"), 0o755)
-	a.File("test", test, 0o755)
+	a.Program(ctx, "init", filepath.Join(work, "init"))
+	a.Program(ctx, "test", test)
 	a.File("bin/busybox", k.Busybox, 0o755)
 	a.Link("usr/bin/env", "/bin/busybox")
 	a.Link("bin/sh", "/bin/busybox")
@@ -221,7 +240,7 @@ func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (
 	}
 	if m.survivors != "" {
 		state := filepath.Join(work, m.name+".state")
-		if err := command(ctx, nil, test, "cluster", "init", "-f", "internal/vmtest/cluster.yaml", "--out", state); err != nil {
+		if err := command(ctx, test, "cluster", "init", "-f", "internal/vmtest/cluster.yaml", "--out", state); err != nil {
 			return "", err
 		}
 		if err := a.Tree("state", state); err != nil {
