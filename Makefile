@@ -8,11 +8,14 @@ VOLUMES ?=
 DESTDIR ?=
 FROM ?= all
 
+# The packages are built with this flag. With it everywhere, Go compiles the tree once for all targets.
+export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
+
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
-.PHONY: package install test-install test-upgrade tidy-check
+.PHONY: package install test-all test-install test-upgrade tidy-check
 
 build: ## bin/holdfast
-	$(GO) build -trimpath -o bin/holdfast ./cmd/holdfast
+	$(GO) build -o bin/holdfast ./cmd/holdfast
 
 package: ## a .deb, an .rpm and a tar in dist/
 	GO=$(GO) packaging/build package dist
@@ -35,10 +38,13 @@ demo-volume: build ## a mirrored volume on three disks; its daemons are killed, 
 test: ## everything that must hold; as root nothing may be skipped
 	$(GO) run ./internal/testrun
 
+test-all: ## as root: test, test-install and test-vm, in less time than one after the other
+	$(GO) run ./internal/testrun -all
+
 test-vm: ## what needs a kernel of its own: reservations, resets by a watchdog; in QEMU, at most 10 minutes
 	$(GO) run ./internal/vmtest
 
-INSTALLTEST = $(GO) test -trimpath -tags machines -count=1 -v ./internal/installtest
+INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 3 -v ./internal/installtest
 
 test-install: ## as root: the pages on install, set-up, a database and an upgrade, on three booted Debian systems
 	$(GO) run ./internal/testrun -only needs

@@ -81,6 +81,12 @@ var image = sync.OnceValues(func() (string, error) {
 	return dir, err
 })
 
+func TestImage(t *testing.T) {
+	root, err := image()
+	check(t, err)
+	onHost(t, `test -x "$1/lib/systemd/systemd"`, root)
+}
+
 // packages is the directory with what make package builds.
 var packages = sync.OnceValues(func() (string, error) {
 	dir := filepath.Join(work, "dist")
@@ -88,14 +94,14 @@ var packages = sync.OnceValues(func() (string, error) {
 	return dir, err
 })
 
-func TestPackagesAreReproducible(t *testing.T) {
+func TestBuildIsReproducible(t *testing.T) {
 	first, err := packages()
 	check(t, err)
 	onHost(t, `umask 077; TZ=Asia/Tokyo packaging/build package "$2"; diff "$1/SHA256SUMS" "$2/SHA256SUMS"`,
 		first, t.TempDir())
 }
 
-func TestMakeInstallHasTheFilesOfThePackages(t *testing.T) {
+func TestBuildInstallsTheFilesOfThePackages(t *testing.T) {
 	dist, err := packages()
 	check(t, err)
 	onHost(t, `mkdir -p "$2/with blank/etc/default" "$2/tar"
@@ -114,7 +120,7 @@ func TestMakeInstallHasTheFilesOfThePackages(t *testing.T) {
 }
 
 // Templates call methods by name, which keeps the linker from dropping megabytes of unused ones.
-func TestProgramExecutesNoTemplates(t *testing.T) {
+func TestBuildExecutesNoTemplates(t *testing.T) {
 	dist, err := packages()
 	check(t, err)
 	onHost(t,

@@ -18,10 +18,7 @@ var from = flag.String("from", released,
 	`commits to upgrade from; "all": the release and each later change of a format`)
 
 func TestUpgrade(t *testing.T) {
-	if _, err := host(`git cat-file -e "$1"`, released); err != nil && *from == released &&
-		onHost(t, "git rev-parse --is-shallow-repository") == "true" {
-		t.Skip("this shallow clone lacks the release: git fetch --unshallow")
-	}
+	t.Parallel()
 	commits := *from
 	if commits == "all" {
 		// Every format has a page, which changes with it.
@@ -33,12 +30,25 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-func upgradeFrom(t *testing.T, commit string) {
+// The upgrade then finds the release in Go's cache, and no compiler disturbs the machines of other tests.
+func TestBuildOfTheRelease(t *testing.T) { program(t, released) }
+
+// program builds an earlier commit.
+func program(t *testing.T, commit string) string {
+	if _, err := host(`git cat-file -e "$1"`, commit); err != nil && commit == released &&
+		onHost(t, "git rev-parse --is-shallow-repository") == "true" {
+		t.Skip("this shallow clone lacks the release: git fetch --unshallow")
+	}
 	dir := t.TempDir()
-	onHost(t, `git archive "$1" | tar -C "$2" -x; go -C "$2" build -trimpath -ldflags '-s -w' -o old ./cmd/holdfast`,
-		commit, dir)
+	onHost(t, `git archive "$1" | tar -C "$2" -x
+		GOGC=400 go -C "$2" build -trimpath -ldflags '-s -w' -o old ./cmd/holdfast`, commit, dir)
+	return dir + "/old"
+}
+
+func upgradeFrom(t *testing.T, commit string) {
+	old := program(t, commit)
 	s := newSite(t)
-	s.setUpByHand(dir + "/old")
+	s.setUpByHand(old)
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
 	load := s.startLoad()
 	s.n1.await("holdfast status", "healthy: …")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -51,7 +50,9 @@ func goTest(ctx context.Context, args ...string) error {
 	if last := args[len(args)-1]; strings.HasPrefix(last, "-") {
 		return nil // no packages
 	}
-	cmd := exec.CommandContext(ctx, "go", append([]string{"test", "-json"}, args...)...)
+	// vet is a step of its own. Compilers yield to tests that are running already.
+	args = append([]string{"-vet=off", "-toolexec=env " + strings.Join(rareCollections, " ") + " nice"}, args...)
+	cmd := program(ctx, "go", append([]string{"test", "-json"}, args...)...)
 	cmd.Stderr = os.Stderr
 	pipe, err := cmd.StdoutPipe()
 	if err != nil {
@@ -79,8 +80,10 @@ func (t *tally) again(ctx context.Context, out io.Writer, args []string) {
 		if stood < stallLong || ctx.Err() != nil {
 			continue
 		}
-		fmt.Fprintf(out, "%s failed while this machine stood still for %v: again, by itself\n", f.test, stood.Round(time.Millisecond))
-		cmd := exec.CommandContext(ctx, "go", append(append([]string{"test"}, flags...), "-count=1", "-run", "^"+f.test+"$", f.pkg)...)
+		fmt.Fprintf(out, "%s failed while this machine stood still for %v: again, by itself\n",
+			f.test, stood.Round(time.Millisecond))
+		which := []string{"-count=1", "-run", "^" + f.test + "$", f.pkg}
+		cmd := program(ctx, "go", slices.Concat([]string{"test"}, flags, which)...)
 		said, err := cmd.CombinedOutput()
 		if err != nil {
 			fmt.Fprintf(out, "%s\n", said)

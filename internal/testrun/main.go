@@ -1,15 +1,23 @@
-// Command testrun runs everything that a change must pass, in this order:
+// Command testrun runs everything that a change must pass. These steps run one after the other:
 //
 //	needs        as root: Debian packages that the tests use are there, or get installed
+//	images    *  kernels and a Debian system are downloaded while the tree is compiled
 //	rules        internal/archtest: floors, pure cores, format, links
 //	vet          go vet
-//	staticcheck  the tool of this module
-//	tests        all packages with the race detector
-//	models       the protocol models of models/, all their states, and that broken variants are found out
-//	alone        packages whose tests run real clusters and measure time: one at a time, nothing beside them
-//	sim          the same seeds of the simulator each time, as many as half a minute allows, on all cores
+//	tests        packages with goroutines or processes, with the race detector
+//	alone        packages whose tests run real clusters and measure time: one at a time
+//	install   *  the pages on installation and upgrade, on booted Debian systems
+//	vm        *  tests that need a kernel of their own
 //
-// and, only if they are asked for,
+// Those from tests on mostly wait. Steps that only compute run beside them, and yield the processors to them:
+//
+//	staticcheck  the tool of this module
+//	packages  *  the .deb, .rpm and tar are reproducible and complete, and the release builds
+//	cores        packages that gain nothing from the race detector
+//	models       the protocol models of models/, all their states, and that broken variants are found out
+//	sim          the same seeds of the simulator each time
+//
+// Steps with a star run with -all. These run only if -only names them:
 //
 //	peers        Debian packages of what benches compare with
 //	explore      fresh seeds for the property tests and the simulator: what they find was there before
@@ -28,18 +36,22 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
 )
 
-// alone are packages that need the machine for themselves, with the reason.
+// alone are packages that run without other timed tests and without the race detector, with the reason.
 var alone = map[string]string{
-	"internal/lab": "its nodes are real processes with real timers; a compiler beside them looks like a slow machine",
+	"internal/lab":         "its nodes are real processes with real timers; other tests look like a slow machine",
+	"internal/node/attach": "its daemons get little memory: the detector alone needs more",
 }
 
 // plain are packages that gain nothing from the race detector, which makes
-// them several times slower.
+// them several times slower. They get little of the processors, so their tests must not depend on real time.
 var plain = map[string]string{
 	"internal/sim":               "one goroutine by design (rule A2 of internal/archtest)",
 	"internal/sim/volumes":       "one goroutine, like the simulator that it lives in",
@@ -59,122 +71,119 @@ var plain = map[string]string{
 	"internal/volume/layout":     "one goroutine by design (rule A2)",
 	"internal/config":            "parses and checks in one goroutine",
 	"internal/protogen":          "waits for compilers",
-	"internal/node/attach":       "its daemons get little memory: the detector alone needs more",
 	"internal/archtest":          "reads files; ran as its own step",
 }
 
 // longest packages begin first: they mostly wait, and in the end there would be nothing left to run beside them.
-var longest = []string{"./internal/node/vold", "./internal/node/clusterd"}
+var longest = []string{"./internal/node/vold", "./internal/node/clusterd", "./internal/group/agents"}
 
 var machine stalls
 
-type step struct {
-	name string
-	run  func(ctx context.Context) error
-}
-
 func main() {
 	only := flag.String("only", "", "run these steps only (comma-separated)")
-	simTime := flag.Duration("sim", 30*time.Second, "how long the simulator looks for a failing seed")
+	all := flag.Bool("all", false, "also test the packages, on booted systems, and in virtual machines")
+	simTime := flag.Duration("sim", 30*time.Second, "how long explore looks for a failing seed")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	machine.watch(ctx)
 
-	steps := []step{
-		{"needs", func(ctx context.Context) error { return install(ctx, programs) }},
-		{"rules", func(ctx context.Context) error { return goTest(ctx, "-count=1", "./internal/archtest") }},
-		{"vet", command("go", "vet", "./...")},
-		{"staticcheck", command("go", "tool", "staticcheck", "./...")},
-		{"tests", tests},
-		{"models", models},
-		{"alone", func(ctx context.Context) error {
-			return goTest(ctx, append([]string{"-count=1", "-p=1", "-timeout=15m"}, existing(alone)...)...)
-		}},
-		{"sim", command("go", "run", "./internal/sim/simrun", "-first", "1", "-for", simTime.String())},
-	}
-	if *only != "" {
-		steps = append(steps, step{"peers", func(ctx context.Context) error { return install(ctx, peers) }},
-			step{"explore", func(ctx context.Context) error { return explore(ctx, *simTime) }})
-		want := strings.Split(*only, ",")
-		for _, name := range want {
-			if !slices.ContainsFunc(steps, func(s step) bool { return s.name == name }) {
-				fmt.Fprintf(os.Stderr, "testrun: no step %q; there are needs, rules, vet, staticcheck, tests, models, alone, sim, peers and explore\n", name)
-				os.Exit(2)
-			}
-		}
-		steps = slices.DeleteFunc(steps, func(s step) bool { return !slices.Contains(want, s.name) })
-	} else {
+	chosen, err := choose(steps(*simTime), *only, *all)
+	switch {
+	case err != nil:
+		fmt.Fprintln(os.Stderr, "testrun:", err)
+		os.Exit(2)
+	case *only != "":
+	case *all:
+		fmt.Println("All steps take about 35 minutes on two cores.")
+	default:
 		fmt.Println("All steps take about 20 minutes on two cores. make lint is the quick part.")
 	}
 	// With the race detector every process sleeps a second before it exits, and tests start many.
 	_ = os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
-	if !run(ctx, steps) {
+	if !run(ctx, chosen) {
 		os.Exit(1)
 	}
 }
 
-// run runs steps, prints a summary, and says whether all have passed.
-func run(ctx context.Context, steps []step) bool {
-	var summary []string
-	failed, begin := false, time.Now()
-	for i, s := range steps {
-		fmt.Printf("== %s (step %d of %d, after %v)\n", s.name, i+1, len(steps), time.Since(begin).Round(time.Second))
-		start := time.Now()
-		err := s.run(ctx)
-		took := time.Since(start).Round(100 * time.Millisecond)
-		stood := ""
-		if d := machine.longest(start, time.Now()); d >= stallLong {
-			stood = fmt.Sprintf("; this machine stood still for %v", d.Round(time.Millisecond))
-		}
-		if err != nil {
-			failed = true
-			fmt.Printf("%v\n", err)
-			summary = append(summary, fmt.Sprintf("FAIL %-12s %8s%s", s.name, took, stood))
-		} else {
-			summary = append(summary, fmt.Sprintf("ok   %-12s %8s%s", s.name, took, stood))
-		}
-		if ctx.Err() != nil || err != nil && s.name == "needs" {
-			failed = true
-			break
-		}
+func steps(simTime time.Duration) []step {
+	installtest := func(args ...string) func(context.Context) error {
+		return test(slices.Concat([]string{"-count=1", "-tags=machines"}, args, []string{"./internal/installtest"})...)
 	}
-	fmt.Printf("\n%s\n     %-12s %8s\n", strings.Join(summary, "\n"), "total", time.Since(begin).Round(time.Second))
-	return !failed
+	cores := slices.DeleteFunc(existing(plain), func(p string) bool { return p == "./internal/archtest" })
+	return []step{
+		{name: "needs", run: func(ctx context.Context) error { return install(ctx, programs) }},
+		{name: "images", when: withAll, run: together(
+			tool("build", "./..."),
+			tool("run", "./internal/vmtest", "-fetch"),
+			installtest("-run=^TestImage$"),
+		)},
+		{name: "rules", run: test("-count=1", "./internal/archtest")},
+		// These tags only add files.
+		{name: "vet", run: tool("vet", "-tags=vm,machines", "./...")},
+
+		{name: "staticcheck", beside: true, run: tool("tool", "staticcheck", "./...")},
+		{name: "packages", beside: true, when: withAll, run: installtest("-timeout=40m", "-run=^TestBuild")},
+		{name: "cores", beside: true, run: test(append([]string{"-timeout=40m"}, cores...)...)},
+		{name: "models", beside: true, run: models},
+		{name: "sim", beside: true, run: tool("run", "./internal/sim/simrun", "-first", "1", "-seeds", "48")},
+
+		{name: "tests", run: raced},
+		{name: "alone", run: test(append([]string{"-count=1", "-p=1", "-timeout=20m"}, existing(alone)...)...)},
+		{name: "install", when: withAll, run: installtest("-timeout=20m", "-parallel=3", "-skip=^TestBuild")},
+		{name: "vm", when: withAll, run: tool("run", "./internal/vmtest")},
+
+		{name: "peers", when: ifNamed, run: func(ctx context.Context) error { return install(ctx, peers) }},
+		{name: "explore", when: ifNamed, run: func(ctx context.Context) error { return explore(ctx, simTime) }},
+	}
 }
 
-func command(name string, args ...string) func(context.Context) error {
+// tool runs the go command for something other than tests.
+func tool(args ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		cmd := exec.CommandContext(ctx, name, args...)
-		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+		cmd := program(ctx, "go", args...)
+		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), rareCollections...), os.Stdout, os.Stderr
 		return cmd.Run()
 	}
 }
 
-// tests runs all packages but those of alone: with the race detector where it
-// can find something.
-func tests(ctx context.Context) error {
+func test(args ...string) func(context.Context) error {
+	return func(ctx context.Context) error { return goTest(ctx, args...) }
+}
+
+func together(all ...func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		failed := make([]error, len(all))
+		var running sync.WaitGroup
+		for i, one := range all {
+			running.Go(func() { failed[i] = one(ctx) })
+		}
+		running.Wait()
+		return errors.Join(failed...)
+	}
+}
+
+// raced runs all packages but those of alone and plain, with the race detector.
+func raced(ctx context.Context) error {
 	out, err := exec.CommandContext(ctx, "go", "list", "./...").Output()
 	if err != nil {
 		return fmt.Errorf("go list: %w", err)
 	}
-	raced := slices.Clone(longest)
+	// The tests wait more than they compute, so there is one more of them than there are processors.
+	args := append([]string{"-race", "-timeout=20m", fmt.Sprintf("-p=%d", runtime.GOMAXPROCS(0)+1)}, longest...)
 	for _, name := range strings.Fields(string(out)) {
 		dir := strings.TrimPrefix(name, "github.com/holdfast-ha/holdfast/")
 		if alone[dir] == "" && plain[dir] == "" && !slices.Contains(longest, "./"+dir) {
-			raced = append(raced, "./"+dir)
+			args = append(args, "./"+dir)
 		}
 	}
-	rest := slices.DeleteFunc(existing(plain), func(p string) bool { return p == "./internal/archtest" })
-	return errors.Join(
-		goTest(ctx, append([]string{"-race", "-timeout=20m"}, raced...)...),
-		goTest(ctx, append([]string{"-timeout=10m"}, rest...)...),
-	)
+	return goTest(ctx, args...)
 }
 
 // explore runs the property tests and the simulator with seeds that nobody has seen.
 func explore(ctx context.Context, simTime time.Duration) error {
-	out, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.ImportPath}} {{.TestImports}} {{.XTestImports}}", "./...").Output()
+	const format = "{{.ImportPath}} {{.TestImports}} {{.XTestImports}}"
+	out, err := exec.CommandContext(ctx, "go", "list", "-f", format, "./...").Output()
 	if err != nil {
 		return fmt.Errorf("go list: %w", err)
 	}
@@ -186,8 +195,8 @@ func explore(ctx context.Context, simTime time.Duration) error {
 	}
 	return errors.Join(
 		goTest(ctx, append(args, "-args", "-rapid.seed=0", "-rapid.checks", "2000")...),
-		command("go", "run", "./internal/sim/simrun", "-k", "-for", simTime.String())(ctx),
-		command("go", "run", "./internal/sim/simrun", "-volumes", "-k", "-for", simTime.String())(ctx),
+		tool("run", "./internal/sim/simrun", "-k", "-for", simTime.String())(ctx),
+		tool("run", "./internal/sim/simrun", "-volumes", "-k", "-for", simTime.String())(ctx),
 	)
 }
 

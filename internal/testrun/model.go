@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,8 +14,8 @@ import (
 )
 
 // modelTime bounds the check of one variant of a model. On a quiet machine the
-// longest takes a third of a minute.
-const modelTime = 5 * time.Minute
+// longest takes a third of a minute, and beside busy tests twenty times as long.
+const modelTime = 15 * time.Minute
 
 // models checks every models/*.pml with Spin: the whole state space must be free
 // of errors, and each variant that the file names after "breaks:" must show one,
@@ -117,7 +116,7 @@ func checkModel(ctx context.Context, file, variant string) (string, error) {
 	var out bytes.Buffer
 	for _, args := range [][]string{spin, {"gcc", "-w", "-O2", "-DSAFETY", "-DCOLLAPSE", "-DMEMLIM=2048", "-o", "pan", "pan.c"}, {"./pan", "-m1000000", "-w22"}} {
 		out.Reset()
-		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+		cmd := program(ctx, args[0], args[1:]...)
 		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
 		if err := cmd.Run(); err != nil {
 			return "", fmt.Errorf("%s: %w\n%s", strings.Join(args, " "), err, out.String())

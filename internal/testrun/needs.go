@@ -24,6 +24,7 @@ var programs = []need{
 	{"nginx", "nginx-light"},
 	{"ps", "procps"},
 	{"curl", "curl"},
+	{"openssl", "openssl"},
 	{"runc", "runc"},
 	{"crun", "crun"},
 	{"podman", "podman"},
@@ -47,6 +48,7 @@ var programs = []need{
 	{"sqlite3", "sqlite3"},
 	{"/usr/lib/postgresql", "postgresql"},
 	{"qemu-system-x86_64", "qemu-system-x86"}, // of make test-vm
+	{"xz", "xz-utils"},                        // for its kernels' modules
 }
 
 // peers are what benches compare Holdfast with.

@@ -39,8 +39,8 @@ func TestOnlyMissingNeedsStopTheRun(t *testing.T) {
 	for failing, wantNext := range map[string]bool{"needs": false, "vet": true} {
 		next := false
 		passed := run(t.Context(), []step{
-			{failing, func(context.Context) error { return errors.New("broken") }},
-			{"tests", func(context.Context) error { next = true; return nil }},
+			{name: failing, run: func(context.Context) error { return errors.New("broken") }},
+			{name: "tests", run: func(context.Context) error { next = true; return nil }},
 		})
 		if passed || next != wantNext {
 			t.Errorf("after %s failed: passed %v, next step ran %v", failing, passed, next)
