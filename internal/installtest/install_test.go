@@ -2,7 +2,10 @@
 
 package installtest
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // relax gives the cluster timers that a busy test machine can keep.
 func (s *site) relax() {
@@ -17,6 +20,7 @@ func TestDatabase(t *testing.T) {
 	s.relax()
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
 	s.n1.run("systemctl is-active holdfast-volumes")
+	s.follow("map.md", "")
 	load := s.startLoad()
 	s.follow("database.md", "Cut the power")
 	load.goesOn()
@@ -34,6 +38,29 @@ func TestDatabase(t *testing.T) {
 
 	s.follow("install.md", "Remove")
 	load.verify()
+}
+
+func TestUnattended(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.follow("install.md", "Install")
+	s.n3.run("holdfast arbiter init --address 10.0.1.3:7947; systemctl enable --now holdfast-arbiter")
+	s.n1.run("umask 077; echo " + s.n3.run("holdfast arbiter token 2>/dev/null") + " >arb1.token")
+	page := steps(t, "unattended.md", "")
+	first := slices.IndexFunc(page, func(s *step) bool { return s.on == "n2" })
+	for _, step := range page[:first] {
+		s.n1.do(step)
+	}
+	s.relax()
+	s.n2.run("umask 077; echo " + s.n1.run("cat holdfast-tokens/n2.token") + " >n2.token")
+	s.take(page[first:])
+	s.n2.await("holdfast status", "healthy: all 2 nodes up…")
+	s.n2.await("holdfast quorum show", "…arb1…")
+
+	t.Log("the metrics' unit reaches the daemons from its sandbox")
+	s.n2.run("systemctl enable --now holdfast-metrics")
+	s.n2.await(`exec 3<>/dev/tcp/127.0.0.1/9946; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; cat <&3`,
+		"holdfast_cluster_quorum 1")
 }
 
 func TestThreeNodes(t *testing.T) {

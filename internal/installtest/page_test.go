@@ -34,11 +34,14 @@ type step struct {
 	answers, output []string
 }
 
-// steps of one section of a page.
+// steps of one section of a page; without a heading, of its beginning.
 func steps(t *testing.T, page, heading string) (all []*step) {
 	raw, err := os.ReadFile(filepath.Join(checkout, "docs/tasks", page))
 	check(t, err)
-	_, section, _ := strings.Cut(string(raw), "\n## "+heading+"\n")
+	section := string(raw)
+	if heading != "" {
+		_, section, _ = strings.Cut(section, "\n## "+heading+"\n")
+	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, b := range block.FindAllStringSubmatch(section, -1) {
 		var last *step
@@ -82,11 +85,17 @@ func shows(out string, want []string) error {
 func (s *site) follow(page string, headings ...string) {
 	s.t.Helper()
 	for _, heading := range headings {
-		for _, step := range steps(s.t, page, heading) {
-			for _, m := range s.machines() {
-				if strings.Contains(step.on, m.name) {
-					m.do(step)
-				}
+		s.take(steps(s.t, page, heading))
+	}
+}
+
+// take each step on the machines of its prompt.
+func (s *site) take(steps []*step) {
+	s.t.Helper()
+	for _, step := range steps {
+		for _, m := range s.machines() {
+			if strings.Contains(step.on, m.name) {
+				m.do(step)
 			}
 		}
 	}

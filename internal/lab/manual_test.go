@@ -28,7 +28,8 @@ var manual = []struct {
 	{"veritas", Options{Nodes: 1, Sample: "volumes"}, []string{"reference/veritas"}},
 	{"quorum", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/quorum"}},
 	{"arbiter", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/arbiter"}},
-	{"volumes", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/volumes"}},
+	{"volumes", Options{Nodes: 1, Sample: "volumes"},
+		[]string{"tasks/volumes", "tasks/resize", "tasks/incremental-backup"}},
 	{"snapshots", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/snapshots"}},
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
 	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk"}},
@@ -209,6 +210,8 @@ func (r *reader) localize(node, command string) string {
 		switch {
 		case strings.Contains(command, "."+path): // a relative path
 			return word
+		case strings.HasPrefix(path, "//") || strings.HasPrefix(path, "/run/holdfast/"): // a URL, or the node's own
+			return word
 		case strings.HasPrefix(path, "/dev/holdfast/") || path == "/dev/urandom":
 			return word
 		case strings.HasPrefix(path, "/dev/mapper/"):
@@ -225,7 +228,7 @@ func (r *reader) localize(node, command string) string {
 
 // rename gives an example the lab's links, small sizes, and names that no disk group of this machine has.
 func (r *reader) rename(text string) string {
-	return strings.NewReplacer("0G", "0M", "net1=", "link0=", "net2=", "link1=",
+	return strings.NewReplacer("0G", "0M", "net1=", "link0=", "net2=", "link1=", "10.0.0.1:", "127.0.0.1:",
 		"shop", r.Name(), "data", r.Name()+"data").Replace(text)
 }
 
