@@ -273,6 +273,7 @@ func TestBadContainers(t *testing.T) {
 		{"Runtime", astray, "outside of its control group"},
 		{"Command", "/bin/none", "/bin/none"}, {"Command", "/bin/sh -c 'exit 3'", "status 3"},
 	} {
+		b.check(os.RemoveAll(b.data + "/up")) // an earlier container may have left it, and this one would seem healthy
 		b.a = maps.Clone(good)
 		b.a[c[0]] = c[1]
 		if r := b.ask(agent.Call{Entry: agent.Online}); r.Err == "" || !strings.Contains(r.Err+r.LastWords, c[2]) {
