@@ -123,12 +123,12 @@ func TestScrubAfterScrub(t *testing.T) {
 		}
 		return state.Disks[0].Counters.ReadBytes
 	}
+	idle := func() bool { return len(do(h, h.tasks.List, &v1.ListTasksRequest{}).Tasks) == 0 }
+	h.until("the new mirror is recovered", idle) // a scrub leaves regions in recovery to the copier
 	for i := range 3 {
 		before := read()
 		do(h, h.volumes.Scrub, &v1.ScrubVolumeRequest{Volume: "v"})
-		h.until("the scrub has ended", func() bool {
-			return len(do(h, h.tasks.List, &v1.ListTasksRequest{}).Tasks) == 0
-		})
+		h.until("the scrub has ended", idle)
 		if n := read() - before; n < 8<<20 {
 			t.Errorf("scrub %d has read %d bytes", i, n)
 		}
