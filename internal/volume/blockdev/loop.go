@@ -191,8 +191,11 @@ func (l Loop) Remove(force bool) error {
 	for tries := 10; ; tries-- {
 		err := l.remove(force)
 		var use *UseError
-		if !errors.As(err, &use) || tries == 0 || len(Holders(l.Device)) > 0 {
+		if !errors.As(err, &use) {
 			return err
+		}
+		if tries == 0 || len(Holders(l.Device)) > 0 {
+			return inUse(l.Device) // only now: to look through all processes takes seconds on a busy machine
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -206,7 +209,7 @@ func (l Loop) remove(force bool) error {
 	f, err := os.OpenFile(l.Device, flags, 0)
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return inUse(l.Device)
+		return &UseError{Device: l.Device}
 	case errors.Is(err, unix.ENXIO):
 		return nil // it is about to go
 	case err != nil:
@@ -240,5 +243,5 @@ func (l Loop) remove(force bool) error {
 	if err := unix.IoctlLoopSetStatus64(fd, info); err != nil {
 		return nil
 	}
-	return inUse(l.Device)
+	return &UseError{Device: l.Device}
 }
