@@ -72,3 +72,23 @@ func TestIndex(t *testing.T) {
 		}
 	})
 }
+
+// TestConsoleBlocksAreRun: a page with commands behind prompts is named by a test that types them.
+func TestConsoleBlocksAreRun(t *testing.T) {
+	var tests []byte
+	var pages []string
+	walk(t, func(name string, raw []byte) {
+		switch {
+		case name == "internal/lab/manual_test.go" || path.Dir(name) == "internal/installtest":
+			tests = append(tests, raw...)
+		case strings.HasPrefix(name, "docs/") && bytes.Contains(raw, []byte("```console\n")):
+			pages = append(pages, name)
+		}
+	})
+	for _, page := range pages {
+		inLab := strings.TrimSuffix(strings.TrimPrefix(page, "docs/"), ".md")
+		if !bytes.Contains(tests, []byte(`"`+inLab+`"`)) && !bytes.Contains(tests, []byte(`"`+path.Base(page)+`"`)) {
+			t.Errorf("no test runs the console blocks of %s: add it to the table in internal/lab/manual_test.go", page)
+		}
+	}
+}
