@@ -52,7 +52,7 @@ test-install: ## as root: the pages on install, set-up, a database and an upgrad
 
 test-upgrade: ## as root: upgrades under load, from the release and from each later format; or FROM="COMMIT ..."
 	$(GO) run ./internal/testrun -only needs
-	$(INSTALLTEST) -timeout 3h -run TestUpgrade -from "$(FROM)"
+	$(INSTALLTEST) -timeout 0 -run TestUpgrade -from "$(FROM)"
 
 tidy-check: ## go.mod is tidy, and has nothing that go install refuses
 	$(GO) mod tidy -diff

@@ -24,6 +24,7 @@ func TestUpgrade(t *testing.T) {
 		// Every format has a page, which changes with it.
 		const changes = `git log --reverse --format=%h --invert-grep --grep ^docs: "$1..HEAD" -- docs/formats`
 		commits = released + " " + onHost(t, changes, released)
+		t.Logf("upgrades from %v", strings.Fields(commits))
 	}
 	for _, commit := range strings.Fields(commits) {
 		t.Run(commit, func(t *testing.T) { upgradeFrom(t, commit) })

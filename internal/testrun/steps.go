@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -30,7 +31,8 @@ const (
 // choose the steps that the flags ask for.
 func choose(steps []step, only string, all bool) ([]step, error) {
 	if only == "" {
-		return slices.DeleteFunc(steps, func(s step) bool { return s.when == ifNamed || s.when == withAll && !all }), nil
+		unwanted := func(s step) bool { return s.when == ifNamed || s.when == withAll && !all }
+		return slices.DeleteFunc(steps, unwanted), nil
 	}
 	var names []string
 	for _, s := range steps {
@@ -92,7 +94,7 @@ func run(ctx context.Context, steps []step) bool {
 // yielding marks the context of a step that runs beside others.
 type yielding struct{}
 
-// rareCollections is an environment that saves compilers and analysers much of their time.
+// rareCollections is an environment that saves compilers, analysers and simulators much of their time.
 var rareCollections = []string{"GOGC=400", "GOMEMLIMIT=3GiB"}
 
 // program prepares a command of a step.
@@ -104,7 +106,7 @@ func program(ctx context.Context, name string, args ...string) *exec.Cmd {
 	// would be too low: a process that waits for its turn may hold up the file system's journal for everybody.
 	const script = `{ echo 12 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 12 "$@"`
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", script, "sh", name}, args...)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Env, cmd.SysProcAttr = append(os.Environ(), rareCollections...), &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) } // Ctrl-C does not reach it
 	return cmd
 }
