@@ -134,7 +134,11 @@ func inspect(ctx context.Context, w io.Writer, path string, asJSON bool) error {
 		r.Problem = v.View.Lost().Error()
 	}
 	if config != nil {
-		r.Configuration = raw(config.Group)
+		shown := proto.CloneOf(config.Group)
+		if shown.Site != nil { // a report is passed on
+			shown.Site.Key, shown.Site.Invitations = nil, nil
+		}
+		r.Configuration = raw(shown)
 		r.Group = config.GetName()
 		if err := diskgroup.Check(config.Group); err != nil && r.Problem == "" {
 			r.Problem = "its configuration makes no sense: " + err.Error()

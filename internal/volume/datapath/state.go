@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
@@ -47,6 +49,10 @@ func (v *Volume) state() *iodpb.VolumeState {
 	s := v.State()
 	p := &iodpb.VolumeState{Table: v.Table, Counters: CountersOf(s.Counters)}
 	p.Snapshots, p.Cache, p.Replica = v.layer.State(), v.layer.CacheState(), v.replicated.State()
+	if v.Table.Replica != nil { // people print this
+		p.Table = proto.CloneOf(v.Table)
+		p.Table.Replica.Key = nil
+	}
 	if s.Held > 0 {
 		p.Held = max(1, s.Held.Milliseconds())
 	}

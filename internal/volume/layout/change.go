@@ -50,6 +50,9 @@ func Resize(g *recordpb.Group, name string, length int64) (*recordpb.Volume, err
 	if err != nil {
 		return nil, err
 	}
+	if LogOf(g, v) != nil && p.length() < v.Length {
+		return nil, tied(g, v, "shrink")
+	}
 	if v.Tracking != nil && p.length() < v.Length { // its log may have writes behind the new end
 		return nil, fmt.Errorf("%w: volume %s can't shrink while it has snapshots or their log: delete them, and "+
 			"start the volume if it is stopped", ErrInvalid, name)

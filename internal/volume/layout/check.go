@@ -28,8 +28,10 @@ func Check(g *recordpb.Group) error {
 			c.volume(v, v, 0)
 		}
 		c.relayout(v)
+		c.replica(v)
 	}
 	c.transfer()
+	c.site()
 	return errors.Join(c.faults...)
 }
 

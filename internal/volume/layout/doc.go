@@ -12,6 +12,8 @@
 //	Y4  a refusal says what was needed and what there is
 //	Y5  data moves by way of a successor: a plex to which everything is copied, and for which the former one goes
 //	    when it is complete. The two may share disks and domains, as they are one copy in the end
+//	Y6  a replicated volume changes only through its log: nothing deletes, renames, stops, shrinks, restores or moves
+//	    it at one site
 //
 // [Check] holds Y1 and Y2 against any group. Layouts are the field's
 // (spec 2.05 of its vocabulary): concat, stripe, mirror, mirror-stripe, and

@@ -99,6 +99,8 @@ func Withheld(g *recordpb.Group, v *recordpb.Volume) string {
 	switch phase := v.Snapshot.GetPhase(); {
 	case v.Log:
 		return "it is a log that snapshots need, and goes with the last of them"
+	case v.Replica != nil:
+		return "it is the log of replica " + v.Replica.Config.GetName()
 	case v.Cache != nil:
 		return "it is a cache of snapshots"
 	case phase == BreakingOff:

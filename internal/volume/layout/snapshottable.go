@@ -45,7 +45,7 @@ func snapshotsTable(g *recordpb.Group, v *recordpb.Volume) *tablepb.Snapshots {
 // Moments of a volume are those that some record needs. None is recorded by itself, so none can be left over.
 func Moments(g *recordpb.Group, v *recordpb.Volume) (list []*tablepb.Moment) {
 	for _, s := range SnapshotsOf(g, v) {
-		list = append(list, &tablepb.Moment{Id: s.Snapshot.Moment, Saved: Saved(s), Name: s.Name})
+		list = append(list, &tablepb.Moment{Id: s.Snapshot.Moment, Saved: Saved(s), Name: s.Name, Mark: s.Snapshot.Mark})
 	}
 	bookmark := func(id uint64) {
 		if id != 0 && !slices.ContainsFunc(list, func(m *tablepb.Moment) bool { return m.Id == id }) {
@@ -81,7 +81,7 @@ func cacheTable(g *recordpb.Group, v *recordpb.Volume) *tablepb.Cache {
 	var scheduled, others []*tablepb.Kept
 	for _, s := range Cached(g, v) {
 		undoes := SourceOf(g, s).Tracking.GetFill().GetUndo() == s.Snapshot.Moment
-		kept := &tablepb.Kept{Moment: s.Snapshot.Moment, Pinned: undoes || Restoring(g, s)}
+		kept := &tablepb.Kept{Moment: s.Snapshot.Moment, Pinned: undoes || Restoring(g, s) || Fallback(s)}
 		if s.Snapshot.Schedule != "" {
 			scheduled = append(scheduled, kept)
 		} else {

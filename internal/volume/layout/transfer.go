@@ -33,6 +33,9 @@ func Unload(g *recordpb.Group, objects []string, expand bool) (cargo *recordpb.G
 				"separates volumes that share a disk", ErrInvalid, why)
 		}
 	}
+	if err := Portable(g, func(v *recordpb.Volume) bool { return s.volumes[v.Name] }); err != nil {
+		return nil, err
+	}
 	switch len(s.disks) {
 	case 0:
 		return nil, fmt.Errorf("%w: name the volumes or disks that leave group %s", ErrInvalid, g.Name)

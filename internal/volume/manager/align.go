@@ -81,7 +81,8 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 		case now != nil && same(now.Table, t):
 		case now == nil && g.lacking(config, v.Id) != "":
 			idle[string(v.Id)] = missingDisk(g.lacking(config, v.Id))
-		case v.Attached || len(v.Users) > 0, v.Tracking != nil || offered(config, v) != nil: // or may read through
+		case v.Attached || len(v.Users) > 0,
+			v.Tracking != nil || v.Binding != nil || offered(config, v) != nil: // or may read through
 			first = append(first, t)
 		default:
 			late = append(late, t)

@@ -19,6 +19,11 @@ func (s snapshotService) Restore(
 	m := &v1.RestoreSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "restore", func(g *group, list []*recordpb.Volume, why cause) error {
 		r := &restoration{g: g, snapshots: list, state: s.look(ctx, g).state}
+		for _, v := range list {
+			if err := layout.Restorable(g.Config(), layout.SourceOf(g.Config(), v)); err != nil {
+				return err
+			}
+		}
 		if err := r.assess(m); err != nil {
 			return err
 		}

@@ -105,6 +105,13 @@ func (g *group) unload(next *recordpb.Group, q *v1.TransferRequest) (cargo *reco
 		return nil, err
 	}
 	if q.Kind == v1.TransferKind_TRANSFER_KIND_JOIN {
+		if err := layout.Portable(next, func(*recordpb.Volume) bool { return true }); err != nil {
+			return nil, err
+		}
+		if peers := next.Site.GetPeers(); len(peers) > 0 {
+			return nil, refused("group %s is paired with site %s: holdfast replica unpair %[1]s %[2]s first",
+				next.Name, peers[0].Name)
+		}
 		cargo = layout.UnloadAll(next)
 	} else if cargo, err = layout.Unload(next, q.Objects, q.Expand); err != nil || q.DryRun {
 		return cargo, err

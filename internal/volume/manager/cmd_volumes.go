@@ -237,12 +237,21 @@ func (s volumeService) Stop(ctx context.Context, q *v1.StopVolumeRequest) (*v1.S
 }
 
 func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*v1.ResizeVolumeResponse, error) {
-	g, _, err := s.find(q.Volume)
+	g, v, err := s.find(q.Volume)
 	if err != nil {
 		return nil, err
 	}
+	if layout.LogOf(g.Config(), v) != nil {
+		if err := g.growReplicated(ctx, v, q.Size); err != nil {
+			return nil, err
+		}
+		return &v1.ResizeVolumeResponse{Volume: s.info(ctx, g, v.Name)}, nil
+	}
 	info, err := s.change(ctx, q.Volume, "resize", false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			if v.Binding != nil {
+				return nil, stale("volume %s has joined a replica meanwhile: try again", v.Name)
+			}
 			changed, err := layout.Resize(g.without(next, v), v.Name, q.Size)
 			if err == nil && changed.Length < v.Length && !q.Force {
 				return nil, refused("volume %s would shrink from %s to %s, and what lies behind is lost: shrink the "+

@@ -97,6 +97,7 @@ func (m *Manager) commands() []command {
 // Do a request of the services in api/holdfast/v1/volumes.proto, in the calling fiber.
 func (m *Manager) Do(ctx context.Context, from Caller, q proto.Message) (answer proto.Message, err error) {
 	all := append(m.commands(), snapshotService{m}.commands()...)
+	all = append(all, replicaService{m}.commands()...)
 	i := slices.IndexFunc(all, func(c command) bool { return c.takes(q) })
 	if i < 0 {
 		return nil, invalid("%s is no command of the volume manager", proto.MessageName(q))

@@ -25,4 +25,8 @@
 //	V14  A log is in force before its volume's first moment, and stays until a table without it is. Records name all
 //	     unfinished work on snapshots, so any master ends it.
 //	V15  Nobody keeps a volume open while it gets other content: all ways to it end before, and return after.
+//	V16  Another site proves its key. A stranger may only pair, with a token that works once. A paired site may enlist
+//	     this one in a replica; the members of a replica reach only that. Nothing shows the site's private key.
+//	V17  Only the Primary changes a replica's configuration. The others take it from the log.
+//	V18  A new Secondary sleeps until the Primary's records have it. If they never do, it undoes what it has made.
 package manager

@@ -28,6 +28,7 @@ type group struct {
 	resizing []string
 
 	snapshots snapshotWork
+	replicas  replicaWork
 
 	// disks by identity.
 	disks map[string]*disk
@@ -87,6 +88,7 @@ func (g *group) start() {
 	g.m.Until(g.life, func() bool { return tried })
 	g.m.Go(g.keepTending)
 	g.m.Go(g.keepSnapshots)
+	g.m.Go(g.keepReplicas)
 }
 
 // drop a group that has ended.

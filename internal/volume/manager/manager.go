@@ -40,6 +40,8 @@ type Manager struct {
 	admin fiber.Lock
 	// routing is held by who gives iod the paths of disks, disabling by who disables one.
 	routing, disabling fiber.Lock
+	// listening is held by who tells Sites where to listen.
+	listening fiber.Lock
 	// groups that are imported, sorted by name.
 	groups []*group
 	// awaited groups are shared, and a vold before this one had them. This one imports them once it can write their
@@ -79,6 +81,9 @@ func (m *Manager) Start() {
 	m.Go(m.cluster.keepAbandoning)
 	m.autoimport(m.life)
 	m.Go(m.keepImporting)
+	if m.Sites != nil {
+		m.Go(m.keepListening)
+	}
 	m.Go(m.keepCheckingHealth)
 	m.Go(m.cluster.keepFollowing)
 }

@@ -41,6 +41,8 @@ func (g *group) heard(volume string, e *iodpb.Event) {
 		g.stirred++
 	case *iodpb.Event_SnapshotsChanged:
 		g.snapshots.news++
+	case *iodpb.Event_Replica:
+		g.heardOfReplica(k.Replica)
 	case *iodpb.Event_DiskFailed:
 		d := g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error)
 		d.hurtUsers = mediumError(k.DiskFailed.Error) && g.m.Now() >= d.excused

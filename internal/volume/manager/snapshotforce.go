@@ -14,6 +14,13 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 	if v.Log && force {
 		return refused("an older copy of log %s would undo later writes: start its volume with --force", v.Name)
 	}
+	if log := layout.LogOf(next, v); log != nil && force {
+		if err := g.startWithLog(ctx, next, v, false); err != nil {
+			return refused("volume %s belongs to replica %s, whose other sites would not know of an older copy: "+
+				"holdfast replica delete %[2]s --force --abandon first", v.Name, g.replicaOf(log))
+		}
+		return nil
+	}
 	whole := g.startVolume(next, v, false) == nil
 	if err := g.startVolume(next, v, force); err != nil || v.Tracking == nil {
 		return err

@@ -191,7 +191,7 @@ func roleOf(v *recordpb.Volume) string {
 		return "snapshot"
 	case v.Cache != nil:
 		return "cache"
-	case v.Log:
+	case v.Log, v.Replica != nil:
 		return "log"
 	}
 	return ""

@@ -13,6 +13,7 @@
 package recordpb
 
 import (
+	replicapb "github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
@@ -27,6 +28,62 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
+
+// SnapshotUse says for what a replica keeps a snapshot.
+type SnapshotUse int32
+
+const (
+	// It belongs to people.
+	SnapshotUse_SNAPSHOT_USE_UNSPECIFIED SnapshotUse = 0
+	// These two are deleted afterwards.
+	SnapshotUse_SNAPSHOT_USE_RESYNC SnapshotUse = 1
+	SnapshotUse_SNAPSHOT_USE_VERIFY SnapshotUse = 2
+	// As for a resynchronisation. It has writes that were given up, so it belongs to people afterwards.
+	SnapshotUse_SNAPSHOT_USE_BRANCH SnapshotUse = 3
+)
+
+// Enum value maps for SnapshotUse.
+var (
+	SnapshotUse_name = map[int32]string{
+		0: "SNAPSHOT_USE_UNSPECIFIED",
+		1: "SNAPSHOT_USE_RESYNC",
+		2: "SNAPSHOT_USE_VERIFY",
+		3: "SNAPSHOT_USE_BRANCH",
+	}
+	SnapshotUse_value = map[string]int32{
+		"SNAPSHOT_USE_UNSPECIFIED": 0,
+		"SNAPSHOT_USE_RESYNC":      1,
+		"SNAPSHOT_USE_VERIFY":      2,
+		"SNAPSHOT_USE_BRANCH":      3,
+	}
+)
+
+func (x SnapshotUse) Enum() *SnapshotUse {
+	p := new(SnapshotUse)
+	*p = x
+	return p
+}
+
+func (x SnapshotUse) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SnapshotUse) Descriptor() protoreflect.EnumDescriptor {
+	return file_internal_volume_recordpb_record_proto_enumTypes[0].Descriptor()
+}
+
+func (SnapshotUse) Type() protoreflect.EnumType {
+	return &file_internal_volume_recordpb_record_proto_enumTypes[0]
+}
+
+func (x SnapshotUse) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SnapshotUse.Descriptor instead.
+func (SnapshotUse) EnumDescriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{0}
+}
 
 type SnapshotKind int32
 
@@ -66,11 +123,11 @@ func (x SnapshotKind) String() string {
 }
 
 func (SnapshotKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_recordpb_record_proto_enumTypes[0].Descriptor()
+	return file_internal_volume_recordpb_record_proto_enumTypes[1].Descriptor()
 }
 
 func (SnapshotKind) Type() protoreflect.EnumType {
-	return &file_internal_volume_recordpb_record_proto_enumTypes[0]
+	return &file_internal_volume_recordpb_record_proto_enumTypes[1]
 }
 
 func (x SnapshotKind) Number() protoreflect.EnumNumber {
@@ -79,7 +136,7 @@ func (x SnapshotKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SnapshotKind.Descriptor instead.
 func (SnapshotKind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{0}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
 }
 
 // SnapshotPhase says why users can't have a snapshot.
@@ -122,11 +179,11 @@ func (x SnapshotPhase) String() string {
 }
 
 func (SnapshotPhase) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_recordpb_record_proto_enumTypes[1].Descriptor()
+	return file_internal_volume_recordpb_record_proto_enumTypes[2].Descriptor()
 }
 
 func (SnapshotPhase) Type() protoreflect.EnumType {
-	return &file_internal_volume_recordpb_record_proto_enumTypes[1]
+	return &file_internal_volume_recordpb_record_proto_enumTypes[2]
 }
 
 func (x SnapshotPhase) Number() protoreflect.EnumNumber {
@@ -135,7 +192,7 @@ func (x SnapshotPhase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SnapshotPhase.Descriptor instead.
 func (SnapshotPhase) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
 }
 
 // PlexState has the field's names.
@@ -190,11 +247,11 @@ func (x PlexState) String() string {
 }
 
 func (PlexState) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_recordpb_record_proto_enumTypes[2].Descriptor()
+	return file_internal_volume_recordpb_record_proto_enumTypes[3].Descriptor()
 }
 
 func (PlexState) Type() protoreflect.EnumType {
-	return &file_internal_volume_recordpb_record_proto_enumTypes[2]
+	return &file_internal_volume_recordpb_record_proto_enumTypes[3]
 }
 
 func (x PlexState) Number() protoreflect.EnumNumber {
@@ -203,7 +260,7 @@ func (x PlexState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PlexState.Descriptor instead.
 func (PlexState) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
 }
 
 // Group is the unit of import, ownership, configuration and failure.
@@ -253,7 +310,9 @@ type Group struct {
 	// Data leaves failing disks without a command.
 	EvacuateFailing bool `protobuf:"varint,60,opt,name=evacuate_failing,json=evacuateFailing,proto3" json:"evacuate_failing,omitempty"`
 	// Level 2.
-	Transfer      *Transfer `protobuf:"bytes,61,opt,name=transfer,proto3" json:"transfer,omitempty"`
+	Transfer *Transfer `protobuf:"bytes,61,opt,name=transfer,proto3" json:"transfer,omitempty"`
+	// Level 2.
+	Site          *Site `protobuf:"bytes,90,opt,name=site,proto3" json:"site,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -442,6 +501,537 @@ func (x *Group) GetTransfer() *Transfer {
 	return nil
 }
 
+func (x *Group) GetSite() *Site {
+	if x != nil {
+		return x.Site
+	}
+	return nil
+}
+
+// Site is a group as other sites know it.
+type Site struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Seed of its Ed25519 key. It never changes.
+	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// host:port of the volume managers that may have it. Their data paths have the next port.
+	Addresses []string `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// host:port. Empty: all interfaces, with the port of the first address.
+	Listen string `protobuf:"bytes,4,opt,name=listen,proto3" json:"listen,omitempty"`
+	// Sorted by name.
+	Peers         []*Peer       `protobuf:"bytes,5,rep,name=peers,proto3" json:"peers,omitempty"`
+	Invitations   []*Invitation `protobuf:"bytes,6,rep,name=invitations,proto3" json:"invitations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Site) Reset() {
+	*x = Site{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Site) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Site) ProtoMessage() {}
+
+func (x *Site) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Site.ProtoReflect.Descriptor instead.
+func (*Site) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Site) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Site) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Site) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *Site) GetListen() string {
+	if x != nil {
+		return x.Listen
+	}
+	return ""
+}
+
+func (x *Site) GetPeers() []*Peer {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
+func (x *Site) GetInvitations() []*Invitation {
+	if x != nil {
+		return x.Invitations
+	}
+	return nil
+}
+
+// Peer is a site that is paired with this one.
+type Peer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Ed25519 public key.
+	Key       []byte   `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Addresses []string `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// Name of its disk group, for people.
+	Group         string                 `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
+	Paired        *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=paired,proto3" json:"paired,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Peer) Reset() {
+	*x = Peer{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Peer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Peer) ProtoMessage() {}
+
+func (x *Peer) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Peer.ProtoReflect.Descriptor instead.
+func (*Peer) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Peer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Peer) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Peer) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *Peer) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Peer) GetPaired() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Paired
+	}
+	return nil
+}
+
+// Invitation is a token that nobody has used.
+type Invitation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SHA-256 of its secret.
+	Hash          []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
+	Expires       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires,proto3" json:"expires,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Invitation) Reset() {
+	*x = Invitation{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Invitation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Invitation) ProtoMessage() {}
+
+func (x *Invitation) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
+func (*Invitation) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Invitation) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *Invitation) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+// Replica is this site's part in one. Role, term and positions stand in the log.
+type Replica struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Config *replicapb.Config      `protobuf:"bytes,1,opt,name=config,proto3" json:"config,omitempty"`
+	// As in its table.
+	Founding  bool `protobuf:"varint,2,opt,name=founding,proto3" json:"founding,omitempty"`
+	Paused    bool `protobuf:"varint,3,opt,name=paused,proto3" json:"paused,omitempty"`
+	Leaving   bool `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	Abandoned bool `protobuf:"varint,5,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
+	// Name of the member that has enlisted this site, and has not confirmed that. Until then tables have no replica.
+	Sponsor string `protobuf:"bytes,6,opt,name=sponsor,proto3" json:"sponsor,omitempty"`
+	// With a sponsor: identities of the volumes that were created for it, and go if it never confirms.
+	Created [][]byte `protobuf:"bytes,7,rep,name=created,proto3" json:"created,omitempty"`
+	// Of the configuration that this site was enlisted with. The log may begin with older ones.
+	JoinedTerm    uint64 `protobuf:"varint,8,opt,name=joined_term,json=joinedTerm,proto3" json:"joined_term,omitempty"`
+	JoinedVersion uint64 `protobuf:"varint,9,opt,name=joined_version,json=joinedVersion,proto3" json:"joined_version,omitempty"`
+	// Identities of volumes that a later configuration may bind and overwrite.
+	Offered [][]byte `protobuf:"bytes,10,rep,name=offered,proto3" json:"offered,omitempty"`
+	// The last one of each member.
+	Verifications []*Verification `protobuf:"bytes,11,rep,name=verifications,proto3" json:"verifications,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replica) Reset() {
+	*x = Replica{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replica) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replica) ProtoMessage() {}
+
+func (x *Replica) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replica.ProtoReflect.Descriptor instead.
+func (*Replica) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Replica) GetConfig() *replicapb.Config {
+	if x != nil {
+		return x.Config
+	}
+	return nil
+}
+
+func (x *Replica) GetFounding() bool {
+	if x != nil {
+		return x.Founding
+	}
+	return false
+}
+
+func (x *Replica) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *Replica) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
+}
+
+func (x *Replica) GetAbandoned() bool {
+	if x != nil {
+		return x.Abandoned
+	}
+	return false
+}
+
+func (x *Replica) GetSponsor() string {
+	if x != nil {
+		return x.Sponsor
+	}
+	return ""
+}
+
+func (x *Replica) GetCreated() [][]byte {
+	if x != nil {
+		return x.Created
+	}
+	return nil
+}
+
+func (x *Replica) GetJoinedTerm() uint64 {
+	if x != nil {
+		return x.JoinedTerm
+	}
+	return 0
+}
+
+func (x *Replica) GetJoinedVersion() uint64 {
+	if x != nil {
+		return x.JoinedVersion
+	}
+	return 0
+}
+
+func (x *Replica) GetOffered() [][]byte {
+	if x != nil {
+		return x.Offered
+	}
+	return nil
+}
+
+func (x *Replica) GetVerifications() []*Verification {
+	if x != nil {
+		return x.Verifications
+	}
+	return nil
+}
+
+// Verification compares a Secondary with the Primary.
+type Verification struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Member  string                 `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	Started *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=started,proto3" json:"started,omitempty"`
+	// Unset: it runs, or has ended with its vold.
+	Ended    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=ended,proto3" json:"ended,omitempty"`
+	Position int64                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
+	// Bytes.
+	Size          int64         `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
+	Done          int64         `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`
+	Different     int64         `protobuf:"varint,7,opt,name=different,proto3" json:"different,omitempty"`
+	Differences   []*Difference `protobuf:"bytes,8,rep,name=differences,proto3" json:"differences,omitempty"`
+	Failure       string        `protobuf:"bytes,9,opt,name=failure,proto3" json:"failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Verification) Reset() {
+	*x = Verification{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verification) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verification) ProtoMessage() {}
+
+func (x *Verification) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verification.ProtoReflect.Descriptor instead.
+func (*Verification) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Verification) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *Verification) GetStarted() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Started
+	}
+	return nil
+}
+
+func (x *Verification) GetEnded() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+func (x *Verification) GetPosition() int64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *Verification) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Verification) GetDone() int64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *Verification) GetDifferent() int64 {
+	if x != nil {
+		return x.Different
+	}
+	return 0
+}
+
+func (x *Verification) GetDifferences() []*Difference {
+	if x != nil {
+		return x.Differences
+	}
+	return nil
+}
+
+func (x *Verification) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+type Difference struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length        int64                  `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Difference) Reset() {
+	*x = Difference{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Difference) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Difference) ProtoMessage() {}
+
+func (x *Difference) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Difference.ProtoReflect.Descriptor instead.
+func (*Difference) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Difference) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *Difference) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Difference) GetLength() int64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
 // Transfer of disks and their volumes between two groups, while it is under way. Both have this record.
 type Transfer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -465,7 +1055,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +1067,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +1080,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Transfer) GetId() []byte {
@@ -567,7 +1157,7 @@ type Past struct {
 
 func (x *Past) Reset() {
 	*x = Past{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +1169,7 @@ func (x *Past) String() string {
 func (*Past) ProtoMessage() {}
 
 func (x *Past) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +1182,7 @@ func (x *Past) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Past.ProtoReflect.Descriptor instead.
 func (*Past) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Past) GetGeneration() uint64 {
@@ -621,7 +1211,7 @@ type Ancestor struct {
 
 func (x *Ancestor) Reset() {
 	*x = Ancestor{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +1223,7 @@ func (x *Ancestor) String() string {
 func (*Ancestor) ProtoMessage() {}
 
 func (x *Ancestor) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +1236,7 @@ func (x *Ancestor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ancestor.ProtoReflect.Descriptor instead.
 func (*Ancestor) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Ancestor) GetLineage() []byte {
@@ -685,7 +1275,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +1287,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +1300,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{4}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Copy) GetDisk() []byte {
@@ -750,7 +1340,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +1352,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +1365,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Cause) GetTime() *timestamppb.Timestamp {
@@ -841,7 +1431,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +1443,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +1456,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Disk) GetName() string {
@@ -1023,14 +1613,17 @@ type Volume struct {
 	Users  []*User `protobuf:"bytes,21,rep,name=users,proto3" json:"users,omitempty"`
 	Limits *Limits `protobuf:"bytes,22,opt,name=limits,proto3" json:"limits,omitempty"`
 	// Level 2.
-	Relayout      *Relayout `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
+	Relayout *Relayout `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
+	// Level 2. It is the log of a replica, or its writes go through one.
+	Replica       *Replica           `protobuf:"bytes,90,opt,name=replica,proto3" json:"replica,omitempty"`
+	Binding       *replicapb.Binding `protobuf:"bytes,91,opt,name=binding,proto3" json:"binding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1042,7 +1635,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1055,7 +1648,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Volume) GetName() string {
@@ -1233,6 +1826,20 @@ func (x *Volume) GetRelayout() *Relayout {
 	return nil
 }
 
+func (x *Volume) GetReplica() *Replica {
+	if x != nil {
+		return x.Replica
+	}
+	return nil
+}
+
+func (x *Volume) GetBinding() *replicapb.Binding {
+	if x != nil {
+		return x.Binding
+	}
+	return nil
+}
+
 // Relayout is the plan by which a volume gets another layout.
 type Relayout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1251,7 +1858,7 @@ type Relayout struct {
 
 func (x *Relayout) Reset() {
 	*x = Relayout{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1870,7 @@ func (x *Relayout) String() string {
 func (*Relayout) ProtoMessage() {}
 
 func (x *Relayout) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1883,7 @@ func (x *Relayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayout.ProtoReflect.Descriptor instead.
 func (*Relayout) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Relayout) GetTo() *Volume {
@@ -1328,7 +1935,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1947,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1960,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Limits) GetIops() int64 {
@@ -1395,15 +2002,18 @@ type Snapshot struct {
 	// Why its content is lost, once that has been reported.
 	Broken string `protobuf:"bytes,8,opt,name=broken,proto3" json:"broken,omitempty"`
 	// Of a mirror: the number of the source's plex, which stays OFFLINE there.
-	Plex          uint32        `protobuf:"varint,9,opt,name=plex,proto3" json:"plex,omitempty"`
-	Phase         SnapshotPhase `protobuf:"varint,10,opt,name=phase,proto3,enum=holdfast.record.v1.SnapshotPhase" json:"phase,omitempty"`
+	Plex  uint32        `protobuf:"varint,9,opt,name=plex,proto3" json:"plex,omitempty"`
+	Phase SnapshotPhase `protobuf:"varint,10,opt,name=phase,proto3,enum=holdfast.record.v1.SnapshotPhase" json:"phase,omitempty"`
+	// Label by which a replica has asked for it.
+	Mark          string      `protobuf:"bytes,90,opt,name=mark,proto3" json:"mark,omitempty"`
+	Use           SnapshotUse `protobuf:"varint,91,opt,name=use,proto3,enum=holdfast.record.v1.SnapshotUse" json:"use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +2025,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +2038,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Snapshot) GetSource() []byte {
@@ -1501,6 +2111,20 @@ func (x *Snapshot) GetPhase() SnapshotPhase {
 	return SnapshotPhase_SNAPSHOT_PHASE_UNSPECIFIED
 }
 
+func (x *Snapshot) GetMark() string {
+	if x != nil {
+		return x.Mark
+	}
+	return ""
+}
+
+func (x *Snapshot) GetUse() SnapshotUse {
+	if x != nil {
+		return x.Use
+	}
+	return SnapshotUse_SNAPSHOT_USE_UNSPECIFIED
+}
+
 // Tracking of a volume's changes.
 type Tracking struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1514,7 +2138,7 @@ type Tracking struct {
 
 func (x *Tracking) Reset() {
 	*x = Tracking{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +2150,7 @@ func (x *Tracking) String() string {
 func (*Tracking) ProtoMessage() {}
 
 func (x *Tracking) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +2163,7 @@ func (x *Tracking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracking.ProtoReflect.Descriptor instead.
 func (*Tracking) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Tracking) GetLog() []byte {
@@ -1577,7 +2201,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +2213,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +2226,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -1644,7 +2268,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +2280,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +2293,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Point) GetVolume() []byte {
@@ -1701,7 +2325,7 @@ type Cache struct {
 
 func (x *Cache) Reset() {
 	*x = Cache{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +2337,7 @@ func (x *Cache) String() string {
 func (*Cache) ProtoMessage() {}
 
 func (x *Cache) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +2350,7 @@ func (x *Cache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cache.ProtoReflect.Descriptor instead.
 func (*Cache) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Cache) GetLimit() int64 {
@@ -1769,7 +2393,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +2405,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +2418,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Schedule) GetName() string {
@@ -1861,7 +2485,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +2497,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +2510,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *User) GetNode() string {
@@ -1933,7 +2557,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1945,7 +2569,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1958,7 +2582,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Listener) GetAddress() string {
@@ -2014,7 +2638,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2650,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2663,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Rules) GetLayout() string {
@@ -2114,7 +2738,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2750,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2763,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -2236,7 +2860,7 @@ type Area struct {
 
 func (x *Area) Reset() {
 	*x = Area{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2872,7 @@ func (x *Area) String() string {
 func (*Area) ProtoMessage() {}
 
 func (x *Area) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2885,7 @@ func (x *Area) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Area.ProtoReflect.Descriptor instead.
 func (*Area) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Area) GetSubdisks() []*Subdisk {
@@ -2280,7 +2904,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2292,7 +2916,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2305,7 +2929,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Column) GetPieces() []*Piece {
@@ -2329,7 +2953,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2965,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2978,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Piece) GetKind() isPiece_Kind {
@@ -2411,7 +3035,7 @@ type Subdisk struct {
 
 func (x *Subdisk) Reset() {
 	*x = Subdisk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2423,7 +3047,7 @@ func (x *Subdisk) String() string {
 func (*Subdisk) ProtoMessage() {}
 
 func (x *Subdisk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2436,7 +3060,7 @@ func (x *Subdisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subdisk.ProtoReflect.Descriptor instead.
 func (*Subdisk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Subdisk) GetDisk() []byte {
@@ -2473,7 +3097,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +3109,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +3122,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -2538,7 +3162,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2550,7 +3174,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2563,7 +3187,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Task) GetKind() string {
@@ -2605,7 +3229,7 @@ var File_internal_volume_recordpb_record_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
-	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x89\a\n" +
+	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a&internal/volume/replicapb/config.proto\"\xb7\a\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2633,7 +3257,54 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06import\x18\x13 \x01(\fR\x06import\x122\n" +
 	"\ahistory\x18\x14 \x03(\v2\x18.holdfast.record.v1.PastR\ahistory\x12)\n" +
 	"\x10evacuate_failing\x18< \x01(\bR\x0fevacuateFailing\x128\n" +
-	"\btransfer\x18= \x01(\v2\x1c.holdfast.record.v1.TransferR\btransferJ\x04\b\x0e\x10\x0f\"\x83\x02\n" +
+	"\btransfer\x18= \x01(\v2\x1c.holdfast.record.v1.TransferR\btransfer\x12,\n" +
+	"\x04site\x18Z \x01(\v2\x18.holdfast.record.v1.SiteR\x04siteJ\x04\b\x0e\x10\x0f\"\xd9\x01\n" +
+	"\x04Site\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
+	"\x03key\x18\x02 \x01(\fB\x03\x80\x01\x01R\x03key\x12\x1c\n" +
+	"\taddresses\x18\x03 \x03(\tR\taddresses\x12\x16\n" +
+	"\x06listen\x18\x04 \x01(\tR\x06listen\x12.\n" +
+	"\x05peers\x18\x05 \x03(\v2\x18.holdfast.record.v1.PeerR\x05peers\x12@\n" +
+	"\vinvitations\x18\x06 \x03(\v2\x1e.holdfast.record.v1.InvitationR\vinvitations\"\x94\x01\n" +
+	"\x04Peer\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1c\n" +
+	"\taddresses\x18\x03 \x03(\tR\taddresses\x12\x14\n" +
+	"\x05group\x18\x04 \x01(\tR\x05group\x122\n" +
+	"\x06paired\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x06paired\"V\n" +
+	"\n" +
+	"Invitation\x12\x12\n" +
+	"\x04hash\x18\x01 \x01(\fR\x04hash\x124\n" +
+	"\aexpires\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\x88\x03\n" +
+	"\aReplica\x123\n" +
+	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
+	"\bfounding\x18\x02 \x01(\bR\bfounding\x12\x16\n" +
+	"\x06paused\x18\x03 \x01(\bR\x06paused\x12\x18\n" +
+	"\aleaving\x18\x04 \x01(\bR\aleaving\x12\x1c\n" +
+	"\tabandoned\x18\x05 \x01(\bR\tabandoned\x12\x18\n" +
+	"\asponsor\x18\x06 \x01(\tR\asponsor\x12\x18\n" +
+	"\acreated\x18\a \x03(\fR\acreated\x12\x1f\n" +
+	"\vjoined_term\x18\b \x01(\x04R\n" +
+	"joinedTerm\x12%\n" +
+	"\x0ejoined_version\x18\t \x01(\x04R\rjoinedVersion\x12\x18\n" +
+	"\aoffered\x18\n" +
+	" \x03(\fR\aoffered\x12F\n" +
+	"\rverifications\x18\v \x03(\v2 .holdfast.record.v1.VerificationR\rverifications\"\xcc\x02\n" +
+	"\fVerification\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\tR\x06member\x124\n" +
+	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x120\n" +
+	"\x05ended\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05ended\x12\x1a\n" +
+	"\bposition\x18\x04 \x01(\x03R\bposition\x12\x12\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\x12\x12\n" +
+	"\x04done\x18\x06 \x01(\x03R\x04done\x12\x1c\n" +
+	"\tdifferent\x18\a \x01(\x03R\tdifferent\x12@\n" +
+	"\vdifferences\x18\b \x03(\v2\x1e.holdfast.record.v1.DifferenceR\vdifferences\x12\x18\n" +
+	"\afailure\x18\t \x01(\tR\afailure\"T\n" +
+	"\n" +
+	"Difference\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
+	"\x06length\x18\x03 \x01(\x03R\x06length\"\x83\x02\n" +
 	"\bTransfer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\fR\x06source\x12\x16\n" +
@@ -2684,7 +3355,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aremoved\x18\r \x01(\bR\aremoved\x12\x18\n" +
 	"\adomains\x18\x0e \x03(\tR\adomains\x12\x1a\n" +
 	"\brotating\x18\x0f \x01(\bR\brotating\x12\x18\n" +
-	"\aleaving\x18\x10 \x01(\bR\aleaving\"\x80\b\n" +
+	"\aleaving\x18\x10 \x01(\bR\aleaving\"\xef\b\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -2714,7 +3385,9 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\tlisteners\x18\x14 \x03(\v2\x1c.holdfast.record.v1.ListenerR\tlisteners\x12.\n" +
 	"\x05users\x18\x15 \x03(\v2\x18.holdfast.record.v1.UserR\x05users\x122\n" +
 	"\x06limits\x18\x16 \x01(\v2\x1a.holdfast.record.v1.LimitsR\x06limits\x128\n" +
-	"\brelayout\x18< \x01(\v2\x1c.holdfast.record.v1.RelayoutR\brelayout\x1a7\n" +
+	"\brelayout\x18< \x01(\v2\x1c.holdfast.record.v1.RelayoutR\brelayout\x125\n" +
+	"\areplica\x18Z \x01(\v2\x1b.holdfast.record.v1.ReplicaR\areplica\x126\n" +
+	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x0f\x10\x10\"\xb2\x01\n" +
@@ -2727,7 +3400,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06Limits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12\x14\n" +
-	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\xd5\x02\n" +
+	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\x9c\x03\n" +
 	"\bSnapshot\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\fR\x06source\x124\n" +
 	"\x04kind\x18\x02 \x01(\x0e2 .holdfast.record.v1.SnapshotKindR\x04kind\x12\x16\n" +
@@ -2741,7 +3414,9 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06broken\x18\b \x01(\tR\x06broken\x12\x12\n" +
 	"\x04plex\x18\t \x01(\rR\x04plex\x127\n" +
 	"\x05phase\x18\n" +
-	" \x01(\x0e2!.holdfast.record.v1.SnapshotPhaseR\x05phase\"`\n" +
+	" \x01(\x0e2!.holdfast.record.v1.SnapshotPhaseR\x05phase\x12\x12\n" +
+	"\x04mark\x18Z \x01(\tR\x04mark\x121\n" +
+	"\x03use\x18[ \x01(\x0e2\x1f.holdfast.record.v1.SnapshotUseR\x03use\"`\n" +
 	"\bTracking\x12\x10\n" +
 	"\x03log\x18\x01 \x01(\fR\x03log\x12\x14\n" +
 	"\x05cache\x18\x02 \x01(\fR\x05cache\x12,\n" +
@@ -2826,7 +3501,12 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06paused\x18\x06 \x01(\bR\x06paused\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\t \x01(\x03R\n" +
-	"checkpointJ\x04\b\x01\x10\x02J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\b\x10\t*\x82\x01\n" +
+	"checkpointJ\x04\b\x01\x10\x02J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\b\x10\t*v\n" +
+	"\vSnapshotUse\x12\x1c\n" +
+	"\x18SNAPSHOT_USE_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13SNAPSHOT_USE_RESYNC\x10\x01\x12\x17\n" +
+	"\x13SNAPSHOT_USE_VERIFY\x10\x02\x12\x17\n" +
+	"\x13SNAPSHOT_USE_BRANCH\x10\x03*\x82\x01\n" +
 	"\fSnapshotKind\x12\x1d\n" +
 	"\x19SNAPSHOT_KIND_UNSPECIFIED\x10\x00\x12!\n" +
 	"\x1dSNAPSHOT_KIND_SPACE_OPTIMISED\x10\x01\x12\x16\n" +
@@ -2858,89 +3538,111 @@ func file_internal_volume_recordpb_record_proto_rawDescGZIP() []byte {
 	return file_internal_volume_recordpb_record_proto_rawDescData
 }
 
-var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_internal_volume_recordpb_record_proto_goTypes = []any{
-	(SnapshotKind)(0),             // 0: holdfast.record.v1.SnapshotKind
-	(SnapshotPhase)(0),            // 1: holdfast.record.v1.SnapshotPhase
-	(PlexState)(0),                // 2: holdfast.record.v1.PlexState
-	(*Group)(nil),                 // 3: holdfast.record.v1.Group
-	(*Transfer)(nil),              // 4: holdfast.record.v1.Transfer
-	(*Past)(nil),                  // 5: holdfast.record.v1.Past
-	(*Ancestor)(nil),              // 6: holdfast.record.v1.Ancestor
-	(*Copy)(nil),                  // 7: holdfast.record.v1.Copy
-	(*Cause)(nil),                 // 8: holdfast.record.v1.Cause
-	(*Disk)(nil),                  // 9: holdfast.record.v1.Disk
-	(*Volume)(nil),                // 10: holdfast.record.v1.Volume
-	(*Relayout)(nil),              // 11: holdfast.record.v1.Relayout
-	(*Limits)(nil),                // 12: holdfast.record.v1.Limits
-	(*Snapshot)(nil),              // 13: holdfast.record.v1.Snapshot
-	(*Tracking)(nil),              // 14: holdfast.record.v1.Tracking
-	(*Fill)(nil),                  // 15: holdfast.record.v1.Fill
-	(*Point)(nil),                 // 16: holdfast.record.v1.Point
-	(*Cache)(nil),                 // 17: holdfast.record.v1.Cache
-	(*Schedule)(nil),              // 18: holdfast.record.v1.Schedule
-	(*User)(nil),                  // 19: holdfast.record.v1.User
-	(*Listener)(nil),              // 20: holdfast.record.v1.Listener
-	(*Rules)(nil),                 // 21: holdfast.record.v1.Rules
-	(*Plex)(nil),                  // 22: holdfast.record.v1.Plex
-	(*Area)(nil),                  // 23: holdfast.record.v1.Area
-	(*Column)(nil),                // 24: holdfast.record.v1.Column
-	(*Piece)(nil),                 // 25: holdfast.record.v1.Piece
-	(*Subdisk)(nil),               // 26: holdfast.record.v1.Subdisk
-	(*VolumeSet)(nil),             // 27: holdfast.record.v1.VolumeSet
-	(*Task)(nil),                  // 28: holdfast.record.v1.Task
-	nil,                           // 29: holdfast.record.v1.Volume.TagsEntry
-	(*timestamppb.Timestamp)(nil), // 30: google.protobuf.Timestamp
+	(SnapshotUse)(0),              // 0: holdfast.record.v1.SnapshotUse
+	(SnapshotKind)(0),             // 1: holdfast.record.v1.SnapshotKind
+	(SnapshotPhase)(0),            // 2: holdfast.record.v1.SnapshotPhase
+	(PlexState)(0),                // 3: holdfast.record.v1.PlexState
+	(*Group)(nil),                 // 4: holdfast.record.v1.Group
+	(*Site)(nil),                  // 5: holdfast.record.v1.Site
+	(*Peer)(nil),                  // 6: holdfast.record.v1.Peer
+	(*Invitation)(nil),            // 7: holdfast.record.v1.Invitation
+	(*Replica)(nil),               // 8: holdfast.record.v1.Replica
+	(*Verification)(nil),          // 9: holdfast.record.v1.Verification
+	(*Difference)(nil),            // 10: holdfast.record.v1.Difference
+	(*Transfer)(nil),              // 11: holdfast.record.v1.Transfer
+	(*Past)(nil),                  // 12: holdfast.record.v1.Past
+	(*Ancestor)(nil),              // 13: holdfast.record.v1.Ancestor
+	(*Copy)(nil),                  // 14: holdfast.record.v1.Copy
+	(*Cause)(nil),                 // 15: holdfast.record.v1.Cause
+	(*Disk)(nil),                  // 16: holdfast.record.v1.Disk
+	(*Volume)(nil),                // 17: holdfast.record.v1.Volume
+	(*Relayout)(nil),              // 18: holdfast.record.v1.Relayout
+	(*Limits)(nil),                // 19: holdfast.record.v1.Limits
+	(*Snapshot)(nil),              // 20: holdfast.record.v1.Snapshot
+	(*Tracking)(nil),              // 21: holdfast.record.v1.Tracking
+	(*Fill)(nil),                  // 22: holdfast.record.v1.Fill
+	(*Point)(nil),                 // 23: holdfast.record.v1.Point
+	(*Cache)(nil),                 // 24: holdfast.record.v1.Cache
+	(*Schedule)(nil),              // 25: holdfast.record.v1.Schedule
+	(*User)(nil),                  // 26: holdfast.record.v1.User
+	(*Listener)(nil),              // 27: holdfast.record.v1.Listener
+	(*Rules)(nil),                 // 28: holdfast.record.v1.Rules
+	(*Plex)(nil),                  // 29: holdfast.record.v1.Plex
+	(*Area)(nil),                  // 30: holdfast.record.v1.Area
+	(*Column)(nil),                // 31: holdfast.record.v1.Column
+	(*Piece)(nil),                 // 32: holdfast.record.v1.Piece
+	(*Subdisk)(nil),               // 33: holdfast.record.v1.Subdisk
+	(*VolumeSet)(nil),             // 34: holdfast.record.v1.VolumeSet
+	(*Task)(nil),                  // 35: holdfast.record.v1.Task
+	nil,                           // 36: holdfast.record.v1.Volume.TagsEntry
+	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
+	(*replicapb.Config)(nil),      // 38: holdfast.replica.v1.Config
+	(*replicapb.Binding)(nil),     // 39: holdfast.replica.v1.Binding
 }
 var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
-	6,  // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
-	9,  // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
-	10, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
-	27, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
-	28, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
-	18, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
-	8,  // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
-	7,  // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
-	7,  // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
-	5,  // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
-	4,  // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
-	3,  // 11: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
-	8,  // 12: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
-	30, // 13: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
-	22, // 14: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
-	29, // 15: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
-	21, // 16: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
-	13, // 17: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
-	17, // 18: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
-	14, // 19: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
-	20, // 20: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
-	19, // 21: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
-	12, // 22: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
-	11, // 23: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
-	10, // 24: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
-	30, // 25: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
-	0,  // 26: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
-	30, // 27: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
-	1,  // 28: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
-	15, // 29: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
-	16, // 30: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
-	16, // 31: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
-	30, // 32: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
-	2,  // 33: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
-	24, // 34: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
-	23, // 35: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
-	23, // 36: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	26, // 37: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	25, // 38: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	26, // 39: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	10, // 40: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	30, // 41: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	13, // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
+	16, // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
+	17, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
+	34, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
+	35, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
+	25, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
+	15, // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
+	14, // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
+	14, // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
+	12, // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
+	11, // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
+	5,  // 11: holdfast.record.v1.Group.site:type_name -> holdfast.record.v1.Site
+	6,  // 12: holdfast.record.v1.Site.peers:type_name -> holdfast.record.v1.Peer
+	7,  // 13: holdfast.record.v1.Site.invitations:type_name -> holdfast.record.v1.Invitation
+	37, // 14: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
+	37, // 15: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	38, // 16: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
+	9,  // 17: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
+	37, // 18: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
+	37, // 19: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
+	10, // 20: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
+	4,  // 21: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
+	15, // 22: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
+	37, // 23: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
+	29, // 24: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
+	36, // 25: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
+	28, // 26: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
+	20, // 27: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
+	24, // 28: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
+	21, // 29: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
+	27, // 30: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
+	26, // 31: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
+	19, // 32: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
+	18, // 33: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
+	8,  // 34: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
+	39, // 35: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
+	17, // 36: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
+	37, // 37: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
+	1,  // 38: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
+	37, // 39: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
+	2,  // 40: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
+	0,  // 41: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
+	22, // 42: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
+	23, // 43: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
+	23, // 44: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
+	37, // 45: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	3,  // 46: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
+	31, // 47: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
+	30, // 48: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
+	30, // 49: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
+	33, // 50: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	32, // 51: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	33, // 52: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	17, // 53: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	37, // 54: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }
@@ -2948,7 +3650,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 	if File_internal_volume_recordpb_record_proto != nil {
 		return
 	}
-	file_internal_volume_recordpb_record_proto_msgTypes[22].OneofWrappers = []any{
+	file_internal_volume_recordpb_record_proto_msgTypes[28].OneofWrappers = []any{
 		(*Piece_Subdisk)(nil),
 		(*Piece_Volume)(nil),
 	}
@@ -2957,8 +3659,8 @@ func file_internal_volume_recordpb_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_recordpb_record_proto_rawDesc), len(file_internal_volume_recordpb_record_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   27,
+			NumEnums:      4,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

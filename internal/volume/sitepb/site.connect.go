@@ -49,6 +49,8 @@ const (
 	SiteServiceFitProcedure = "/holdfast.site.v1.SiteService/Fit"
 	// SiteServiceMigrateProcedure is the fully-qualified name of the SiteService's Migrate RPC.
 	SiteServiceMigrateProcedure = "/holdfast.site.v1.SiteService/Migrate"
+	// SiteServiceResumeProcedure is the fully-qualified name of the SiteService's Resume RPC.
+	SiteServiceResumeProcedure = "/holdfast.site.v1.SiteService/Resume"
 	// SiteServiceDigestProcedure is the fully-qualified name of the SiteService's Digest RPC.
 	SiteServiceDigestProcedure = "/holdfast.site.v1.SiteService/Digest"
 )
@@ -63,12 +65,14 @@ type SiteServiceClient interface {
 	Enlist(context.Context, *connect.Request[EnlistRequest]) (*connect.Response[EnlistResponse], error)
 	// Membership tells a site what has become of it.
 	Membership(context.Context, *connect.Request[MembershipRequest]) (*connect.Response[MembershipResponse], error)
-	// Review has the site ask the caller about its membership now, and act on the answer.
+	// Review gives a site that answer without being asked.
 	Review(context.Context, *connect.Request[ReviewRequest]) (*connect.Response[ReviewResponse], error)
 	// Fit checks that a site could follow a configuration.
 	Fit(context.Context, *connect.Request[FitRequest]) (*connect.Response[FitResponse], error)
 	// Migrate asks the Primary to hand over its role.
 	Migrate(context.Context, *connect.Request[MigrateRequest]) (*connect.Response[MigrateResponse], error)
+	// Resume ends the pause that the site has ordered for its link with the caller.
+	Resume(context.Context, *connect.Request[ResumeRequest]) (*connect.Response[ResumeResponse], error)
 	// Digest returns hashes of a snapshot that was taken for a verification.
 	Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error)
 }
@@ -132,6 +136,12 @@ func NewSiteServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(siteServiceMethods.ByName("Migrate")),
 			connect.WithClientOptions(opts...),
 		),
+		resume: connect.NewClient[ResumeRequest, ResumeResponse](
+			httpClient,
+			baseURL+SiteServiceResumeProcedure,
+			connect.WithSchema(siteServiceMethods.ByName("Resume")),
+			connect.WithClientOptions(opts...),
+		),
 		digest: connect.NewClient[DigestRequest, DigestResponse](
 			httpClient,
 			baseURL+SiteServiceDigestProcedure,
@@ -151,6 +161,7 @@ type siteServiceClient struct {
 	review     *connect.Client[ReviewRequest, ReviewResponse]
 	fit        *connect.Client[FitRequest, FitResponse]
 	migrate    *connect.Client[MigrateRequest, MigrateResponse]
+	resume     *connect.Client[ResumeRequest, ResumeResponse]
 	digest     *connect.Client[DigestRequest, DigestResponse]
 }
 
@@ -194,6 +205,11 @@ func (c *siteServiceClient) Migrate(ctx context.Context, req *connect.Request[Mi
 	return c.migrate.CallUnary(ctx, req)
 }
 
+// Resume calls holdfast.site.v1.SiteService.Resume.
+func (c *siteServiceClient) Resume(ctx context.Context, req *connect.Request[ResumeRequest]) (*connect.Response[ResumeResponse], error) {
+	return c.resume.CallUnary(ctx, req)
+}
+
 // Digest calls holdfast.site.v1.SiteService.Digest.
 func (c *siteServiceClient) Digest(ctx context.Context, req *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error) {
 	return c.digest.CallUnary(ctx, req)
@@ -209,12 +225,14 @@ type SiteServiceHandler interface {
 	Enlist(context.Context, *connect.Request[EnlistRequest]) (*connect.Response[EnlistResponse], error)
 	// Membership tells a site what has become of it.
 	Membership(context.Context, *connect.Request[MembershipRequest]) (*connect.Response[MembershipResponse], error)
-	// Review has the site ask the caller about its membership now, and act on the answer.
+	// Review gives a site that answer without being asked.
 	Review(context.Context, *connect.Request[ReviewRequest]) (*connect.Response[ReviewResponse], error)
 	// Fit checks that a site could follow a configuration.
 	Fit(context.Context, *connect.Request[FitRequest]) (*connect.Response[FitResponse], error)
 	// Migrate asks the Primary to hand over its role.
 	Migrate(context.Context, *connect.Request[MigrateRequest]) (*connect.Response[MigrateResponse], error)
+	// Resume ends the pause that the site has ordered for its link with the caller.
+	Resume(context.Context, *connect.Request[ResumeRequest]) (*connect.Response[ResumeResponse], error)
 	// Digest returns hashes of a snapshot that was taken for a verification.
 	Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error)
 }
@@ -274,6 +292,12 @@ func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(siteServiceMethods.ByName("Migrate")),
 		connect.WithHandlerOptions(opts...),
 	)
+	siteServiceResumeHandler := connect.NewUnaryHandler(
+		SiteServiceResumeProcedure,
+		svc.Resume,
+		connect.WithSchema(siteServiceMethods.ByName("Resume")),
+		connect.WithHandlerOptions(opts...),
+	)
 	siteServiceDigestHandler := connect.NewUnaryHandler(
 		SiteServiceDigestProcedure,
 		svc.Digest,
@@ -298,6 +322,8 @@ func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption
 			siteServiceFitHandler.ServeHTTP(w, r)
 		case SiteServiceMigrateProcedure:
 			siteServiceMigrateHandler.ServeHTTP(w, r)
+		case SiteServiceResumeProcedure:
+			siteServiceResumeHandler.ServeHTTP(w, r)
 		case SiteServiceDigestProcedure:
 			siteServiceDigestHandler.ServeHTTP(w, r)
 		default:
@@ -339,6 +365,10 @@ func (UnimplementedSiteServiceHandler) Fit(context.Context, *connect.Request[Fit
 
 func (UnimplementedSiteServiceHandler) Migrate(context.Context, *connect.Request[MigrateRequest]) (*connect.Response[MigrateResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.site.v1.SiteService.Migrate is not implemented"))
+}
+
+func (UnimplementedSiteServiceHandler) Resume(context.Context, *connect.Request[ResumeRequest]) (*connect.Response[ResumeResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.site.v1.SiteService.Resume is not implemented"))
 }
 
 func (UnimplementedSiteServiceHandler) Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error) {

@@ -368,8 +368,9 @@ func (*UnpairResponse) Descriptor() ([]byte, []int) {
 }
 
 type GreetRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Site          *Card                  `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unset: the caller's addresses stay as they are.
+	Site          *Card `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,6 +696,7 @@ func (x *MembershipResponse) GetVersion() uint64 {
 type ReviewRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replica       []byte                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	Membership    *MembershipResponse    `protobuf:"bytes,2,opt,name=membership,proto3" json:"membership,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -732,6 +734,13 @@ func (*ReviewRequest) Descriptor() ([]byte, []int) {
 func (x *ReviewRequest) GetReplica() []byte {
 	if x != nil {
 		return x.Replica
+	}
+	return nil
+}
+
+func (x *ReviewRequest) GetMembership() *MembershipResponse {
+	if x != nil {
+		return x.Membership
 	}
 	return nil
 }
@@ -783,8 +792,10 @@ func (x *ReviewResponse) GetNotes() []string {
 type FitRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Config *replicapb.Config      `protobuf:"bytes,1,opt,name=config,proto3" json:"config,omitempty"`
-	// Volumes that the configuration adds may be there, and are overwritten.
-	Existing      bool `protobuf:"varint,2,opt,name=existing,proto3" json:"existing,omitempty"`
+	// The added volumes may be there, and are overwritten.
+	Existing bool `protobuf:"varint,2,opt,name=existing,proto3" json:"existing,omitempty"`
+	// Names of the volumes that the configuration adds.
+	Added         []string `protobuf:"bytes,3,rep,name=added,proto3" json:"added,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -831,6 +842,13 @@ func (x *FitRequest) GetExisting() bool {
 		return x.Existing
 	}
 	return false
+}
+
+func (x *FitRequest) GetAdded() []string {
+	if x != nil {
+		return x.Added
+	}
+	return nil
 }
 
 type FitResponse struct {
@@ -974,6 +992,86 @@ func (x *MigrateResponse) GetHeld() int64 {
 	return 0
 }
 
+type ResumeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replica       []byte                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeRequest) Reset() {
+	*x = ResumeRequest{}
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeRequest) ProtoMessage() {}
+
+func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
+func (*ResumeRequest) Descriptor() ([]byte, []int) {
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ResumeRequest) GetReplica() []byte {
+	if x != nil {
+		return x.Replica
+	}
+	return nil
+}
+
+type ResumeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeResponse) Reset() {
+	*x = ResumeResponse{}
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeResponse) ProtoMessage() {}
+
+func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
+func (*ResumeResponse) Descriptor() ([]byte, []int) {
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{19}
+}
+
 type DigestRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Replica []byte                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
@@ -984,14 +1082,16 @@ type DigestRequest struct {
 	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	Length int64 `protobuf:"varint,5,opt,name=length,proto3" json:"length,omitempty"`
 	// Instead: the verification is over, and the snapshots can go.
-	Done          bool `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`
+	Done bool `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`
+	// Offset in the log at which the snapshots are taken.
+	Position      int64 `protobuf:"varint,7,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1003,7 +1103,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1016,7 +1116,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DigestRequest) GetReplica() []byte {
@@ -1061,6 +1161,13 @@ func (x *DigestRequest) GetDone() bool {
 	return false
 }
 
+func (x *DigestRequest) GetPosition() int64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
 type DigestResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Sums  [][]byte               `protobuf:"bytes,1,rep,name=sums,proto3" json:"sums,omitempty"`
@@ -1072,7 +1179,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +1191,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +1204,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DigestResponse) GetSums() [][]byte {
@@ -1154,15 +1261,19 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\x12MembershipResponse\x126\n" +
 	"\bstanding\x18\x01 \x01(\x0e2\x1a.holdfast.site.v1.StandingR\bstanding\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\")\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"o\n" +
 	"\rReviewRequest\x12\x18\n" +
-	"\areplica\x18\x01 \x01(\fR\areplica\"&\n" +
+	"\areplica\x18\x01 \x01(\fR\areplica\x12D\n" +
+	"\n" +
+	"membership\x18\x02 \x01(\v2$.holdfast.site.v1.MembershipResponseR\n" +
+	"membership\"&\n" +
 	"\x0eReviewResponse\x12\x14\n" +
-	"\x05notes\x18\x01 \x03(\tR\x05notes\"]\n" +
+	"\x05notes\x18\x01 \x03(\tR\x05notes\"s\n" +
 	"\n" +
 	"FitRequest\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
-	"\bexisting\x18\x02 \x01(\bR\bexisting\"-\n" +
+	"\bexisting\x18\x02 \x01(\bR\bexisting\x12\x14\n" +
+	"\x05added\x18\x03 \x03(\tR\x05added\"-\n" +
 	"\vFitResponse\x12\x1e\n" +
 	"\n" +
 	"mismatches\x18\x01 \x03(\tR\n" +
@@ -1171,21 +1282,25 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\"%\n" +
 	"\x0fMigrateResponse\x12\x12\n" +
-	"\x04held\x18\x01 \x01(\x03R\x04held\"\x9b\x01\n" +
+	"\x04held\x18\x01 \x01(\x03R\x04held\")\n" +
+	"\rResumeRequest\x12\x18\n" +
+	"\areplica\x18\x01 \x01(\fR\areplica\"\x10\n" +
+	"\x0eResumeResponse\"\xb7\x01\n" +
 	"\rDigestRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x16\n" +
 	"\x06volume\x18\x03 \x01(\aR\x06volume\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x05 \x01(\x03R\x06length\x12\x12\n" +
-	"\x04done\x18\x06 \x01(\bR\x04done\":\n" +
+	"\x04done\x18\x06 \x01(\bR\x04done\x12\x1a\n" +
+	"\bposition\x18\a \x01(\x03R\bposition\":\n" +
 	"\x0eDigestResponse\x12\x12\n" +
 	"\x04sums\x18\x01 \x03(\fR\x04sums\x12\x14\n" +
 	"\x05early\x18\x02 \x01(\bR\x05early*P\n" +
 	"\bStanding\x12\x18\n" +
 	"\x14STANDING_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTANDING_MEMBER\x10\x01\x12\x15\n" +
-	"\x11STANDING_STRANGER\x10\x022\xbf\x05\n" +
+	"\x11STANDING_STRANGER\x10\x022\x8c\x06\n" +
 	"\vSiteService\x12E\n" +
 	"\x04Pair\x12\x1d.holdfast.site.v1.PairRequest\x1a\x1e.holdfast.site.v1.PairResponse\x12K\n" +
 	"\x06Unpair\x12\x1f.holdfast.site.v1.UnpairRequest\x1a .holdfast.site.v1.UnpairResponse\x12H\n" +
@@ -1196,6 +1311,7 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\x06Review\x12\x1f.holdfast.site.v1.ReviewRequest\x1a .holdfast.site.v1.ReviewResponse\x12B\n" +
 	"\x03Fit\x12\x1c.holdfast.site.v1.FitRequest\x1a\x1d.holdfast.site.v1.FitResponse\x12N\n" +
 	"\aMigrate\x12 .holdfast.site.v1.MigrateRequest\x1a!.holdfast.site.v1.MigrateResponse\x12K\n" +
+	"\x06Resume\x12\x1f.holdfast.site.v1.ResumeRequest\x1a .holdfast.site.v1.ResumeResponse\x12K\n" +
 	"\x06Digest\x12\x1f.holdfast.site.v1.DigestRequest\x1a .holdfast.site.v1.DigestResponseB8Z6github.com/holdfast-ha/holdfast/internal/volume/sitepbb\x06proto3"
 
 var (
@@ -1211,7 +1327,7 @@ func file_internal_volume_sitepb_site_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_sitepb_site_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_volume_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_internal_volume_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_internal_volume_sitepb_site_proto_goTypes = []any{
 	(Standing)(0),              // 0: holdfast.site.v1.Standing
 	(*Card)(nil),               // 1: holdfast.site.v1.Card
@@ -1232,10 +1348,12 @@ var file_internal_volume_sitepb_site_proto_goTypes = []any{
 	(*FitResponse)(nil),        // 16: holdfast.site.v1.FitResponse
 	(*MigrateRequest)(nil),     // 17: holdfast.site.v1.MigrateRequest
 	(*MigrateResponse)(nil),    // 18: holdfast.site.v1.MigrateResponse
-	(*DigestRequest)(nil),      // 19: holdfast.site.v1.DigestRequest
-	(*DigestResponse)(nil),     // 20: holdfast.site.v1.DigestResponse
-	(*replicapb.Config)(nil),   // 21: holdfast.replica.v1.Config
-	(*v1.VolumeRules)(nil),     // 22: holdfast.v1.VolumeRules
+	(*ResumeRequest)(nil),      // 19: holdfast.site.v1.ResumeRequest
+	(*ResumeResponse)(nil),     // 20: holdfast.site.v1.ResumeResponse
+	(*DigestRequest)(nil),      // 21: holdfast.site.v1.DigestRequest
+	(*DigestResponse)(nil),     // 22: holdfast.site.v1.DigestResponse
+	(*replicapb.Config)(nil),   // 23: holdfast.replica.v1.Config
+	(*v1.VolumeRules)(nil),     // 24: holdfast.v1.VolumeRules
 }
 var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 0: holdfast.site.v1.Token.site:type_name -> holdfast.site.v1.Card
@@ -1243,33 +1361,36 @@ var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 2: holdfast.site.v1.PairResponse.site:type_name -> holdfast.site.v1.Card
 	1,  // 3: holdfast.site.v1.GreetRequest.site:type_name -> holdfast.site.v1.Card
 	1,  // 4: holdfast.site.v1.GreetResponse.site:type_name -> holdfast.site.v1.Card
-	21, // 5: holdfast.site.v1.EnlistRequest.config:type_name -> holdfast.replica.v1.Config
-	22, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
+	23, // 5: holdfast.site.v1.EnlistRequest.config:type_name -> holdfast.replica.v1.Config
+	24, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
 	0,  // 7: holdfast.site.v1.MembershipResponse.standing:type_name -> holdfast.site.v1.Standing
-	21, // 8: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
-	3,  // 9: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
-	5,  // 10: holdfast.site.v1.SiteService.Unpair:input_type -> holdfast.site.v1.UnpairRequest
-	7,  // 11: holdfast.site.v1.SiteService.Greet:input_type -> holdfast.site.v1.GreetRequest
-	9,  // 12: holdfast.site.v1.SiteService.Enlist:input_type -> holdfast.site.v1.EnlistRequest
-	11, // 13: holdfast.site.v1.SiteService.Membership:input_type -> holdfast.site.v1.MembershipRequest
-	13, // 14: holdfast.site.v1.SiteService.Review:input_type -> holdfast.site.v1.ReviewRequest
-	15, // 15: holdfast.site.v1.SiteService.Fit:input_type -> holdfast.site.v1.FitRequest
-	17, // 16: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
-	19, // 17: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
-	4,  // 18: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
-	6,  // 19: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
-	8,  // 20: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
-	10, // 21: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
-	12, // 22: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
-	14, // 23: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
-	16, // 24: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
-	18, // 25: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
-	20, // 26: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
-	18, // [18:27] is the sub-list for method output_type
-	9,  // [9:18] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	12, // 8: holdfast.site.v1.ReviewRequest.membership:type_name -> holdfast.site.v1.MembershipResponse
+	23, // 9: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
+	3,  // 10: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
+	5,  // 11: holdfast.site.v1.SiteService.Unpair:input_type -> holdfast.site.v1.UnpairRequest
+	7,  // 12: holdfast.site.v1.SiteService.Greet:input_type -> holdfast.site.v1.GreetRequest
+	9,  // 13: holdfast.site.v1.SiteService.Enlist:input_type -> holdfast.site.v1.EnlistRequest
+	11, // 14: holdfast.site.v1.SiteService.Membership:input_type -> holdfast.site.v1.MembershipRequest
+	13, // 15: holdfast.site.v1.SiteService.Review:input_type -> holdfast.site.v1.ReviewRequest
+	15, // 16: holdfast.site.v1.SiteService.Fit:input_type -> holdfast.site.v1.FitRequest
+	17, // 17: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
+	19, // 18: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
+	21, // 19: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
+	4,  // 20: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
+	6,  // 21: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
+	8,  // 22: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
+	10, // 23: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
+	12, // 24: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
+	14, // 25: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
+	16, // 26: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
+	18, // 27: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
+	20, // 28: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
+	22, // 29: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
+	20, // [20:30] is the sub-list for method output_type
+	10, // [10:20] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_sitepb_site_proto_init() }
@@ -1283,7 +1404,7 @@ func file_internal_volume_sitepb_site_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_sitepb_site_proto_rawDesc), len(file_internal_volume_sitepb_site_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,402 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
+)
+
+// A campaign brings new members into a replica. They make their volumes first, and the Primary's record decides: V18.
+type campaign struct {
+	g *group
+	// config has the new members.
+	config  *replicapb.Config
+	wishes  []*v1.NewSecondary
+	mirrors uint32
+	// mismatches are all that is in the way.
+	mismatches, actions, notes []string
+}
+
+func (c *campaign) object(err error) {
+	if err != nil {
+		c.mismatches = append(c.mismatches, strings.Split(err.Error(), "\n")...)
+	}
+}
+
+// refuseAll mismatches in one error; nil: there is none.
+func refuseAll(mismatches []string) error {
+	switch len(mismatches) {
+	case 0:
+		return nil
+	case 1:
+		return refused("%s", mismatches[0])
+	}
+	return refused("nothing was changed, because %d things are in the way:\n- %s",
+		len(mismatches), strings.Join(mismatches, "\n- "))
+}
+
+// admit a site to the configuration.
+func (c *campaign) admit(q *v1.NewSecondary) {
+	p, err := peerNamed(c.g.Config(), q.GetSite())
+	if err != nil {
+		c.object(err)
+		return
+	}
+	if layout.MemberNamed(c.config, p.Name) != nil {
+		c.object(fmt.Errorf("site %s is a member of replica %s already", p.Name, c.config.Name))
+		return
+	}
+	m := &replicapb.Member{Name: p.Name, Key: p.Key, Addresses: layout.Shifted(p.Addresses, 1)}
+	m.Settings, err = withSettings(nil, q.GetSettings())
+	c.object(err)
+	if q.GetStopped() {
+		m.Activity = replicapb.Activity_ACTIVITY_STOPPED
+	}
+	switch point := checkpointNamed(c.config, q.GetCheckpoint()); {
+	case q.GetEqual() && q.GetCheckpoint() != "":
+		c.object(errors.New("volumes are either equal, or restored after a checkpoint"))
+	case q.GetEqual():
+		m.Seed = &replicapb.Position{}
+		c.notes = append(c.notes, fmt.Sprintf("Nothing has checked that the volumes at site %s are equal: "+
+			"holdfast replica verify %s/%s does.", p.Name, c.g.Config().Name, c.config.Name))
+	case point != nil:
+		m.Seed = point.Position
+	case q.GetCheckpoint() != "":
+		c.object(fmt.Errorf("replica %s has no checkpoint %q: create the replica, then the checkpoint, then the "+
+			"backup, and add the site last", c.config.Name, q.Checkpoint))
+	}
+	wish := &v1.NewSecondary{Site: p.Name, Rules: q.GetRules(), Existing: q.GetExisting() || m.Seed != nil}
+	c.wishes = append(c.wishes, wish)
+	addMember(c.config, m)
+}
+
+func addMember(c *replicapb.Config, m *replicapb.Member) {
+	c.Members = append(c.Members, m)
+	slices.SortFunc(c.Members, func(a, b *replicapb.Member) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// enlist all new members, or only ask them.
+func (c *campaign) enlist(ctx context.Context, dryRun bool) error {
+	group := c.g.Config()
+	if layout.CheckReplica(c.config) != nil { // the rehearsal has said why
+		return refuseAll(c.mismatches)
+	}
+	answers, faults := map[string]*sitepb.EnlistResponse{}, map[string]error{}
+	fiber.Each(c.g.m.Scheduler, c.wishes, atOnce, func(w *v1.NewSecondary) {
+		to := layout.PeerNamed(group, w.Site)
+		if to == nil {
+			faults[w.Site] = refused("site %s was unpaired meanwhile", w.Site)
+			return
+		}
+		answers[w.Site], faults[w.Site] = askSite[*sitepb.EnlistResponse](ctx, c.g.m, group.Site, to,
+			&sitepb.EnlistRequest{
+				Config: c.config, Existing: w.Existing, Rules: w.Rules, Mirrors: c.mirrors, DryRun: dryRun,
+			})
+	})
+	for _, w := range c.wishes {
+		c.object(faults[w.Site])
+		c.mismatches = append(c.mismatches, atSite(w.Site, answers[w.Site].GetMismatches())...)
+		if dryRun {
+			c.actions = append(c.actions, atSite(w.Site, answers[w.Site].GetActions())...)
+		}
+	}
+	return refuseAll(c.mismatches)
+}
+
+func atSite(site string, sentences []string) (list []string) {
+	for _, s := range sentences {
+		list = append(list, "site "+site+": "+foreign(s))
+	}
+	return list
+}
+
+// run the campaign. decide makes the Primary's record.
+func (c *campaign) run(ctx context.Context, dryRun bool, decide func() error) error {
+	if err := c.enlist(ctx, true); err != nil || dryRun {
+		return err
+	}
+	err := c.enlist(ctx, false)
+	if err == nil {
+		err = decide()
+	}
+	ctx = context.WithoutCancel(ctx)
+	fiber.Each(c.g.m.Scheduler, c.wishes, atOnce, func(w *v1.NewSecondary) {
+		if p := layout.PeerNamed(c.g.Config(), w.Site); p != nil {
+			if _, failed := c.g.review(ctx, c.config.Id, p); failed != nil {
+				c.notes = append(c.notes, fmt.Sprintf("%v; it begins by itself when it reaches this site.", failed))
+			}
+		}
+	})
+	return err
+}
+
+// unreplicable says why a volume can't join a replica, or be overwritten by one; nil: it can.
+func unreplicable(c *recordpb.Group, v *recordpb.Volume) error {
+	switch log := layout.LogOf(c, v); {
+	case log != nil:
+		return refused("volume %s belongs to replica %s", v.Name, log.Replica.Config.Name)
+	case roleOf(v) != "":
+		return refused("volume %s is a %s, and only ordinary volumes are replicated", v.Name, roleOf(v))
+	case v.ReadOnly:
+		return refused("volume %s is read-only: holdfast volume set changes that", v.Name)
+	case v.Stopped || !startable(v):
+		return refused("volume %s is not served: holdfast volume start %s/%[1]s", v.Name, c.Name)
+	case v.Tracking.GetFill() != nil:
+		return refused("a %s of volume %s is under way: wait for it (holdfast task watch)", fillKind(v), v.Name)
+	}
+	return nil
+}
+
+// describeAll volumes for a configuration, each with a number that it does not have.
+func (g *group) describeAll(c *replicapb.Config, volumes []*recordpb.Volume) (list []*replicapb.Volume) {
+	for _, v := range volumes {
+		x := &replicapb.Volume{Name: v.Name, Length: v.Length, BlockSize: layout.BlockSize(g.Config(), v)}
+		taken := func(other *replicapb.Volume) bool { return other.Number == x.Number }
+		for x.Number == 0 || slices.ContainsFunc(c.Volumes, taken) || slices.ContainsFunc(list, taken) {
+			x.Number = binary.BigEndian.Uint32(digest(g.m.newID()))
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// bind the volumes that were described, unless they have changed since.
+func bind(next *recordpb.Group, log *recordpb.Volume, described []*replicapb.Volume) error {
+	for _, x := range described {
+		v := layout.Find(next, x.Name)
+		if v.GetLength() != x.Length {
+			return stale("volume %s has changed meanwhile: try again", x.Name)
+		}
+		if err := unreplicable(next, v); err != nil {
+			return err
+		}
+		v.Binding = &replicapb.Binding{Log: log.Id, Number: x.Number}
+	}
+	return nil
+}
+
+// safest is the wish for a log that survives what any of some volumes does.
+func safest(volumes []*recordpb.Volume) *recordpb.Rules {
+	rules := &recordpb.Rules{Mirrors: 1}
+	for _, v := range volumes {
+		if v.Rules.GetMirrors() > rules.Mirrors {
+			rules = &recordpb.Rules{Mirrors: v.Rules.Mirrors, Apart: v.Rules.Apart}
+		}
+	}
+	return rules
+}
+
+func (s replicaService) Create(ctx context.Context, q *v1.CreateReplicaRequest) (*v1.CreateReplicaResponse, error) {
+	g, err := s.group(q.Group)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Lock(&g.replicas.busy)()
+	f, err := g.newFounding(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	why := byCaller(ctx, "replica create "+f.config.Name)
+	if err := f.run(ctx, q.DryRun, func() error { return f.decide(ctx, why) }); err != nil {
+		return nil, err
+	}
+	m := &v1.CreateReplicaResponse{Actions: f.actions, Notes: f.notes}
+	if r, ok := g.replicaWith(f.config.Id); ok {
+		m.Replica = r.info(ctx)
+	}
+	return m, nil
+}
+
+// A founding is the campaign that makes a replica.
+type founding struct {
+	campaign
+	log layout.Spec
+	// former is the volume whose place the log takes; nil: none.
+	former *recordpb.Volume
+}
+
+func (g *group) newFounding(ctx context.Context, q *v1.CreateReplicaRequest) (*founding, error) {
+	c := g.Config()
+	if err := needLevel(c, replicaLevel, "replication"); err != nil {
+		return nil, err
+	}
+	if c.Site == nil {
+		return nil, refused("group %s is paired with no other site: holdfast replica pair %[1]s does that", c.Name)
+	}
+	if (len(q.Volumes) == 0) == (q.VolumeSet == "") {
+		return nil, invalid("name either volumes or a volume set")
+	}
+	volumes, err := sourcesOf(c, &v1.SnapshotSources{Volumes: q.Volumes, VolumeSet: q.VolumeSet})
+	if err != nil {
+		return nil, err
+	}
+	name := cmp.Or(q.Replica, q.VolumeSet, volumes[0].Name)
+	if err := layout.CheckName("replica", name); err != nil {
+		return nil, err
+	}
+	f := &founding{campaign: campaign{g: g, mirrors: safest(volumes).Mirrors}}
+	var size int64
+	for _, v := range volumes {
+		size += v.Length
+		f.object(unreplicable(c, v))
+	}
+	own := &replicapb.Member{Name: c.Site.Name, Key: publicKey(c.Site), Addresses: layout.Shifted(c.Site.Addresses, 1)}
+	f.config = &replicapb.Config{
+		Id: g.m.newID(), Name: name, Term: 1, Version: 1, MapPages: layout.MapPages(size),
+		Members: []*replicapb.Member{own},
+	}
+	layout.Configure(f.config, g.describeAll(f.config, volumes)...)
+	if err := f.planLog(ctx, q, volumes, size); err != nil {
+		return nil, err
+	}
+	sound := len(f.mismatches) == 0
+	for _, wish := range q.Secondaries {
+		f.admit(wish)
+	}
+	if len(f.wishes) > 0 { // the link has the same settings when the roles change
+		own.Settings = layout.MemberNamed(f.config, f.wishes[0].Site).Settings
+	}
+	if !sound { // a rehearsal would say the same again
+		f.object(layout.CheckReplica(f.config))
+		return f, nil
+	}
+	_, err = g.draft(func(next *recordpb.Group) error {
+		if f.former != nil {
+			dropVolume(next, volumeByID(next, f.former.Id))
+		}
+		log, err := f.apply(next)
+		if err == nil {
+			f.actions = atSite(c.Site.Name, []string{creation(next, "log", log)})
+		}
+		return err
+	})
+	f.object(err)
+	return f, nil
+}
+
+func (f *founding) planLog(ctx context.Context, q *v1.CreateReplicaRequest, all []*recordpb.Volume, size int64) error {
+	c := f.g.Config()
+	f.log = layout.Spec{
+		Name: layout.FreeName(c, f.config.Name, "srl"), Length: cmp.Or(q.LogSize, layout.UsualLog(size)),
+		Rules: safest(all), NoChecksums: true, // batches have their own
+	}
+	if proto.Size(q.LogRules) > 0 {
+		f.log.Rules = rulesOf(q.LogRules)
+	}
+	if q.Log != "" {
+		list, err := named(c, []string{q.Log})
+		if err != nil {
+			return err
+		}
+		v := list[0]
+		if q.LogSize != 0 || proto.Size(q.LogRules) > 0 || slices.Contains(all, v) {
+			return invalid("a volume that becomes the log keeps its size and its disks, and is not replicated")
+		}
+		if v.Attached || v.Tracking != nil || len(v.Listeners)+len(f.g.uses(ctx, list)) > 0 {
+			f.object(fmt.Errorf("volume %s is attached, in use or has snapshots, so it can't become the log", v.Name))
+		}
+		f.object(cmp.Or(unreplicable(c, v), inNoSet(c, v)))
+		f.former, f.log.Name, f.log.Length, f.log.Rules = v, v.Name, v.Length, proto.CloneOf(v.Rules)
+		f.log.Rules.Disks = disksUnder(c, v)
+	}
+	f.config.LogSize = f.log.Length
+	return nil
+}
+
+func disksUnder(c *recordpb.Group, v *recordpb.Volume) (names []string) {
+	for _, d := range c.Disks {
+		if layout.UsesDisk(v, d.Id) {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
+// creation of a volume, in words.
+func creation(c *recordpb.Group, kind string, v *recordpb.Volume) string {
+	return fmt.Sprintf("create %s %s/%s of %s (%s) on %s", kind, c.Name, v.Name, layout.Bytes(v.Length),
+		v.Rules.GetLayout(), strings.Join(disksUnder(c, v), ", "))
+}
+
+func (f *founding) apply(next *recordpb.Group) (*recordpb.Volume, error) {
+	log, err := layout.Create(f.g.without(next, nil), f.log, f.g.m.newID)
+	if err != nil {
+		return nil, fmt.Errorf("log %s: %w", f.log.Name, err)
+	}
+	if f.config.LogSize = log.Length; f.former != nil {
+		log.Rules.Disks = f.former.Rules.Disks
+	}
+	log.Replica = &recordpb.Replica{Config: proto.CloneOf(f.config), Founding: true}
+	next.Volumes = append(next.Volumes, log)
+	return log, bind(next, log, f.config.Volumes)
+}
+
+func (f *founding) decide(ctx context.Context, why cause) error {
+	g := f.g
+	if f.former != nil { // its space is not free before iod has let go of it
+		err := g.edit(ctx, why, false, eachOf([]*recordpb.Volume{f.former},
+			func(next *recordpb.Group, v *recordpb.Volume) error { dropVolume(next, v); return nil }))
+		if err != nil {
+			return err
+		}
+	}
+	err := g.edit(ctx, why, false, func(next *recordpb.Group) error {
+		log, err := f.apply(next)
+		if err != nil {
+			return err
+		}
+		return g.blank(ctx, next, nil, log)
+	})
+	if r, ok := g.replicaWith(f.config.Id); ok {
+		r.await(ctx, patience, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary && !s.Starting })
+	}
+	return err
+}
+
+func (s replicaService) AddSecondary(ctx context.Context, q *v1.AddSecondaryRequest) (*v1.AddSecondaryResponse, error) {
+	m := &v1.AddSecondaryResponse{}
+	return m, s.withReplica(q, func(r replica) error {
+		live, err := r.leading(ctx)
+		if err != nil {
+			return err
+		}
+		c := &campaign{g: r.g, config: proto.CloneOf(r.config()), mirrors: safest(r.bound()).Mirrors}
+		if c.admit(q.Secondary); len(c.wishes) == 0 {
+			return refuseAll(c.mismatches)
+		}
+		member := layout.MemberNamed(c.config, c.wishes[0].Site)
+		add := func(_ *recordpb.Group, log *recordpb.Volume) error {
+			if all := log.Replica.Config.Members; len(all) == 1 {
+				all[0].Settings = member.Settings
+			}
+			addMember(log.Replica.Config, proto.CloneOf(member))
+			return nil
+		}
+		rehearsed, err := r.g.draft(r.revised(live, add))
+		if err != nil {
+			return err
+		}
+		c.config = volumeByID(rehearsed.next, r.id).Replica.Config
+		why := byCaller(ctx, "replica add "+member.Name+" to "+r.name)
+		if err := c.run(ctx, q.DryRun, func() error { return r.reconfigure(ctx, why, add) }); err != nil {
+			return err
+		}
+		if m.Actions, m.Notes = c.actions, c.notes; !q.DryRun {
+			m.Replica = r.info(ctx)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,297 @@
+package manager
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
+)
+
+// An outfit gives a member the volumes that a configuration needs, in a copy of the records.
+type outfit struct {
+	g    *group
+	next *recordpb.Group
+	// rules of new volumes.
+	rules *recordpb.Rules
+	// fresh are volumes that are new or longer, each as it was (nil if it was not) and as it is.
+	fresh               [][2]*recordpb.Volume
+	mismatches, actions []string
+	// cramped: it may work with fewer mirrors.
+	cramped bool
+}
+
+func (o *outfit) object(what string, err error) {
+	o.cramped = o.cramped || errors.Is(err, layout.ErrNoSpace)
+	o.mismatches = append(o.mismatches, what+err.Error())
+}
+
+// outfitted tries a plan with some mirrors, then with fewer, and returns the first outfit that has room, or the last.
+func (g *group) outfitted(next *recordpb.Group, rules *recordpb.Rules, mirrors uint32, plan func(*outfit)) *outfit {
+	for mirrors = min(max(mirrors, 1), layout.MaxMirrors); rules == nil; mirrors-- {
+		trial := &outfit{g: g, next: proto.CloneOf(next), rules: &recordpb.Rules{Mirrors: mirrors}}
+		if plan(trial); !trial.cramped || mirrors == 1 {
+			rules = trial.rules
+		}
+	}
+	o := &outfit{g: g, next: next, rules: rules}
+	plan(o)
+	return o
+}
+
+func (o *outfit) create(kind string, spec layout.Spec) *recordpb.Volume {
+	spec.Rules = o.rules
+	v, err := layout.Create(o.g.without(o.next, nil), spec, o.g.m.newID)
+	if err != nil {
+		o.object(fmt.Sprintf("%s %s of %s: ", kind, spec.Name, layout.Bytes(spec.Length)), err)
+		return nil
+	}
+	o.next.Volumes, o.fresh = append(o.next.Volumes, v), append(o.fresh, [2]*recordpb.Volume{nil, v})
+	o.actions = append(o.actions, creation(o.next, kind, v))
+	return v
+}
+
+func (o *outfit) grow(v *recordpb.Volume, length int64) {
+	if v.Length >= length {
+		return
+	}
+	grown, err := layout.Resize(o.g.without(o.next, v), v.Name, length)
+	if err != nil {
+		o.object(fmt.Sprintf("volume %s can't grow to %s: ", v.Name, layout.Bytes(length)), err)
+		return
+	}
+	o.fresh = append(o.fresh, [2]*recordpb.Volume{proto.CloneOf(v), v})
+	overwrite(v, grown)
+}
+
+// provide what a configuration needs. A volume that is there is bound only if somebody has offered it.
+func (o *outfit) provide(log *recordpb.Volume, want *replicapb.Config, offered func(*recordpb.Volume) bool) {
+	o.grow(log, want.LogSize)
+	for _, x := range want.Volumes {
+		if v := layout.BoundAs(o.next, log, x.Number); v != nil {
+			o.grow(v, x.Length)
+			continue
+		}
+		v := layout.Find(o.next, x.Name)
+		switch {
+		case v == nil:
+			if v = o.create("volume", layout.Spec{Name: x.Name, Length: x.Length}); v == nil {
+				continue
+			}
+			v.BlockSize = max(v.BlockSize, x.BlockSize)
+		case !offered(v):
+			o.object("", fmt.Errorf("group %s has a volume %s already: rename or delete it there, or have it "+
+				"overwritten with --existing", o.next.Name, v.Name))
+			continue
+		case unreplicable(o.next, v) != nil:
+			o.object("", unreplicable(o.next, v))
+			continue
+		default:
+			o.actions = append(o.actions, fmt.Sprintf("overwrite volume %s/%s where it differs", o.next.Name, v.Name))
+			o.grow(v, x.Length)
+		}
+		if has := layout.BlockSize(o.next, v); has != x.BlockSize {
+			o.object("", fmt.Errorf("volume %s has blocks of %d bytes there, and of %d at the Primary: use disks "+
+				"with the Primary's block size", v.Name, has, x.BlockSize))
+		}
+		v.Binding = &replicapb.Binding{Log: log.Id, Number: x.Number}
+	}
+}
+
+// blank what is fresh, as the last step of an edit.
+func (o *outfit) blank(ctx context.Context) error {
+	for _, pair := range o.fresh {
+		if err := o.g.blank(ctx, o.next, pair[0], pair[1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unfit says why volumes that are here can't be overwritten by those of a Primary. With required they must be here.
+func (g *group) unfit(ctx context.Context, want []*replicapb.Volume, required bool) (mismatches []string) {
+	c := g.Config()
+	var here []*recordpb.Volume
+	for _, x := range want {
+		v := layout.Find(c, x.Name)
+		switch {
+		case v == nil && required:
+			mismatches = append(mismatches, fmt.Sprintf("group %s has no volume %s: create it there with %s",
+				c.Name, x.Name, layout.Bytes(x.Length)))
+		case v != nil && v.Length != x.Length:
+			mismatches = append(mismatches, fmt.Sprintf("volume %s has %s there, and %s at the Primary: holdfast "+
+				"volume resize makes them equal", v.Name, layout.Bytes(v.Length), layout.Bytes(x.Length)))
+		}
+		if v != nil {
+			here = append(here, v)
+		}
+	}
+	for _, use := range g.uses(ctx, here) {
+		mismatches = append(mismatches, use+": unmount and detach it first")
+	}
+	return mismatches
+}
+
+// Enlist makes a member that sleeps until the caller confirms it: V18.
+func (v visit) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.EnlistResponse, error) {
+	g := v.g
+	sponsor, err := v.peer()
+	if err != nil {
+		return nil, err
+	}
+	if err := layout.CheckReplica(q.Config); err != nil {
+		return nil, err
+	}
+	if site := g.Config().Site; !bytes.Equal(layout.MemberNamed(q.Config, sponsor.Name).GetKey(), sponsor.Key) ||
+		!bytes.Equal(layout.MemberNamed(q.Config, site.Name).GetKey(), publicKey(site)) {
+		return nil, invalid("the configuration does not name both sites as they are paired")
+	}
+	m := &sitepb.EnlistResponse{}
+	if q.Existing {
+		m.Mismatches = g.unfit(ctx, q.Config.Volumes, true)
+	}
+	// The caller has no such member, or it would not ask. So what an earlier try has left can go.
+	forget := func(next *recordpb.Group) error {
+		for _, log := range layout.ReplicaLogs(next) {
+			if log.Replica.Sponsor == sponsor.Name && log.Replica.Config.Name == q.Config.Name {
+				dismiss(next, log)
+			}
+		}
+		return nil
+	}
+	var o *outfit
+	enlist := func(next *recordpb.Group) error {
+		o = g.enlisted(next, sponsor.Name, q)
+		return refuseAll(slices.Concat(m.Mismatches, o.mismatches))
+	}
+	_, err = g.draft(func(next *recordpb.Group) error { return errors.Join(forget(next), enlist(next)) })
+	if o != nil {
+		m.Mismatches, m.Actions = append(m.Mismatches, o.mismatches...), o.actions
+	}
+	if len(m.Mismatches) > 0 {
+		return m, nil
+	}
+	if err != nil || q.DryRun {
+		return m, err
+	}
+	why := byCaller(ctx, "replica create "+q.Config.Name)
+	if err := g.upkeep(ctx, "replica "+q.Config.Name+" was not created", forget); err != nil {
+		return nil, err
+	}
+	return m, g.edit(ctx, why, false, func(next *recordpb.Group) error {
+		if err := enlist(next); err != nil {
+			return err
+		}
+		return o.blank(ctx)
+	})
+}
+
+func (g *group) enlisted(next *recordpb.Group, sponsor string, q *sitepb.EnlistRequest) *outfit {
+	var rules *recordpb.Rules
+	if proto.Size(q.Rules) > 0 {
+		rules = rulesOf(q.Rules)
+	}
+	want := q.Config
+	return g.outfitted(next, rules, q.Mirrors, func(o *outfit) {
+		for _, log := range layout.ReplicaLogs(o.next) {
+			if c := log.Replica.Config; c.Name == want.Name || bytes.Equal(c.Id, want.Id) {
+				o.object("", fmt.Errorf("group %s has a replica %s already: choose another name, or end it there "+
+					"with holdfast replica delete %[1]s/%[2]s --force", o.next.Name, c.Name))
+				return
+			}
+		}
+		log := o.create("log", layout.Spec{
+			Name: layout.FreeName(o.next, want.Name, "srl"), Length: want.LogSize, NoChecksums: true,
+		})
+		if log == nil { // the volumes may have more to object
+			log = &recordpb.Volume{Id: g.m.newID(), Length: want.LogSize}
+		}
+		log.Replica = &recordpb.Replica{
+			Config: stored(want), Sponsor: sponsor, JoinedTerm: want.Term, JoinedVersion: want.Version,
+		}
+		o.provide(log, want, func(*recordpb.Volume) bool { return q.Existing })
+		for _, pair := range o.fresh {
+			if pair[0] == nil {
+				log.Replica.Created = append(log.Replica.Created, pair[1].Id)
+			}
+		}
+	})
+}
+
+// stored is a configuration as records have it.
+func stored(c *replicapb.Config) *replicapb.Config {
+	c = proto.CloneOf(c)
+	for _, v := range c.Volumes {
+		v.Uncopied = 0
+	}
+	return c
+}
+
+// dismiss a member that was never confirmed, with what was created for it. A volume that people have taken up stays.
+func dismiss(next *recordpb.Group, log *recordpb.Volume) {
+	for _, v := range layout.Bound(next, log) {
+		used := v.Attached || v.Tracking != nil || len(v.Users)+len(v.Listeners) > 0 || inNoSet(next, v) != nil
+		if v.Binding = nil; holds(log.Replica.Created, v.Id) && !used {
+			dropVolume(next, v)
+		}
+	}
+	dropVolume(next, log)
+}
+
+// following gives a copy of the records all that a configuration needs.
+func (r replica) following(next *recordpb.Group, want *replicapb.Config) *outfit {
+	return r.g.outfitted(next, nil, safest(r.bound()).Mirrors, func(o *outfit) {
+		log := volumeByID(o.next, r.id)
+		o.provide(log, want, func(v *recordpb.Volume) bool { return holds(log.Replica.Offered, v.Id) })
+	})
+}
+
+// Fit notes which volumes may be overwritten, and says what would keep this member from following its Primary.
+func (v visit) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitResponse, error) {
+	r, caller, err := v.replica(q.Config.GetId())
+	if err != nil {
+		return nil, err
+	}
+	if err := layout.CheckReplica(q.Config); err != nil {
+		return nil, err
+	}
+	live, err := r.state(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if live.Role != roleSecondary || live.Primary != "" && live.Primary != caller {
+		return nil, refused("it does not take the caller for the Primary, but site %s", live.Primary)
+	}
+	m := &sitepb.FitResponse{}
+	if q.Existing {
+		m.Mismatches = r.g.unfit(ctx, slices.DeleteFunc(slices.Clone(q.Config.Volumes), func(x *replicapb.Volume) bool {
+			return !slices.Contains(q.Added, x.Name)
+		}), false)
+	}
+	offer := r.editing(func(next *recordpb.Group, log *recordpb.Volume) error {
+		offers := &log.Replica.Offered
+		for _, name := range q.Added {
+			if v := layout.Find(next, name); v != nil {
+				if *offers = slices.DeleteFunc(*offers, func(id []byte) bool { return bytes.Equal(id, v.Id) }); q.Existing {
+					*offers = append(*offers, v.Id)
+				}
+			}
+		}
+		return nil
+	})
+	trial := proto.CloneOf(r.g.Config())
+	if err := offer(trial); err != nil {
+		return nil, err
+	}
+	if m.Mismatches = append(m.Mismatches, r.following(trial, q.Config).mismatches...); len(m.Mismatches) > 0 {
+		return m, nil
+	}
+	return m, r.g.upkeep(ctx, "site "+caller+" adds "+few(q.Added)+" to replica "+r.name, offer)
+}

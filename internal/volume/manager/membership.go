@@ -1,0 +1,151 @@
+package manager
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
+)
+
+const (
+	standingMember   = sitepb.Standing_STANDING_MEMBER
+	standingStranger = sitepb.Standing_STANDING_STRANGER
+
+	// inquireEvery is how often a Secondary without a link asks whether it is still a member.
+	inquireEvery = 30 * time.Second
+)
+
+// standing of a key in a replica, by this group's records.
+func (g *group) standing(id, key []byte) *sitepb.MembershipResponse {
+	r, ok := g.replicaWith(id)
+	if !ok {
+		return &sitepb.MembershipResponse{Standing: standingStranger}
+	}
+	c := r.config()
+	m := &sitepb.MembershipResponse{Standing: standingStranger, Term: c.Term, Version: c.Version}
+	if slices.ContainsFunc(c.Members, func(m *replicapb.Member) bool { return bytes.Equal(m.Key, key) }) {
+		m.Standing = standingMember
+	}
+	return m
+}
+
+// review tells a site its standing in a replica, and returns its notes.
+func (g *group) review(ctx context.Context, id []byte, to *recordpb.Peer) ([]string, error) {
+	m, err := askSite[*sitepb.ReviewResponse](ctx, g.m, g.Config().Site, to,
+		&sitepb.ReviewRequest{Replica: id, Membership: g.standing(id, to.Key)})
+	return atSite(to.Name, m.GetNotes()), err
+}
+
+func (v visit) Membership(_ context.Context, q *sitepb.MembershipRequest) (*sitepb.MembershipResponse, error) {
+	if v.g.replicas.busy.Held() { // a command may be about to decide
+		return &sitepb.MembershipResponse{}, nil
+	}
+	return v.g.standing(q.Replica, v.key), nil
+}
+
+func (v visit) Review(ctx context.Context, q *sitepb.ReviewRequest) (*sitepb.ReviewResponse, error) {
+	r, caller, err := v.replica(q.Replica)
+	if err != nil { // it has never joined, or has left
+		return &sitepb.ReviewResponse{}, nil
+	}
+	notes, err := r.heed(ctx, caller, q.Membership)
+	return &sitepb.ReviewResponse{Notes: notes}, err
+}
+
+// heed what another member says of this one.
+func (r replica) heed(ctx context.Context, from string, m *sitepb.MembershipResponse) (notes []string, _ error) {
+	record, by := r.record(), "site "+from
+	switch {
+	case record == nil || m.GetStanding() == 0 || record.Sponsor != "" && record.Sponsor != from:
+		return nil, nil
+	case record.Sponsor != "" && m.Standing == standingMember:
+		return nil, r.edit(ctx, cause{by, "replica " + r.name + " begins"},
+			func(_ *recordpb.Group, log *recordpb.Volume) error {
+				log.Replica.Sponsor, log.Replica.Created = "", nil
+				return nil
+			})
+	case record.Sponsor != "":
+		return nil, r.edit(ctx, cause{by, "replica " + r.name + " was not created"},
+			func(next *recordpb.Group, log *recordpb.Volume) error {
+				if log.Replica.Sponsor != "" {
+					dismiss(next, log)
+				}
+				return nil
+			})
+	case m.Standing == standingMember || editionOf(m).compare(joined(record)) <= 0:
+		return nil, nil // a Primary that has deleted only its own part leaves this one the choice to take over
+	}
+	live, _ := r.await(ctx, 0, func(*replicapb.State) bool { return true })
+	if !record.Leaving && (live.GetRole() != roleSecondary || m.Term < live.Term) {
+		return nil, refused("it does not follow site %s in replica %s: run holdfast replica delete %[2]s --force there",
+			from, r)
+	}
+	return r.leave(ctx, cause{by, "replica " + r.name + " goes on without this site"}, live, false)
+}
+
+// leave the replica, and wait until its log is gone.
+func (r replica) leave(ctx context.Context, why cause, live *replicapb.State, abandon bool) (notes []string, _ error) {
+	switch kept := volumeNames(r.marked(live.GetKept())); {
+	case abandon:
+		notes = []string{"The volumes may lack writes that only the log had. Check them before you use them."}
+	case live.GetRole() != 0 && !live.Usable && len(kept) > 0:
+		notes = []string{fmt.Sprintf("The volumes are half resynchronised, and of no use. These snapshots have "+
+			"their last usable state: %s.", few(kept))}
+	case live.GetRole() != 0 && !live.Usable:
+		notes = []string{"The volumes were not copied completely, and are of no use."}
+	}
+	err := r.edit(ctx, why, func(_ *recordpb.Group, log *recordpb.Volume) error {
+		log.Replica.Leaving, log.Replica.Abandoned = true, log.Replica.Abandoned || abandon
+		return nil
+	})
+	if err != nil && r.log() != nil {
+		return nil, err
+	}
+	if !r.g.m.Within(ctx, iodPatience, func() bool { return r.log() == nil }) {
+		notes = append(notes, fmt.Sprintf("The log goes when the volumes have all of it: see holdfast replica show %s.", r))
+	}
+	return notes, nil
+}
+
+// keepInquiring finishes what a crash or a cut has kept the Primary from telling this site.
+func (g *group) keepInquiring() {
+	for due := time.Duration(0); g.m.Sleep(g.life, lookEvery); {
+		all := g.m.Now() >= due
+		if all {
+			due = g.m.Now() + inquireEvery
+		}
+		for _, r := range g.allReplicas() {
+			if all || r.record().GetSponsor() != "" {
+				r.inquire(g.life)
+			}
+		}
+	}
+}
+
+func (r replica) inquire(ctx context.Context) {
+	whom := r.record().GetSponsor()
+	if whom == "" {
+		live, _ := r.await(ctx, 0, func(*replicapb.State) bool { return true })
+		if whom = live.GetPrimary(); live.GetRole() != roleSecondary || linkTo(live, whom).GetConnected() {
+			return
+		}
+	}
+	members := r.others()
+	if m := layout.MemberNamed(r.config(), whom); m != nil {
+		members = []*replicapb.Member{m}
+	}
+	for _, m := range members {
+		answer, err := askMember[*sitepb.MembershipResponse](ctx, r, m,
+			&sitepb.MembershipRequest{Replica: r.config().GetId()})
+		if err == nil { // the link's state already says that a site is silent
+			_, err = r.heed(ctx, m.Name, answer)
+			_ = r.g.m.report(err, "a replica can't follow its Primary's decision yet", "replica", r.String())
+		}
+	}
+}

@@ -1,0 +1,365 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// Roles of a member.
+const (
+	rolePrimary   = replicapb.Role_ROLE_PRIMARY
+	roleSecondary = replicapb.Role_ROLE_SECONDARY
+)
+
+// replicaWork is what a group keeps for its site and its replicas beside the records. Losing it loses nothing: V3.
+type replicaWork struct {
+	// busy is held by a command of people about a site or a replica, before snapshotWork.busy. What meets a need never
+	// waits for it.
+	busy fiber.Lock
+	// news counts iod's hints.
+	news uint64
+	// deaf says why the site does not listen.
+	deaf error
+	// members by the identity of their log.
+	members map[string]*memberWork
+}
+
+type memberWork struct {
+	// obstacle is why a need is not met, and announced the last need of which people were told.
+	obstacle  string
+	announced uint64
+	// verifying is the verification that this site leads.
+	verifying *verification
+	// asked has, by mark, when the Primary last asked for the snapshots of a verification.
+	asked map[string]time.Duration
+	// missed is the mark of the last snapshots that could not be taken, and why.
+	missed [2]string
+}
+
+type replicaService struct{ *Manager }
+
+func (s replicaService) commands() []command {
+	messages := messageService(s)
+	return append(siteService(s).commands(),
+		repeatable(s.List), repeatable(s.Show), once(s.Create), once(s.Delete), once(s.AddSecondary),
+		once(s.RemoveSecondary), once(s.AddVolumes), once(s.RemoveVolumes), once(s.Resize), repeatable(s.Set),
+		repeatable(s.Pause), repeatable(s.Resume), repeatable(s.Stop), once(s.CreateCheckpoint),
+		once(s.DeleteCheckpoint), once(s.Migrate), once(s.Takeover), once(s.Snapshot), once(s.Verify),
+		once(messages.Register), once(messages.Unregister), once(messages.Send), once(messages.Receive),
+		once(messages.Unfreeze), repeatable(messages.Status))
+}
+
+// A replica is a group's part in one. It may be deleted while its user waits: record and config are nil then.
+type replica struct {
+	g *group
+	// id of its log.
+	id   []byte
+	name string
+}
+
+func (g *group) replicaOf(log *recordpb.Volume) replica {
+	return replica{g, log.Id, log.Replica.Config.Name}
+}
+
+func (g *group) allReplicas() (list []replica) {
+	for _, log := range layout.ReplicaLogs(g.Config()) {
+		list = append(list, g.replicaOf(log))
+	}
+	return list
+}
+
+// replicaWith an identity.
+func (g *group) replicaWith(id []byte) (replica, bool) {
+	for _, r := range g.allReplicas() {
+		if bytes.Equal(r.config().Id, id) {
+			return r, true
+		}
+	}
+	return replica{}, false
+}
+
+// A replicaRequest names a replica.
+type replicaRequest interface {
+	GetGroup() string
+	GetReplica() string
+}
+
+// replicaFor a request. What the request leaves empty matches anything.
+func (m *Manager) replicaFor(q replicaRequest) (replica, error) {
+	groups, err := m.chosen(q.GetGroup())
+	if err != nil {
+		return replica{}, err
+	}
+	var found []replica
+	for _, g := range groups {
+		found = append(found, slices.DeleteFunc(g.allReplicas(), func(r replica) bool {
+			return q.GetReplica() != "" && q.GetReplica() != r.name
+		})...)
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return replica{}, notFound("there is no replica %s/%s; holdfast replica status has all",
+			cmp.Or(q.GetGroup(), "*"), cmp.Or(q.GetReplica(), "*"))
+	}
+	return replica{}, invalid("%s and %s are both replicas: name one as GROUP/REPLICA", found[0], found[1])
+}
+
+// withReplica runs a command that no other one on the group's replicas disturbs.
+func (m *Manager) withReplica(q replicaRequest, f func(r replica) error) error {
+	r, err := m.replicaFor(q)
+	if err != nil {
+		return err
+	}
+	defer m.Lock(&r.g.replicas.busy)()
+	if r.log() == nil {
+		return r.deleted()
+	}
+	return f(r)
+}
+
+func (r replica) String() string            { return r.g.Config().Name + "/" + r.name }
+func (r replica) log() *recordpb.Volume     { return volumeByID(r.g.Config(), r.id) }
+func (r replica) record() *recordpb.Replica { return r.log().GetReplica() }
+func (r replica) config() *replicapb.Config { return r.record().GetConfig() }
+func (r replica) site() string              { return r.g.Config().Site.GetName() }
+func (r replica) deleted() error            { return notFound("replica %s was deleted meanwhile", r) }
+
+func (r replica) work() *memberWork {
+	all := &r.g.replicas.members
+	if *all == nil {
+		*all = map[string]*memberWork{}
+	}
+	if (*all)[string(r.id)] == nil {
+		(*all)[string(r.id)] = &memberWork{asked: map[string]time.Duration{}}
+	}
+	return (*all)[string(r.id)]
+}
+
+// bound are its volumes here.
+func (r replica) bound() []*recordpb.Volume {
+	return layout.Bound(r.g.Config(), &recordpb.Volume{Id: r.id})
+}
+
+// marked are the snapshots that it has asked for by a label.
+func (r replica) marked(mark string) []*recordpb.Volume {
+	return layout.Marked(r.g.Config(), &recordpb.Volume{Id: r.id}, mark)
+}
+
+// others are the members but this one.
+func (r replica) others() []*replicapb.Member {
+	return slices.DeleteFunc(slices.Clone(r.config().GetMembers()), func(m *replicapb.Member) bool {
+		return m.Name == r.site()
+	})
+}
+
+// other member by its name; "" stands for the only one.
+func (r replica) other(name string) (*replicapb.Member, error) {
+	all := r.others()
+	switch i := slices.IndexFunc(all, func(m *replicapb.Member) bool { return m.Name == name }); {
+	case i >= 0:
+		return all[i], nil
+	case name == r.site():
+		return nil, invalid("%s is this site: name another member of replica %s", name, r)
+	case name == "" && len(all) == 1:
+		return all[0], nil
+	case name == "":
+		return nil, invalid("replica %s has %d other members, so name one; holdfast replica show %[1]s lists them",
+			r, len(all))
+	}
+	return nil, notFound("replica %s has no member %q; holdfast replica show %[1]s lists them", r, name)
+}
+
+// contact of a member. Secondaries need not be paired with each other: the configuration introduces them.
+func (r replica) contact(m *replicapb.Member) *recordpb.Peer {
+	if p := layout.PeerWith(r.g.Config(), m.Key); p != nil {
+		return p
+	}
+	return &recordpb.Peer{Name: m.Name, Key: m.Key, Addresses: layout.Shifted(m.Addresses, -1)}
+}
+
+func askMember[R proto.Message](ctx context.Context, r replica, m *replicapb.Member, q proto.Message) (R, error) {
+	return askSite[R](ctx, r.g.m, r.g.Config().Site, r.contact(m), q)
+}
+
+// in is the replica's part of iod's state; nil: iod does not serve it.
+func (r replica) in(state *iodpb.StateResponse) *replicapb.State {
+	return volumeState(state, r.id).GetReplica()
+}
+
+func linkTo(s *replicapb.State, member string) *replicapb.LinkState {
+	for _, l := range s.GetLinks() {
+		if l.Member == member {
+			return l
+		}
+	}
+	return nil
+}
+
+// await a state for some time, and return the last one. It may be nil.
+func (r replica) await(ctx context.Context, d time.Duration, ok func(*replicapb.State) bool) (*replicapb.State, bool) {
+	m := r.g.m
+	for end, pause := m.Now()+d, retryFirst; ; pause = min(2*pause, retryCalm) {
+		seen := r.g.replicas.news
+		state, _ := m.iod.state(ctx)
+		live := r.in(state)
+		if done := ok(live); done || m.Now() >= end || ctx.Err() != nil || r.g.life.Err() != nil {
+			return live, done
+		}
+		m.Within(ctx, pause, func() bool { return r.g.replicas.news != seen })
+	}
+}
+
+// state of a member that knows its role.
+func (r replica) state(ctx context.Context) (*replicapb.State, error) {
+	switch record := r.record(); {
+	case record == nil:
+		return nil, r.deleted()
+	case record.Sponsor != "":
+		return nil, refused("site %s has not finished creating replica %s", record.Sponsor, r)
+	case record.Leaving:
+		return nil, refused("replica %s is being deleted", r)
+	}
+	live, _ := r.await(ctx, patience, func(s *replicapb.State) bool { return s.GetRole() != 0 || s.GetError() != "" })
+	if live.GetRole() == 0 {
+		return live, refused("replica %s does not work now: %s; see holdfast replica show %[1]s", r, r.fault(live))
+	}
+	return live, nil
+}
+
+// fault says why a member does not work.
+func (r replica) fault(live *replicapb.State) string {
+	if live == nil {
+		return "its log is not served: " + cmp.Or(r.g.idle[string(r.id)], "the data path is not ready")
+	}
+	return cmp.Or(live.Error, "its log is being read")
+}
+
+// leading is the state of a Primary that may change the configuration now.
+func (r replica) leading(ctx context.Context) (*replicapb.State, error) {
+	live, err := r.state(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if live.Role == rolePrimary && r.trails(live) {
+		live, _ = r.await(ctx, patience, func(s *replicapb.State) bool { return !r.trails(s) })
+	}
+	return live, r.leads(live)
+}
+
+// trails: the log has a configuration that the records do not have yet, as after a takeover.
+func (r replica) trails(live *replicapb.State) bool {
+	return live.GetNeed().GetConfig() != nil || editionOf(live.GetConfig()).compare(editionOf(r.config())) > 0
+}
+
+func (r replica) leads(live *replicapb.State) error {
+	switch {
+	case live.GetRole() != rolePrimary:
+		return refused("this site is a Secondary of replica %s: run the command at the Primary, site %s",
+			r, cmp.Or(live.GetPrimary(), "unknown"))
+	case live.Offered != "":
+		return passing{refused("replica %s is being handed to site %s", r, live.Offered)}
+	case r.trails(live):
+		return passing{refused("replica %s has not taken its last change yet: see holdfast replica show %[1]s", r)}
+	}
+	return nil
+}
+
+// order something of the replica. Its refusals are meant for people.
+func (r replica) order(ctx context.Context, o *replicapb.Order) (*replicapb.Answer, error) {
+	m, err := ask[*iodpb.ReplicateResponse](ctx, r.g.m.iod, &iodpb.ReplicateRequest{Log: r.id, Order: o})
+	if inner, ok := errors.AsType[iodError](err); ok && KindOf(err) != Unavailable {
+		return nil, refused("%v", inner.error)
+	}
+	return m.GetAnswer(), err
+}
+
+// A replicaEdit gets a log in a copy of the records.
+type replicaEdit func(next *recordpb.Group, log *recordpb.Volume) error
+
+func (r replica) editing(f replicaEdit) edit {
+	return func(next *recordpb.Group) error {
+		log := volumeByID(next, r.id)
+		if log == nil {
+			return r.deleted()
+		}
+		return f(next, log)
+	}
+}
+
+// edit the replica's record.
+func (r replica) edit(ctx context.Context, why cause, f replicaEdit) error {
+	return r.g.edit(ctx, why, false, r.editing(f))
+}
+
+// revised makes an edit of the configuration a new version of it, in which all lengths are the real ones.
+func (r replica) revised(live *replicapb.State, f replicaEdit) edit {
+	return r.editing(func(next *recordpb.Group, log *recordpb.Volume) error {
+		before := proto.CloneOf(log.Replica.Config)
+		if err := f(next, log); err != nil {
+			return err
+		}
+		c := log.Replica.Config
+		for _, v := range c.Volumes {
+			v.Length = max(v.Length, layout.BoundAs(next, log, v.Number).GetLength())
+		}
+		if c.LogSize = log.Length; !proto.Equal(before, c) {
+			c.Term, c.Version = live.Term, max(c.Version, live.Config.GetVersion())+1
+		}
+		return nil
+	})
+}
+
+// reconfigure the replica, which only its Primary may: V17. It returns when the log has the change, or is slow. The
+// caller has replicaWork.busy.
+func (r replica) reconfigure(ctx context.Context, why cause, f replicaEdit) error {
+	if _, err := r.leading(ctx); err != nil {
+		return err
+	}
+	err := r.g.edit(ctx, why, false, func(next *recordpb.Group) error {
+		state, err := r.g.m.iod.state(ctx)
+		if err == nil {
+			err = r.leads(r.in(state))
+		}
+		if err != nil {
+			return err
+		}
+		return r.revised(r.in(state), f)(next)
+	})
+	if err == nil {
+		r.await(ctx, patience, func(s *replicapb.State) bool {
+			return s.GetRole() != rolePrimary || editionOf(s.Config).compare(editionOf(r.config())) >= 0
+		})
+	}
+	return err
+}
+
+// An edition orders the configurations of a replica.
+type edition struct{ term, version uint64 }
+
+func editionOf(c interface {
+	GetTerm() uint64
+	GetVersion() uint64
+}) edition {
+	return edition{c.GetTerm(), c.GetVersion()}
+}
+
+// joined is the edition with which this site became a member.
+func joined(r *recordpb.Replica) edition { return edition{r.GetJoinedTerm(), r.GetJoinedVersion()} }
+
+func (e edition) compare(o edition) int {
+	return cmp.Or(cmp.Compare(e.term, o.term), cmp.Compare(e.version, o.version))
+}

@@ -1,0 +1,193 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// keepReplicas meets the needs of a group's replicas, and removes what they need no more. It goes by iod's state and
+// the records, so any master ends what another one has begun: V14.
+func (g *group) keepReplicas() {
+	g.m.Go(g.keepInquiring)
+	news := func() [3]uint64 { return [3]uint64{g.replicas.news, g.Config().Generation, g.aligned} }
+	keep(g.life, g.m, lookEvery, news, func() error {
+		maps.DeleteFunc(g.replicas.members, func(id string, _ *memberWork) bool {
+			return volumeByID(g.Config(), []byte(id)) == nil
+		})
+		var faults []error
+		for _, r := range g.allReplicas() {
+			if err := r.tend(g.life); g.life.Err() == nil {
+				faults = append(faults, g.m.report(err, "work on a replica waits", "replica", r.String()))
+			}
+		}
+		return errors.Join(faults...)
+	})
+}
+
+// heardOfReplica in iod.
+func (g *group) heardOfReplica(news *replicapb.News) {
+	if g.replicas.news++; news.Code != "" {
+		g.m.announce(news.Code, "%s", news.Text)
+	}
+}
+
+func (r replica) tend(ctx context.Context) error {
+	if r.record() == nil || r.record().Sponsor != "" {
+		return nil
+	}
+	state, err := r.g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	live := r.in(state)
+	unmet := r.meet(ctx, state)
+	switch work := r.work(); {
+	case unmet == nil:
+		work.obstacle = ""
+	case r.g.life.Err() == nil:
+		if work.obstacle = forCaller(unmet).Error(); !passes(unmet) && work.announced != live.Need.Id {
+			work.announced = live.Need.Id
+			r.g.m.announce("replica.waiting", "replica %s applies nothing: %s", r, work.obstacle)
+		}
+	}
+	return errors.Join(unmet, r.sweep(ctx, live), r.release(ctx, state), r.lead(ctx, live))
+}
+
+// meet the replica's need, if it has one.
+func (r replica) meet(ctx context.Context, state *iodpb.StateResponse) (err error) {
+	live := r.in(state)
+	need := live.GetNeed()
+	switch k := need.GetKind().(type) {
+	case *replicapb.Need_Config:
+		return r.follow(ctx, k.Config)
+	case *replicapb.Need_Room:
+		return r.makeRoom(ctx, live.Kept, k.Room, state)
+	case *replicapb.Need_Snapshot:
+		err = r.keepState(ctx, k.Snapshot, need.Purpose)
+	case *replicapb.Need_Restore:
+		err = r.revert(ctx, k.Restore)
+	default:
+		return nil
+	}
+	if err == nil {
+		_, err = r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Proceed{Proceed: need.Id}})
+		if r.g.replicas.news++; err != nil { // the need has changed, or the next round repeats this
+			return passing{err}
+		}
+	}
+	return err
+}
+
+// follow a configuration that the log has reached.
+func (r replica) follow(ctx context.Context, want *replicapb.Config) error {
+	if editionOf(want) == editionOf(r.config()) { // iod is about to get the table
+		return nil
+	}
+	if err := layout.CheckReplica(want); err != nil {
+		return err
+	}
+	var o *outfit
+	take := r.editing(func(next *recordpb.Group, log *recordpb.Volume) error {
+		o = r.following(next, want)
+		record, c := log.Replica, stored(want)
+		history := editionOf(want).compare(joined(record)) < 0
+		if absent := layout.MemberNamed(c, r.site()) == nil; absent || history {
+			c.Members, record.Leaving = record.Config.Members, record.Leaving || !history
+		}
+		record.Config = c
+		record.Offered = slices.DeleteFunc(record.Offered, func(id []byte) bool {
+			return volumeByID(next, id) == nil || volumeByID(next, id).Binding != nil
+		})
+		return refuseAll(o.mismatches)
+	})
+	if _, err := r.g.draft(take); err != nil {
+		return err
+	}
+	return r.g.edit(ctx, cause{"vold", "replica " + r.name + " follows its Primary"}, false,
+		func(next *recordpb.Group) error {
+			if err := take(next); err != nil {
+				return err
+			}
+			return o.blank(ctx)
+		})
+}
+
+// release the volumes that the log no longer needs, and at last the log of a member that leaves.
+func (r replica) release(ctx context.Context, state *iodpb.StateResponse) error {
+	live, record := r.in(state), r.record()
+	if record == nil || !record.Leaving && editionOf(record.Config).compare(joined(record)) < 0 {
+		return nil // a later configuration has them again
+	}
+	var free []*recordpb.Volume
+	var stuck [][]byte
+	for _, v := range r.bound() {
+		switch n := v.Binding.Number; {
+		case slices.Contains(live.GetReleased(), n) && (record.Leaving || layout.Configured(record.Config, n) == nil):
+			free = append(free, v)
+		case record.Abandoned && (live == nil || volumeState(state, v.Id) == nil):
+			free, stuck = append(free, v), append(stuck, v.Id)
+		}
+	}
+	if len(stuck) > 0 { // without a log nobody releases them, so iod has to begin them anew
+		r.g.misaligned++
+		if err := r.g.m.iod.remove(ctx, stuck, true); err != nil && KindOf(err) != Lost {
+			return err
+		}
+	}
+	if len(free) > 0 {
+		return r.g.upkeep(ctx, "replica "+r.name+" releases "+few(volumeNames(free)), eachOf(free,
+			func(next *recordpb.Group, v *recordpb.Volume) error {
+				v.Binding = nil
+				for _, s := range layout.SnapshotsOf(next, v) {
+					s.Snapshot.Use = 0 // it may be the only usable state
+				}
+				return nil
+			}))
+	}
+	if log := r.log(); record.Leaving && len(r.bound()) == 0 {
+		defer r.g.m.Go(func() { r.g.reclaimDeleted(r.g.life, log) })
+		return r.edit(ctx, cause{"vold", "replica " + r.name + " has ended"},
+			func(next *recordpb.Group, log *recordpb.Volume) error { dropVolume(next, log); return nil })
+	}
+	return nil
+}
+
+// lead keeps the record of a Primary true: it has begun, nothing pauses it, and it has the real lengths and addresses.
+func (r replica) lead(ctx context.Context, live *replicapb.State) error {
+	if r.record() == nil || r.record().Leaving || live.GetRole() == 0 {
+		return nil
+	}
+	err := r.g.upkeep(ctx, "replica "+r.name+" has its role", r.editing(
+		func(_ *recordpb.Group, log *recordpb.Volume) error {
+			log.Replica.Founding, log.Replica.Paused = false, log.Replica.Paused && live.Role != rolePrimary
+			return nil
+		}))
+	if err != nil || r.leads(live) != nil || r.g.replicas.busy.Held() {
+		return err
+	}
+	update := func(next *recordpb.Group, log *recordpb.Volume) error {
+		for _, m := range log.Replica.Config.Members {
+			if p := layout.PeerWith(next, m.Key); p != nil {
+				m.Addresses = layout.Shifted(p.Addresses, 1)
+			} else if m.Name == next.Site.Name {
+				m.Addresses, m.Activity, m.Seed = layout.Shifted(next.Site.Addresses, 1), 0, nil
+			}
+		}
+		return nil
+	}
+	next := proto.CloneOf(r.g.Config())
+	if err := r.revised(live, update)(next); err != nil || proto.Equal(next, r.g.Config()) {
+		return err
+	}
+	defer r.g.m.Lock(&r.g.replicas.busy)()
+	return r.reconfigure(ctx, cause{"vold", "replica " + r.name + " gets the Primary's lengths and addresses"}, update)
+}

@@ -1,0 +1,236 @@
+package manager
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// logWarning is how soon a log must be full to be worth a condition.
+const logWarning = time.Hour
+
+// roughly a span of time, for people.
+func roughly(d *durationpb.Duration) string {
+	switch t := d.AsDuration(); {
+	case t < time.Second:
+		return fmt.Sprintf("%d ms", t.Milliseconds())
+	case t < 2*time.Minute:
+		return fmt.Sprintf("%.0f s", t.Seconds())
+	case t < 2*time.Hour:
+		return fmt.Sprintf("%.0f min", t.Minutes())
+	default:
+		return fmt.Sprintf("%.1f h", t.Hours())
+	}
+}
+
+// behind says how far a Secondary is.
+func behind(m *v1.ReplicaMember) string {
+	switch {
+	case m.Overflowed:
+		return "behind by more than the log holds"
+	case m.BehindBytes == 0:
+		return "up to date"
+	case m.Behind.AsDuration() > 0:
+		return fmt.Sprintf("behind by %s (%s)", roughly(m.Behind), layout.Bytes(m.BehindBytes))
+	}
+	return "behind by " + layout.Bytes(m.BehindBytes)
+}
+
+// explain a member: its summary, why it is not synchronous, and the next command. secondary is that end of the link.
+func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live *replicapb.State) {
+	l := linkTo(live, m.Site)
+	leads, follows := live.GetRole() == rolePrimary, m.Site == live.GetPrimary()
+	usable := "not usable"
+	if leads && m.Usable || follows && live.Usable {
+		usable = "usable"
+	}
+	resume := fmt.Sprintf("holdfast replica resume %s --site %s", r, m.Site)
+	switch phase := l.GetPhase(); {
+	case phase == 0:
+		m.Summary = "unknown"
+	case phase == phaseConflict:
+		m.Summary = "a Primary, too; nothing is replicated until one of the two sites takes over"
+		m.Next = fmt.Sprintf("holdfast replica takeover %s --force", r)
+	case !leads && !follows:
+		m.Summary = "another Secondary"
+	case phase == phaseResync:
+		m.Summary = fmt.Sprintf("resynchronising, %d%% of %s compared, %s sent", m.ResyncDone*100/max(m.ResyncBytes, 1),
+			layout.Bytes(m.ResyncBytes), layout.Bytes(m.ResyncCopied))
+		if m.Remaining != nil {
+			m.Summary += ", about " + roughly(m.Remaining) + " left"
+		}
+	case phase == phaseReplicating:
+		if m.Summary = usable + ", " + behind(m); m.Remaining.AsDuration() >= time.Second {
+			m.Summary += ", catches up in about " + roughly(m.Remaining)
+		}
+	case phase == phaseIdle:
+		m.Summary = "connected, and about to begin"
+	case phase == phaseDisconnected && follows:
+		m.Summary = "disconnected, so this copy may be behind; it is " + usable
+		m.Next = fmt.Sprintf("holdfast replica takeover %s --dry-run", r)
+	case phase == phaseDisconnected:
+		m.Summary = fmt.Sprintf("disconnected, %s when last heard, %s", usable, behind(m))
+		m.Next = fmt.Sprintf("holdfast replica sites %s --probe", r.g.Config().Name)
+	case follows:
+		m.Summary, m.Next = fmt.Sprintf("%s, so this copy may be behind; it is %s", m.State, usable), resume
+	default:
+		m.Summary, m.Next = fmt.Sprintf("%s, %s, %s", m.State, usable, behind(m)), resume
+	}
+	switch {
+	case m.Synchronous:
+	case !leads && !follows:
+		m.WhyNotSynchronous = "only links with the Primary are"
+	case secondary.Settings.GetSynchronous() == 0:
+		m.WhyNotSynchronous = "it is set to be asynchronous; holdfast replica set changes that"
+	case l.GetPhase() != phaseReplicating:
+		m.WhyNotSynchronous = cmp.Or(l.GetUnlisted(), "the link is "+m.State)
+	default:
+		m.WhyNotSynchronous = cmp.Or(l.Unlisted, "it has not caught up yet")
+	}
+}
+
+// judge a replica: its state, its summary and its conditions.
+func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
+	live, record := r.in(state), r.record()
+	var j verdict
+	defer func() { info.Conditions = j.conditions }()
+	if why := r.work().obstacle; why != "" {
+		j.degraded = true
+		j.say("it applies nothing: %s", why)
+	}
+	broken := live.GetError() != "" || state != nil && live == nil && (r.g.idle[string(r.id)] != "" || !startable(r.log()))
+	switch {
+	case record.Sponsor != "":
+		info.State, info.Summary = "creating", "Site "+record.Sponsor+" has not confirmed the replica yet."
+		j.say("it begins, or goes, when site %s answers; holdfast replica delete %s --force does not wait",
+			record.Sponsor, r)
+		return
+	case record.Leaving:
+		info.State, info.Summary = "deleting", "The volumes get the rest of the log, which is deleted then."
+		if broken {
+			j.say("%s; holdfast replica delete %s --force --abandon gives up what only the log has", r.fault(live), r)
+		}
+		return
+	case state == nil:
+		info.State, info.Summary = "failed", "The data path does not answer."
+		j.say("the data path (holdfast iod) does not answer; requests wait for it")
+		return
+	case broken:
+		info.State, info.Summary = "failed", "The replica does not work at this site: "+r.fault(live)+"."
+		j.say("%s; bring the disks back (holdfast disk list), or take over at another site and end this part with "+
+			"holdfast replica delete %s --force --abandon", r.fault(live), r)
+		return
+	case live.GetRole() == 0 || live.Starting:
+		info.State, info.Summary = "starting", "The replica reads its log, and asks the other sites for their roles."
+		return
+	}
+	r.judgeMember(&j, info, live)
+	var usable []string
+	for _, m := range info.Members {
+		if m.Usable {
+			usable = append(usable, m.Site)
+		}
+		if live.Role == rolePrimary || m.Site == live.Primary {
+			r.judgeLink(&j, m)
+		}
+	}
+	if info.State = "ok"; j.degraded {
+		info.State = "degraded"
+	}
+	switch {
+	case live.Role == rolePrimary && len(usable) == 0:
+		info.Summary = "This site is the Primary. No other site has a usable copy."
+	case live.Role == rolePrimary:
+		info.Summary = "This site is the Primary. Usable copies: " + strings.Join(usable, ", ") + "."
+	case live.Usable:
+		info.Summary = "This site is a Secondary with a usable copy."
+	case info.Kept != nil:
+		info.Summary = "This site is a Secondary that is being resynchronised. Snapshots keep its last usable state."
+	default:
+		info.Summary = "This site is a Secondary without a usable copy."
+	}
+}
+
+// judgeMember adds what is wrong with this site's own part.
+func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.State) {
+	degrade := func(format string, args ...any) {
+		j.degraded = true
+		j.say(format, args...)
+	}
+	if j.degraded = j.degraded || !live.Usable; live.Damage != "" {
+		degrade("this copy is damaged: %s; it is copied anew when the Primary is connected", live.Damage)
+	}
+	if live.Throttle != "" {
+		degrade("%s; holdfast replica set %s changes the protections", live.Throttle, r)
+	}
+	if live.Offered != "" {
+		degrade("it refuses writes until site %s answers whether it has taken the role; if that site is lost, holdfast "+
+			"replica takeover %s --force takes the role back", live.Offered, r)
+	}
+	if err := r.g.replicas.deaf; err != nil {
+		degrade("other sites can't give this one commands: %v", err)
+	}
+	if log := r.log(); layout.Copies(r.g.Config(), log) < int(log.Rules.GetMirrors()) {
+		degrade("its log lacks a copy: holdfast volume show %s/%s", info.Group, log.Name)
+	}
+	if len(info.Members) == 0 {
+		degrade("it has no Secondary: holdfast replica add %s --to SITE adds one", r)
+	}
+	if live.Frozen != "" {
+		j.say("it is frozen for a message of application %s: holdfast replica message unfreeze ends that", live.Frozen)
+	}
+	if in := info.LogFullIn; in != nil && in.AsDuration() < logWarning {
+		j.say("the log is full in about %s at this rate: holdfast replica grow %s --log SIZE grows it", roughly(in), r)
+	}
+	if b := info.Branch; b != nil {
+		j.say("%s of writes never reached the site that took over; they are in %s until holdfast snapshot delete",
+			layout.Bytes(b.Written), few(b.Snapshots))
+	}
+}
+
+func (r replica) judgeLink(j *verdict, m *v1.ReplicaMember) {
+	if m.State != phaseNames[phaseReplicating] || !m.Usable {
+		j.degraded = true
+		text := "site " + m.Site + ": " + m.Summary
+		if m.Reason != "" {
+			text += " (" + m.Reason + ")"
+		}
+		if m.Next != "" {
+			text += "; " + m.Next
+		}
+		j.say("%s", text)
+	} else if m.Settings.GetSynchronous() != protectionNames[0] && !m.Synchronous {
+		j.say("the link with site %s is not synchronous: %s", m.Site, m.WhyNotSynchronous)
+	}
+	if v := m.Verification; v.GetState() == "different" {
+		j.degraded = true
+		j.say("%s differed at site %s when it was last verified: remove it, and add it again with --existing",
+			layout.Bytes(v.Different), m.Site)
+	}
+}
+
+// judgeReplicated adds what its replica means for the health of a volume, and says why it fails; "": it does not.
+func (g *group) judgeReplicated(j *verdict, v *recordpb.Volume, state *iodpb.StateResponse) string {
+	log := layout.LogOf(g.Config(), v)
+	if v.Binding == nil || log.Replica.Sponsor != "" {
+		return ""
+	}
+	r := g.replicaOf(log)
+	switch live := r.in(state); {
+	case live == nil || live.Error != "":
+		return fmt.Sprintf("replica %s does not work: %s; see holdfast replica show %[1]s", r, r.fault(live))
+	case live.Role != 0 && !live.Usable:
+		j.syncing = true
+		j.say("it can't be read until it is copied from the Primary: see holdfast replica show %s", r)
+	}
+	return ""
+}

@@ -1,0 +1,284 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
+)
+
+const (
+	// digestUnit has one hash, and digestAtOnce bytes are hashed in one call.
+	digestUnit     = 1 << 20
+	digestAtOnce   = 32 << 20
+	maxDifferences = 100
+)
+
+var errCancelled = errors.New("somebody has cancelled it")
+
+// A verification compares snapshots that the Primary and a Secondary have taken at one message. It ends with its vold:
+// both sites delete snapshots that no verification asks for.
+type verification struct {
+	*recordpb.Verification
+	r      replica
+	member *replicapb.Member
+	mark   string
+	cancel context.CancelCauseFunc
+}
+
+func (s replicaService) Verify(ctx context.Context, q *v1.VerifyReplicaRequest) (*v1.VerifyReplicaResponse, error) {
+	site := q.Site
+	info, err := s.onReplica(ctx, q, func(r replica) error {
+		work := r.work()
+		switch running := work.verifying; {
+		case q.Cancel && running == nil:
+			return refused("replica %s is not being verified", r)
+		case q.Cancel:
+			site = running.Member
+			running.cancel(errCancelled)
+			s.Within(ctx, sitePatience, func() bool { return work.verifying == nil })
+			return nil
+		case running != nil:
+			return refused("replica %s is being compared with site %s: wait for that, or cancel it", r, running.Member)
+		}
+		member, err := r.other(q.Site)
+		if err != nil {
+			return err
+		}
+		site = member.Name
+		return r.beginVerifying(ctx, member)
+	})
+	m := &v1.VerifyReplicaResponse{}
+	for _, member := range info.GetMembers() {
+		if member.Site == site {
+			m.Member = member
+		}
+	}
+	return m, err
+}
+
+func (r replica) beginVerifying(ctx context.Context, member *replicapb.Member) error {
+	m := r.g.m
+	live, err := r.leading(ctx)
+	if err != nil {
+		return err
+	}
+	if l := linkTo(live, member.Name); l.GetPhase() != phaseReplicating || !l.Usable {
+		return refused("site %s has no usable copy that replicates now: see holdfast replica show %s", member.Name, r)
+	}
+	if slices.ContainsFunc(live.Config.GetVolumes(), func(v *replicapb.Volume) bool { return v.Uncopied > 0 }) {
+		return refused("a volume of replica %s was added or has grown, and is still being copied: wait for that", r)
+	}
+	v := &verification{
+		Verification: &recordpb.Verification{Member: member.Name, Started: timestamppb.New(m.Date())},
+		r:            r, member: member, mark: fmt.Sprintf("%s%x", verifyMark, m.newMoment()),
+	}
+	for _, x := range r.config().GetVolumes() {
+		v.Size += x.Length
+	}
+	if err := v.note(ctx, byCaller(ctx, "replica verify "+r.name)); err != nil {
+		return err
+	}
+	life, cancel := context.WithCancelCause(r.g.life)
+	v.cancel, r.work().verifying = cancel, v
+	m.Go(func() {
+		defer cancel(nil)
+		err := v.compare(life)
+		v.end(cmp.Or(context.Cause(life), err))
+	})
+	return nil
+}
+
+// note it in the records. Only the newest keeps its list of differences, since records are small.
+func (v *verification) note(ctx context.Context, why cause) error {
+	return v.r.edit(ctx, why, func(_ *recordpb.Group, log *recordpb.Volume) error {
+		all := slices.DeleteFunc(log.Replica.Verifications, func(x *recordpb.Verification) bool {
+			x.Differences = nil
+			return x.Member == v.Member
+		})
+		log.Replica.Verifications = append(all, proto.CloneOf(v.Verification))
+		return nil
+	})
+}
+
+func (v *verification) compare(ctx context.Context) (err error) {
+	if v.Position, err = v.r.markPosition(ctx, v.mark, v.Member); err != nil {
+		return err
+	}
+	c, snapshots := v.r.g.Config(), v.r.marked(v.mark)
+	snapshots = slices.DeleteFunc(snapshots, func(s *recordpb.Volume) bool {
+		return layout.Configured(v.r.config(), layout.SourceOf(c, s).Binding.Number) == nil
+	})
+	v.Size = 0
+	for _, s := range snapshots {
+		v.Size += s.Length
+	}
+	for _, s := range snapshots {
+		for at := int64(0); at < s.Length; at += digestAtOnce {
+			if err := v.compareRange(ctx, layout.SourceOf(c, s), s, at, min(digestAtOnce, s.Length-at)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (v *verification) compareRange(ctx context.Context, source, snapshot *recordpb.Volume, at, length int64) error {
+	var here, there [][]byte
+	var faults [2]error
+	fiber.Each(v.r.g.m.Scheduler, []func(){
+		func() { here, faults[0] = v.r.digest(ctx, snapshot, at, length) },
+		func() { there, faults[1] = v.remote(ctx, source.Binding.Number, at, length) },
+	}, 2, func(f func()) { f() })
+	if err := cmp.Or(faults[0], faults[1]); err != nil {
+		return err
+	}
+	if n := int((length + digestUnit - 1) / digestUnit); len(here) != n || len(there) != n {
+		return fmt.Errorf("volume %s is shorter at one site", source.Name)
+	}
+	for i := range here {
+		if offset := at + int64(i)*digestUnit; !bytes.Equal(here[i], there[i]) {
+			v.differs(source.Name, offset, min(digestUnit, at+length-offset))
+		}
+	}
+	v.Done += length
+	return nil
+}
+
+func (v *verification) differs(volume string, offset, length int64) {
+	v.Different += length
+	switch n := len(v.Differences); {
+	case n > 0 && v.Differences[n-1].Volume == volume && v.Differences[n-1].Offset+v.Differences[n-1].Length == offset:
+		v.Differences[n-1].Length += length
+	case n < maxDifferences:
+		v.Differences = append(v.Differences, &recordpb.Difference{Volume: volume, Offset: offset, Length: length})
+	}
+}
+
+// remote hashes of a range. It waits while the Secondary is on its way to the message.
+func (v *verification) remote(ctx context.Context, volume uint32, at, length int64) ([][]byte, error) {
+	q := &sitepb.DigestRequest{
+		Replica: v.r.config().GetId(), Label: v.mark, Position: v.Position, Volume: volume, Offset: at, Length: length,
+	}
+	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
+		answer, err := askMember[*sitepb.DigestResponse](ctx, v.r, v.member, q)
+		if err != nil || !answer.Early {
+			return answer.GetSums(), err
+		}
+		if live, ok := v.r.await(ctx, usualTimeout, func(s *replicapb.State) bool {
+			return linkTo(s, v.Member).GetPhase() == phaseReplicating
+		}); !ok {
+			return nil, fmt.Errorf("the link to site %s is %s", v.Member, phaseName(linkTo(live, v.Member)))
+		}
+		if !v.r.g.m.Sleep(ctx, pause) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+func (v *verification) end(err error) {
+	r, m, life := v.r, v.r.g.m, v.r.g.life
+	work := r.work()
+	defer func() { work.verifying, r.g.replicas.news = nil, r.g.replicas.news+1 }()
+	if life.Err() != nil {
+		return
+	}
+	switch v.Ended = timestamppb.New(m.Date()); {
+	case err != nil:
+		v.Failure = foreign(forCaller(err).Error())
+		m.announce("replica.unverified", "replica %s was not compared with site %s: %s", r, v.Member, v.Failure)
+	case v.Different > 0:
+		m.announce("replica.differs", "replica %s differs at site %s in %s of %s",
+			r, v.Member, layout.Bytes(v.Different), layout.Bytes(v.Size))
+	default:
+		m.announce("replica.verified", "replica %s is equal at site %s: %s", r, v.Member, layout.Bytes(v.Size))
+	}
+	err = v.note(life, cause{"vold", "the verification of replica " + r.name + " has ended"})
+	_ = m.report(err, "the result of a verification can't be recorded", "replica", r.String())
+	done := &sitepb.DigestRequest{Replica: r.config().GetId(), Label: v.mark, Done: true}
+	m.Go(func() { _, _ = askMember[*sitepb.DigestResponse](life, r, v.member, done) }) // else it forgets by itself
+}
+
+func (r replica) digest(ctx context.Context, snapshot *recordpb.Volume, at, length int64) ([][]byte, error) {
+	m, err := ask[*iodpb.DigestResponse](ctx, r.g.m.iod,
+		&iodpb.DigestRequest{Volume: snapshot.Id, Offset: at, Length: length})
+	return m.GetSums(), err
+}
+
+func (v visit) Digest(ctx context.Context, q *sitepb.DigestRequest) (*sitepb.DigestResponse, error) {
+	r, _, err := v.replica(q.Replica)
+	if err != nil {
+		return nil, err
+	}
+	live, err := r.state(ctx)
+	if err != nil {
+		return nil, err
+	}
+	work, c := r.work(), r.g.Config()
+	snapshots := slices.DeleteFunc(r.marked(q.Label), func(s *recordpb.Volume) bool {
+		return s.Snapshot.Use != layout.ForVerify
+	})
+	switch {
+	case q.Done:
+		if len(snapshots) > 0 {
+			work.asked[q.Label] = r.g.m.Now() - forgetVerify
+			r.g.replicas.news++
+		}
+		return &sitepb.DigestResponse{}, nil
+	case len(snapshots) == 0 && work.missed[0] == q.Label:
+		return nil, refused("%s", work.missed[1])
+	case len(snapshots) == 0 && live.Applied <= q.Position:
+		return &sitepb.DigestResponse{Early: true}, nil
+	}
+	for _, s := range snapshots {
+		if layout.SourceOf(c, s).Binding.Number == q.Volume {
+			work.asked[q.Label] = r.g.m.Now()
+			sums, err := r.digest(ctx, s, q.Offset, q.Length)
+			return &sitepb.DigestResponse{Sums: sums}, err
+		}
+	}
+	return nil, refused("it has no snapshots at that position: verify again")
+}
+
+// verificationInfo of a member; nil: it was never verified.
+func (r replica) verificationInfo(member string) *v1.ReplicaVerification {
+	all := r.record().GetVerifications()
+	i := slices.IndexFunc(all, func(v *recordpb.Verification) bool { return v.Member == member })
+	if i < 0 {
+		return nil
+	}
+	v, state := all[i], "equal"
+	switch running := r.work().verifying; {
+	case running != nil && running.Member == member:
+		v, state = running.Verification, "running"
+	case v.Ended == nil || v.Failure != "":
+		state = "failed"
+	case v.Different > 0:
+		state = "different"
+	}
+	info := &v1.ReplicaVerification{
+		State: state, Started: v.Started, Ended: v.Ended, Position: v.Position, Size: v.Size, Done: v.Done,
+		Different: v.Different, Failure: v.Failure,
+	}
+	if state == "failed" && v.Ended == nil {
+		info.Failure = "the volume manager that ran it has ended"
+	}
+	for _, d := range v.Differences {
+		info.Differences = append(info.Differences,
+			&v1.ReplicaDifference{Volume: d.Volume, Offset: d.Offset, Length: d.Length})
+	}
+	return info
+}
