@@ -150,6 +150,9 @@ func bootMachine(spec *bootSpec) error {
 			return fmt.Errorf("mount %s on %s: %w", m.kind, m.at, err)
 		}
 	}
+	if err := newBootID(); err != nil {
+		return fmt.Errorf("give the node a boot ID: %w", err)
+	}
 	if strings.HasPrefix(spec.LabDir, "/run/") { // hidden by the new /run
 		if err := os.MkdirAll(spec.LabDir, 0o700); err != nil {
 			return err
@@ -164,6 +167,20 @@ func bootMachine(spec *bootSpec) error {
 		return fmt.Errorf("set host name: %w", err)
 	}
 	return nil
+}
+
+// newBootID covers the kernel's own. Daemons tell a reboot from a restart by it: with the same one, vold would take
+// its disk groups back, and other nodes would trust that its disks have kept their caches.
+func newBootID() error {
+	const file = "/run/boot_id"
+	id, err := os.ReadFile("/proc/sys/kernel/random/uuid")
+	if err == nil {
+		err = os.WriteFile(file, id, 0o444)
+	}
+	if err != nil {
+		return err
+	}
+	return unix.Mount(file, bootIDFile, "", unix.MS_BIND, "")
 }
 
 // A supervisor keeps one program running and reaps every child.

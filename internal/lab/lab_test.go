@@ -231,7 +231,8 @@ func TestNodeIsAMachine(t *testing.T) {
 func TestKillAndStart(t *testing.T) {
 	l := testLab(t, Options{Nodes: 2})
 	awaitGet(t, l, "", web(l, 0, 0), "n1")
-	if _, err := l.Output(t.Context(), "n1", "sh", "-c", "touch /run/x /var/lib/holdfast/x"); err != nil {
+	mark := "touch /run/x; cat " + bootIDFile + " >/var/lib/holdfast/x"
+	if _, err := l.Output(t.Context(), "n1", "sh", "-c", mark); err != nil {
 		t.Fatal(err)
 	}
 	// A process of its own session must die with the node too.
@@ -269,6 +270,10 @@ func TestKillAndStart(t *testing.T) {
 	awaitGet(t, l, "", web(l, 0, 0), "n1")
 	if _, err := l.Output(t.Context(), "n1", "sh", "-c", "test ! -e /run/x && test -e /var/lib/holdfast/x"); err != nil {
 		t.Errorf("after a reboot /run must be fresh and the state as it was: %v", err)
+	}
+	ids, err := l.Output(t.Context(), "n1", "cat", "/var/lib/holdfast/x", bootIDFile)
+	if id := strings.Fields(string(ids)); err != nil || len(id) != 2 || id[0] == id[1] {
+		t.Errorf("boot IDs before and after a reboot: %q, %v", ids, err)
 	}
 }
 

@@ -188,7 +188,9 @@ func (r registry) free(name, what string) bool {
 	return true
 }
 
+const bootIDFile = "/proc/sys/kernel/random/boot_id"
+
 func bootID() string {
-	b, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	b, _ := os.ReadFile(bootIDFile)
 	return strings.TrimSpace(string(b))
 }
