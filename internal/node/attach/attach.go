@@ -488,14 +488,16 @@ func (m *Manager) Close(ctx context.Context) error {
 	m.mu.Lock()
 	all := slices.Collect(maps.Values(m.devices))
 	m.mu.Unlock()
-	var errs []error
-	for _, d := range all {
-		err := d.Detach(ctx, false)
-		if err != nil {
-			m.o.Log.Warn("a block device fails from now on", "device", d.Path(), "link", d.Link(), "error", err)
-			err = d.Detach(ctx, true)
-		}
-		errs = append(errs, err)
+	errs := make([]error, len(all))
+	var ended sync.WaitGroup
+	for i, d := range all { // the kernel waits for each, and all share the caller's time limit
+		ended.Go(func() {
+			if errs[i] = d.Detach(ctx, false); errs[i] != nil {
+				m.o.Log.Warn("a block device fails from now on", "device", d.Path(), "link", d.Link(), "error", errs[i])
+				errs[i] = d.Detach(ctx, true)
+			}
+		})
 	}
+	ended.Wait()
 	return errors.Join(errs...)
 }
