@@ -44,7 +44,4 @@
 //	    Options.Snapshots a person takes, refreshes, restores and deletes them; in the end nothing may be left of them.
 //
 // Nodes that share a volume keep out of each other's way, block by block, as cluster file systems do.
-//
-// One thing is known and not judged. A node that writes alone repeats to a new master also what a later durable write
-// (FUA) has overwritten: if it dies just then, the older one stays. So its users flush, and ask for no FUA.
 package volumes

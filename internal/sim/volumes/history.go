@@ -142,7 +142,9 @@ func (u *user) ask() {
 		u.Op, u.Offset, u.Length, u.n = block.Flush, 0, 0, 0
 	default:
 		u.Op, u.Data = block.Write, make([]byte, u.Length)
-		w.stamp++
+		if w.stamp++; p == 19 {
+			u.Flags = block.FUA
+		}
 		for i := range u.n { // of all that is in a block one number is enough
 			binary.LittleEndian.PutUint64(u.Data[i*blockSize:], w.stamp)
 			u.written = append(u.written, &written{block: u.first + i, value: w.stamp, call: u.call})
@@ -190,7 +192,7 @@ func (u *user) Completed(*block.Request) {
 		w.m.Count("ok.write")
 		w.wrote = max(w.wrote, u.since)
 		for _, x := range u.written {
-			if x.end = end; w.shared {
+			if x.end = end; w.shared || u.Flags&block.FUA != 0 {
 				x.flushed = end
 			}
 		}
