@@ -40,6 +40,8 @@ type Group struct {
 	// worked is the set's count when each disk's last work ended.
 	worked map[ondisk.ID]uint64
 	saving fiber.Lock
+	// unmoved: the last try to move copies of the configuration has failed.
+	unmoved bool
 }
 
 // ErrClosed: the group was closed or deported.
@@ -269,9 +271,10 @@ func (g *Group) moveCopies(ctx context.Context) error {
 	err := g.commit(ctx, g.Config(), &recordpb.Cause{
 		Time: timestamppb.New(o.Date()), Actor: "host " + o.Host.Name, Action: "move copies of the configuration",
 	})
-	if err != nil {
+	if err != nil && !g.unmoved { // each scan tries again
 		o.Log.Warn("the copies of the configuration stay where they are", "group", g.Config().GetName(), "error", err)
 	}
+	g.unmoved = err != nil
 	return err
 }
 
