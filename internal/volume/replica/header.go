@@ -29,7 +29,7 @@ func (r *replica) save(edit func(h *replicapb.Header)) bool {
 	if h.Serial++; edit != nil {
 		edit(h)
 	}
-	if h.Role == primary {
+	if h.Role == primary && r.primary() {
 		h.Bound = max(h.Bound, r.durable)
 	}
 	b, err := encodeHeader(r.log.id, h)

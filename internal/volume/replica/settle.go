@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -70,7 +71,9 @@ func (s *Settling) settle(r *replica, label string, hold bool, undo *[]func()) e
 	if label == "" {
 		r.hurry++
 		target := r.visible()
-		reached := wait(func() bool { return r.applied.offset >= target || r.atMessage && !r.primary() })
+		reached := wait(func() bool {
+			return r.applied.offset >= target || r.atMessage && r.batches[0].end.offset >= target
+		})
 		if reached && hold && r.primary() {
 			r.holds++
 			*undo = append(*undo, func() { r.holds-- })
@@ -91,6 +94,8 @@ func (s *Settling) settle(r *replica, label string, hold bool, undo *[]func()) e
 		return errors.New("this copy is being resynchronised: wait for that")
 	case r.trouble != "":
 		return errors.New(r.trouble)
+	case !r.checkpoint(nil): // a later flush that fails could take writes back from under the snapshots
+		return cmp.Or(r.failure, errStopped)
 	}
 	return nil
 }

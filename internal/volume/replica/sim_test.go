@@ -69,6 +69,9 @@ func simulate(t *testing.T, seed uint64) *world {
 	m.repair()
 	w.converge()
 	for _, s := range w.sites {
+		if s.saw("replica.damaged") {
+			t.Errorf("%s calls its log damaged, and no disk has lost what was durable", s.name)
+		}
 		w.await("all memory is freed", func() bool { return s.memory.used <= (len(w.sites)-1)*testUnit })
 	}
 	return w

@@ -555,7 +555,7 @@ func (w *world) converge() {
 	first := w.sites[0]
 	for _, s := range w.sites {
 		w.isPrefix(s.name+" at rest", s.raw())
-		if s.reign != nil {
+		if s.reign != nil && s.leads() && s.term == s.core().header.Term {
 			w.has(s.name+" at rest", s.raw(), s.reign, w.ticks)
 		}
 		for _, v := range s.core().head.config.Volumes {

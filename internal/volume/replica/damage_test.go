@@ -1,0 +1,181 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+func (s *site) rotLog(offset int64) {
+	at, _ := s.core().circle().place(offset)
+	s.disks[0].Rot(logStart + at)
+}
+
+// Spec 10.21.
+func TestDamagedHeadersAndMap(t *testing.T) {
+	for name, places := range map[string][]int64{"first": {0}, "second": {headerSlot}, "map": {mapStart}} {
+		t.Run(name, func(t *testing.T) {
+			w, a, b := synchronised(t, options{log: 128 << 10})
+			w.disconnect(a, b)
+			a.puts(20)
+			w.runFor(5 * time.Second)
+			a.crash(false)
+			a.disks[0].Put(make([]byte, 16), places[0]+8)
+			a.start()
+			a.reigns()
+			w.wire(a, b).cut = false
+			w.converge()
+		})
+	}
+	t.Run("both", func(t *testing.T) {
+		w, a, b := synchronised(t, options{})
+		a.crash(false)
+		a.disks[0].Put(make([]byte, 16), 8)
+		a.disks[0].Put(make([]byte, 16), headerSlot+8)
+		a.start()
+		if w.runFor(time.Second); !a.refusesWrites() || a.state().Damage == "" {
+			t.Fatalf("without a header: %v", a.state())
+		}
+		b.must(takeover(false))
+		w.converge()
+	})
+}
+
+// L3 and spec 10.22: a gap in what was durable is not taken for the end.
+func TestGapInThePrimarysLog(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		t.Run(fmt.Sprint("forced here: ", force), func(t *testing.T) {
+			w, a, b := synchronised(t, options{settings: &replicapb.Settings{Synchronous: protectionFail}})
+			gap := a.state().End.Offset + page
+			if err := errors.Join(a.put(0, block.FUA), a.put(1, block.FUA), a.put(2, block.FUA)); err != nil {
+				t.Fatal(err)
+			}
+			a.rotLog(gap)
+			a.crash(false)
+			b.debt, a.debt = a.debt, nil
+			a.start()
+			if w.runFor(time.Second); !a.saw("replica.damaged") || !a.refusesWrites() {
+				t.Fatalf("UNSAFE: it goes on without flushed writes: %v", a.state())
+			}
+			a.refuses(takeover(false), "the log is damaged")
+			winner := b
+			if force {
+				winner = a
+			}
+			winner.must(takeover(force))
+			winner.reigns()
+			winner.puts(1)
+			if w.converge(); force && b.state().Branch == nil {
+				t.Error("UNSAFE: b has given up flushed writes without a snapshot")
+			}
+		})
+	}
+}
+
+func TestDamageIsNeverSentOrApplied(t *testing.T) {
+	t.Run("in the log that is read back", func(t *testing.T) {
+		w, a, b := synchronised(t, options{})
+		w.disconnect(a, b)
+		place := a.state().End.Offset + 3*page
+		a.puts(5)
+		w.runFor(5 * time.Second)
+		a.rotLog(place)
+		w.wire(a, b).cut = false
+		w.converge()
+	})
+	t.Run("on the wire", func(t *testing.T) {
+		w, a, b := synchronised(t, options{})
+		flips := []int{20, 70, page + 100}
+		w.wire(a, b).tamper = func(f *replicapb.Frame, data []byte) {
+			if len(data) > page && len(flips) > 0 {
+				data[flips[0]]++
+				flips = flips[1:]
+			}
+		}
+		a.puts(5)
+		if w.converge(); len(flips) > 0 || !b.saw("replica.disconnected") {
+			t.Error("nothing was noticed")
+		}
+	})
+	t.Run("in a Secondary's log", func(t *testing.T) {
+		w, a, b := synchronised(t, options{})
+		b.disks[1].Hung = true
+		place := a.state().End.Offset + 10*(16<<10+page) + page
+		a.puts(40)
+		w.runFor(time.Second)
+		b.rotLog(place)
+		b.disks[1].Hung = false
+		b.disks[1].Kick()
+		if w.converge(); !b.saw("replica.failed") {
+			t.Error("nothing was noticed")
+		}
+	})
+}
+
+func TestLogOnAFailingDisk(t *testing.T) {
+	w, a, _ := synchronised(t, options{})
+	a.disks[0].Fault = func(*block.Request) error { return block.ErrIO }
+	var err error
+	a.write(1, request(block.Write, 0, 0, make([]byte, page)), func(e error) { err = e })
+	w.await("the write ends", func() bool { return a.flying == 0 })
+	if !errors.Is(err, block.ErrIO) || a.state().Error == "" || !a.saw("replica.failed") {
+		t.Fatalf("write: %v; %v", err, a.state())
+	}
+	a.disks[0].Fault = nil
+	w.await("it serves again", func() bool { return a.state().Error == "" })
+	a.puts(3)
+	w.converge()
+}
+
+// B4: the flush that follows a loss reports it.
+func TestFailedFlushOfTheLogIsReported(t *testing.T) {
+	_, a, _ := synchronised(t, options{})
+	a.puts(5)
+	once := block.ErrIO
+	a.disks[0].Fault = func(r *block.Request) (err error) {
+		if r.Op == block.Flush {
+			err, once = once, nil
+		}
+		return err
+	}
+	if err := a.outcome(a.flush); !errors.Is(err, block.ErrIO) {
+		t.Fatalf("UNSAFE: the flush answers %v", err)
+	}
+}
+
+// Spec 10.28.
+func TestFailingVolume(t *testing.T) {
+	w, a, b := synchronised(t, options{})
+	a.disks[1].Fault = func(*block.Request) error { return block.ErrIO }
+	a.puts(3)
+	w.runFor(time.Second)
+	other := request(block.Write, block.FUA, 0, make([]byte, page))
+	if err := a.outcome(func(then func(error)) { a.write(2, other, then) }); err != nil || a.put(0, 0) == nil {
+		t.Fatalf("the other volume: %v", err)
+	}
+	w.runFor(time.Second)
+	w.has("b", b.raw(), a.reign, w.ticks)
+	a.disks[1].Fault = nil
+	w.converge()
+}
+
+func TestMemoryIsBounded(t *testing.T) {
+	w, a, b := synchronised(t, options{log: 2 << 20})
+	w.disconnect(a, b)
+	a.puts(90)
+	w.wire(a, b).cut = false
+	w.converge()
+	w.disconnect(a, b)
+	a.puts(200)
+	w.wire(a, b).cut = false
+	w.converge()
+	for _, s := range w.sites {
+		if most := s.memory.most - mapRun*page; most > 32*testUnit {
+			t.Errorf("%s has used %d units", s.name, most/testUnit)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/hex"
+	"flag"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write testdata/*.hex")
+
+func golden(t *testing.T, name string, b []byte) {
+	t.Helper()
+	path, got := "testdata/"+name+".hex", hex.Dump(bytes.TrimRight(b, "\x00"))
+	if *rewrite {
+		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(path); err != nil || got != string(want) {
+		t.Errorf("the format of a %s has changed (%v):\n%s", name, err, got)
+	}
+}
+
+func sampleMark() mark {
+	return mark{1 << 20, 100, 1e18, 0xabcd, &era{epochs: []*replicapb.Epoch{{Id: 9, Term: 2, From: page, Primary: "a"}}}}
+}
+
+func sampleBatch() *batch {
+	after := sampleMark()
+	b := &batch{from: after.offset, data: bytes.Repeat([]byte("holdfast"), 2*page/8), entries: []entry{
+		{volume: 1, offset: 8192, length: 512, at: page}, {volume: 2, offset: 1 << 32, length: 1 << 20, flags: 3},
+	}}
+	b.end = mark{offset: after.offset + 2*page, writes: 102, time: 1e18 + 1, era: after.era}
+	encodeBatch(b, after.sum)
+	heading(b.data).stamp(0x5a17, page)
+	return b
+}
+
+func sampleHeader(t testing.TB) (*replicapb.Header, []byte) {
+	h := &replicapb.Header{
+		Replica: bytes.Repeat([]byte{7}, 16), Serial: 3, Applied: sampleMark().proto(), Bound: 2 << 20, Role: primary,
+		Circle: &replicapb.Circle{Size: 8 << 20, Former: 8 << 20, Salt: 0x5a17}, Term: 2, Primary: "a",
+		Links: []*replicapb.LinkRecord{{Member: "b", Offset: page, Writes: 1, Listed: true}},
+	}
+	b, err := encodeHeader(ID{1}, h)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h, b
+}
+
+func TestFormats(t *testing.T) {
+	b := sampleBatch()
+	golden(t, "batch", b.data[:page])
+	if got, err := decodeBatch(b.data, sampleMark()); err != nil || got.end.sum != b.end.sum || len(got.entries) != 2 {
+		t.Errorf("batch: %v, %v", got, err)
+	}
+	if h := heading(b.data); !h.at(1<<20, 0x5a17) || h.at(1<<20, 0x5a18) || h.at(9<<20, 0x5a17) {
+		t.Error("a batch counts in another log or lap")
+	}
+	h, encoded := sampleHeader(t)
+	golden(t, "header", encoded)
+	if got, err := decodeHeader(ID{1}, encoded); err != nil || !proto.Equal(got, h) {
+		t.Errorf("header: %v, %v", got, err)
+	}
+	if _, err := decodeHeader(ID{2}, encoded); err == nil {
+		t.Error("a header counts in another volume")
+	}
+	le.PutUint32(encoded[12:], 2)
+	le.PutUint32(encoded[8:], checksum(checksum(0, append([]byte{1}, make([]byte, 15)...)), encoded[12:]))
+	if _, err := decodeHeader(ID{1}, encoded); err == nil || !strings.Contains(err.Error(), "upgrade") {
+		t.Errorf("a younger format: %v", err)
+	}
+	entries, buffer := make([]int64, entriesPerPage), make([]byte, page)
+	entries[0], entries[2] = page, 1<<40
+	encodeMapPage(ID{1}, 5, entries, buffer)
+	if golden(t, "map", buffer); !decodeMapPage(ID{1}, 5, entries, buffer) || decodeMapPage(ID{1}, 6, entries, buffer) {
+		t.Error("a page of the map does not count, or counts elsewhere")
+	}
+}
+
+func FuzzBatch(f *testing.F) {
+	f.Add(sampleBatch().data[batchFixed:batchFixed+2*entrySize], uint32(2*page))
+	f.Fuzz(func(t *testing.T, entries []byte, length uint32) {
+		h := heading(sampleBatch().data)
+		le.PutUint32(h[56:], uint32(copy(h[batchFixed:page], entries)/entrySize))
+		le.PutUint32(h[36:], length)
+		le.PutUint32(h[60:], h.shared()) // else the checksum would hide everything from the fuzzer
+		if b, err := decodeBatch(h, sampleMark()); err == nil {
+			var x index
+			x.add(b)
+			if x.remove(b); x.size != 0 || len(x.buckets) != 0 || b.end.offset-b.from > int64(len(h)) {
+				t.Errorf("accepted: %+v", b.entries)
+			}
+		}
+	})
+}
+
+func FuzzHeader(f *testing.F) {
+	_, b := sampleHeader(f)
+	f.Add(b)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if len(b) >= headerFixed {
+			le.PutUint32(b[16:], uint32(len(b)))
+			le.PutUint32(b[8:], checksum(checksum(0, make([]byte, 16)), b[12:]))
+		}
+		if h, err := decodeHeader(ID{}, b); err == nil {
+			circle{h.Circle}.place(h.Applied.Offset)
+		}
+	})
+}
+
+// A circle that grows at any time moves nothing, and knows exactly what it has overwritten.
+func TestCircleGrows(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		c, has := circle{&replicapb.Circle{Size: 8, Former: 8}}, map[int64]int64{}
+		for end := int64(0); end < 100; end++ {
+			if random.IntN(12) == 0 {
+				c = circle{c.grown(end, c.Size+1+random.Int64N(9))}
+			}
+			for offset := c.oldest(end); offset < end; offset++ {
+				if at, _ := c.place(offset); has[at] != offset || c.limit(offset) < end {
+					t.Fatalf("%v up to %d has %d where %d should be", c, end, has[at], offset)
+				}
+			}
+			at, _ := c.place(end)
+			if old, used := has[at]; used && old >= c.Floor && c.limit(old) != end {
+				t.Fatalf("%v: %d overwrites %d", c, end, old)
+			}
+			has[at] = end
+		}
+	}
+}
