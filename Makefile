@@ -12,6 +12,7 @@ FROM ?= all
 export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
+.PHONY: sim-replica demo-replica
 .PHONY: package install test-all test-install test-upgrade tidy-check
 
 build: ## bin/holdfast
@@ -84,6 +85,9 @@ sim: ## SEEDS=N fresh seeds, or SEED=S for one again with its whole trace
 
 sim-volumes: ## the same with a disk group that the nodes share
 	$(GO) run ./internal/sim/simrun -volumes $(if $(SEED),-seed $(SEED) -v,-seeds $(SEEDS))
+
+sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh one
+	$(GO) test ./internal/volume/replica -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 
 generate: ## Go code from .proto files, and the generated pages of docs/reference
 	$(GO) run ./internal/protogen

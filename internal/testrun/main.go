@@ -59,6 +59,7 @@ var plain = map[string]string{
 	"internal/group/planner":     "a function of one goroutine (rule A2)",
 	"internal/volume/target":     "one goroutine by design (rule A2)",
 	"internal/volume/snapshot":   "one goroutine by design (rule A2)",
+	"internal/volume/replica":    "one goroutine by design (rule A2)",
 	"internal/volume/manager":    "one fiber runs at a time (rule A2); the tests of vold race it",
 	"internal/volume/diskgroup":  "one goroutine by design (rule A2)",
 	"internal/cluster/guard":     "one goroutine by design (rule A2)",
