@@ -44,7 +44,8 @@ func commandsPage(root *cobra.Command) []byte {
 		} else if c != root {
 			level = "###"
 		}
-		fmt.Fprintf(&body, "\n%s %s\n\n```text\n%s\n\n", level, c.CommandPath(), strings.TrimSpace(cmp.Or(c.Long, c.Short)))
+		fmt.Fprintf(&body, "\n%s %s\n\n```text\n%s\n\n", level, c.CommandPath(),
+			strings.TrimSpace(cmp.Or(c.Long, c.Short)))
 		fmt.Fprintf(&body, "Usage: %s\n", c.UseLine())
 		if flags := c.LocalFlags().FlagUsagesWrapped(120); flags != "" {
 			fmt.Fprintf(&body, "\n%s", flags)

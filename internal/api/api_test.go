@@ -346,7 +346,8 @@ func TestAutomaticPeerinact(t *testing.T) {
 	if err := set(auto); err != nil {
 		t.Fatal(err)
 	}
-	if err := set(&v1.SetClusterRequest{Heartbeat: durationpb.New(50 * time.Millisecond)}); codeOf(t, err) != errcode.BadConfig {
+	fast := &v1.SetClusterRequest{Heartbeat: durationpb.New(50 * time.Millisecond)}
+	if err := set(fast); codeOf(t, err) != errcode.BadConfig {
 		t.Errorf("heartbeat beside it: %v", err)
 	}
 	show, err := clusters.Show(t.Context(), connect.NewRequest(&v1.ShowClusterRequest{}))

@@ -69,7 +69,8 @@ func (s *fenceServer) Test(ctx context.Context, req *connect.Request[v1.TestFenc
 		return nil, err
 	}
 	if len(n.GetFenceLevels()) == 0 {
-		return nil, fail(CodeConflict, "write fenceLevels into its document and apply it (docs/tasks/fencing.md)", "%s has no fence levels: it can't be switched off", n.GetName())
+		return nil, fail(CodeConflict, "write fenceLevels into its document and apply it (docs/tasks/fencing.md)",
+			"%s has no fence levels: it can't be switched off", n.GetName())
 	}
 	return connect.NewResponse(&v1.TestFenceResponse{Source: l.source(), Tests: s.b.TestFence(ctx, n, l.GetCluster().GetFenceDevices())}), nil
 }

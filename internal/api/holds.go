@@ -198,7 +198,8 @@ func (l *look) nodeHolds(n *v1.Node) (out []*v1.Hold) {
 		}
 		out = append(out, h)
 	case statepb.NodePhase_NODE_PHASE_FAULTED:
-		h := &v1.Hold{Kind: v1.HoldKind_HOLD_KIND_EVICTED, Node: name, Lift: "repair it and start it again: systemctl start holdfast on " + name}
+		h := &v1.Hold{Kind: v1.HoldKind_HOLD_KIND_EVICTED, Node: name,
+			Lift: "repair it and start it again: systemctl start holdfast on " + name}
 		if e := l.lastOf(name, "node.evicted"); e != nil {
 			h.Reason, h.SinceMs = e.GetMessage(), e.GetTimeMs()
 		}

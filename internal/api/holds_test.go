@@ -226,7 +226,8 @@ func TestProbationIsTold(t *testing.T) {
 	if got := told(); got != "node n1 has failed again and again, and may join again in 3s; it may join again in 3s: it was evicted 6 times lately" {
 		t.Error(got)
 	}
-	if l.now = time.UnixMilli(15_000); told() != "node n1 has failed; repair it and start it again: systemctl start holdfast on n1" {
+	if l.now = time.UnixMilli(15_000); told() != "node n1 has failed; repair it and start it again: "+
+		"systemctl start holdfast on n1" {
 		t.Error(told())
 	}
 }

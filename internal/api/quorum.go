@@ -112,7 +112,8 @@ func (s *quorumServer) Change(ctx context.Context, req *connect.Request[v1.Chang
 		resp.NotAsked, faults = s.try(ctx, c, added)
 	}
 	if len(faults) > 0 {
-		return nil, failWith(&v1.ErrorDetail{Code: CodePoint, Faults: faults, NextStep: "fix that, and repeat the command"},
+		return nil, failWith(&v1.ErrorDetail{Code: CodePoint, Faults: faults,
+			NextStep: "fix that, and repeat the command"},
 			fmt.Sprintf("%s; the coordination points stay as they are", count(len(faults), "reason")+" against it"))
 	}
 	resp.Points = append(c.kept(), added...)
@@ -479,7 +480,8 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 		return diskPath(d, node) != diskPath(w.Points[i].GetLockDisk(), node)
 	})
 	if len(faults) > 0 {
-		return nil, failWith(&v1.ErrorDetail{Code: CodePoint, Faults: faults, NextStep: "fix that, and repeat the command"},
+		return nil, failWith(&v1.ErrorDetail{Code: CodePoint, Faults: faults,
+			NextStep: "fix that, and repeat the command"},
 			fmt.Sprintf("%s; the paths stay as they are", count(len(faults), "reason")+" against it"))
 	}
 	for _, node := range slices.Sorted(maps.Keys(q.GetPaths())) {

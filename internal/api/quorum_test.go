@@ -175,20 +175,31 @@ func TestBadChangesOfPoints(t *testing.T) {
 		says   string
 	}{
 		"nothing": {ask: &v1.ChangeQuorumRequest{}, code: errcode.BadRequest},
-		"two": {ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 1), arbiterSpec("b", 2)}}, code: errcode.Conflict,
+		"two": {ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 1), arbiterSpec("b", 2)}},
+			code: errcode.Conflict,
 			says: "this would make 2 coordination points (a, b)"},
-		"a second one": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("b", 2)}}, code: errcode.Conflict,
+		"a second one": {have: []*v1.PointSpec{arbiterSpec("a", 1)},
+			ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("b", 2)}}, code: errcode.Conflict,
 			says: "this would make 2 coordination points (a, b)"},
-		"the same name": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 2)}}, code: errcode.Conflict,
+		"the same name": {have: []*v1.PointSpec{arbiterSpec("a", 1)},
+			ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("a", 2)}}, code: errcode.Conflict,
 			says: "there is a coordination point a already"},
-		"removing none": {have: []*v1.PointSpec{arbiterSpec("arb1", 1)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"arb2"}}, code: errcode.NotFound,
+		"removing none": {have: []*v1.PointSpec{arbiterSpec("arb1", 1)},
+			ask: &v1.ChangeQuorumRequest{Remove: []string{"arb2"}}, code: errcode.NotFound,
 			says: "there is no coordination point arb2"},
-		"replacing none": {have: []*v1.PointSpec{arbiterSpec("arb1", 1)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"arb2"}, Add: []*v1.PointSpec{arbiterSpec("b", 2)}}, code: errcode.NotFound},
-		"two of three": {have: []*v1.PointSpec{arbiterSpec("a", 1), arbiterSpec("b", 2), arbiterSpec("c", 3)}, ask: &v1.ChangeQuorumRequest{Remove: []string{"a"}}, code: errcode.Conflict,
+		"replacing none": {have: []*v1.PointSpec{arbiterSpec("arb1", 1)},
+			ask:  &v1.ChangeQuorumRequest{Remove: []string{"arb2"}, Add: []*v1.PointSpec{arbiterSpec("b", 2)}},
+			code: errcode.NotFound},
+		"two of three": {have: []*v1.PointSpec{arbiterSpec("a", 1), arbiterSpec("b", 2), arbiterSpec("c", 3)},
+			ask: &v1.ChangeQuorumRequest{Remove: []string{"a"}}, code: errcode.Conflict,
 			says: "this would make 2 coordination points (b, c)"},
-		"the same arbiter": {have: []*v1.PointSpec{arbiterSpec("a", 1)}, ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("b", 1), arbiterSpec("c", 3)}}, code: errcode.Point,
+		"the same arbiter": {have: []*v1.PointSpec{arbiterSpec("a", 1)},
+			ask:    &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{arbiterSpec("b", 1), arbiterSpec("c", 3)}},
+			code:   errcode.Point,
 			faults: []string{"points: a and b are the same arbiter 01000000000000000000000000000000: points must fail independently"}},
-		"the same disk": {have: []*v1.PointSpec{diskSpec("a", "/dev/sdb")}, ask: &v1.ChangeQuorumRequest{Remove: []string{"a"}, Add: []*v1.PointSpec{diskSpec("b", "/dev/sdb")}}, code: errcode.Point,
+		"the same disk": {have: []*v1.PointSpec{diskSpec("a", "/dev/sdb")},
+			ask:    &v1.ChangeQuorumRequest{Remove: []string{"a"}, Add: []*v1.PointSpec{diskSpec("b", "/dev/sdb")}},
+			code:   errcode.Point,
 			faults: []string{"point b: it is the disk of a, which is in use; if it shall be used anew, take it out and format it first"}},
 		"a cut token": {ask: cut, code: errcode.BadRequest},
 		"everything": {ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{
@@ -420,7 +431,8 @@ func TestSetPreferredFencing(t *testing.T) {
 	}
 	site := "north"
 	err := set(&v1.SetClusterRequest{PreferredFencing: v1.PreferredFencing_PREFERRED_FENCING_SITE, PreferredSite: &site, PreferredFencingDelay: durationpb.New(2 * time.Minute)})
-	if got := faultsOf(t, err); codeOf(t, err) != errcode.BadConfig || strings.Count(got, "\n") != 1 || !strings.Contains(got, `no node is at site "north"`) || !strings.Contains(got, "preferredFencingDelay: is 2m") {
+	if got := faultsOf(t, err); codeOf(t, err) != errcode.BadConfig || strings.Count(got, "\n") != 1 ||
+		!strings.Contains(got, `no node is at site "north"`) || !strings.Contains(got, "preferredFencingDelay: is 2m") {
 		t.Errorf("%v\n%s", err, got)
 	}
 	check := func(q *v1.SetClusterRequest, want string) {

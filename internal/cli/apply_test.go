@@ -63,7 +63,8 @@ func TestExportApplies(t *testing.T) {
 		t.Errorf("%s\n%s", text, got)
 	}
 	s.Change(func(st *statepb.State, _ *api.Local) { st.ConfigRevision++ })
-	if got := s.run(t, "apply", "-f", name, "--base-revision", "1"); !strings.HasSuffix(got, "exit 4\n") || !strings.Contains(got, errcode.Stale) {
+	if got := s.run(t, "apply", "-f", name, "--base-revision", "1"); !strings.HasSuffix(got, "exit 4\n") ||
+		!strings.Contains(got, errcode.Stale) {
 		t.Error(got)
 	}
 }
@@ -75,7 +76,8 @@ func TestApplyWithoutADaemon(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := run(t, "--api", "/nowhere/api.sock", "apply", "-f", name)
-	for _, want := range []string{name + ":1:7:", name + ":3:13:", "[HF1002]", "checks that need its configuration were skipped", "exit 2"} {
+	for _, want := range []string{name + ":1:7:", name + ":3:13:", "[HF1002]",
+		"checks that need its configuration were skipped", "exit 2"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)
 		}

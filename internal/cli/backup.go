@@ -38,7 +38,8 @@ apart from the backups: anyone with both can issue certificates.`,
 				}
 				s, err := identity.NewSealing(passphrase)
 				if err != nil {
-					return &failure{code: errcode.Usage, message: err.Error(), next: "holdfast cluster backup --help shows how to make a good one"}
+					return &failure{code: errcode.Usage, message: err.Error(),
+						next: "holdfast cluster backup --help shows how to make a good one"}
 				}
 				req.Authority = &v1.Sealing{Key: s.Key, Salt: s.Salt, Iterations: uint32(s.Iterations)}
 			}
@@ -151,7 +152,9 @@ func (a *app) sealedAuthority(file string, s *statepb.State, sealed *statepb.Sea
 	case passphraseFile == "":
 		return nil, nil
 	case sealed == nil:
-		return nil, &failure{code: errcode.Usage, message: file + " holds no authority: it was made without --passphrase-file", next: "leave --passphrase-file out: the cluster gets new keys"}
+		return nil, &failure{code: errcode.Usage,
+			message: file + " holds no authority: it was made without --passphrase-file",
+			next:    "leave --passphrase-file out: the cluster gets new keys"}
 	}
 	passphrase, err := a.passphrase(passphraseFile)
 	if err != nil {
@@ -159,7 +162,8 @@ func (a *app) sealedAuthority(file string, s *statepb.State, sealed *statepb.Sea
 	}
 	authority, err := identity.OpenAuthority(sealed, s.GetCluster().GetUuid(), passphrase)
 	if err != nil {
-		return nil, &failure{code: errcode.Usage, message: err.Error(), next: "without --passphrase-file the cluster can be restored with new keys"}
+		return nil, &failure{code: errcode.Usage, message: err.Error(),
+			next: "without --passphrase-file the cluster can be restored with new keys"}
 	}
 	return authority, nil
 }

@@ -165,8 +165,9 @@ func grouped(c *cobra.Command, sub ...*cobra.Command) *cobra.Command {
 				names = append(names, s.Name())
 			}
 		}
-		return &failure{code: errcode.Usage, message: fmt.Sprintf("there is no command %q", c.CommandPath()+" "+args[0]),
-			next: protoyaml.DidYouMean(args[0], names, "commands")}
+		return &failure{code: errcode.Usage,
+			message: fmt.Sprintf("there is no command %q", c.CommandPath()+" "+args[0]),
+			next:    protoyaml.DidYouMean(args[0], names, "commands")}
 	}
 	return c
 }

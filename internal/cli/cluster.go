@@ -93,7 +93,9 @@ signs certificates, for you to keep; the nodes have it too.`,
 			}
 			for _, n := range plan.Nodes() {
 				if n == authorityDir {
-					return &failure{code: errcode.BadConfig, message: fmt.Sprintf("no node can be called %s: the authority gets that directory", authorityDir)}
+					return &failure{code: errcode.BadConfig,
+						message: fmt.Sprintf("no node can be called %s: the authority gets that directory",
+							authorityDir)}
 				}
 			}
 			if err := writeNew(plan, out); err != nil {
@@ -117,7 +119,8 @@ signs certificates, for you to keep; the nodes have it too.`,
 func writeNew(plan *identity.Plan, out string) error {
 	authority := filepath.Join(out, authorityDir)
 	if _, err := os.Lstat(authority); err == nil {
-		return &failure{code: errcode.Usage, message: authority + " exists already; nothing was changed", next: "choose another directory, or move it away"}
+		return &failure{code: errcode.Usage, message: authority + " exists already; nothing was changed",
+			next: "choose another directory, or move it away"}
 	}
 	if err := plan.WriteNodeDirs(out); err != nil {
 		return err

@@ -215,7 +215,9 @@ their state. With --fault they become faulted, or unable to go offline.`,
 			_, err := call(ctx, c, c.resources.ClearAdminWait, q)
 			if f := new(failure); groups && errors.As(err, &f) && f.code == errcode.NotFound {
 				var other error
-				if _, other = call(ctx, c, c.resources.ClearAdminWait, &v1.ClearAdminWaitRequest{Resource: args[0], Node: node, Fault: fault}); other == nil || !errors.As(other, &f) || f.code != errcode.NotFound {
+				_, other = call(ctx, c, c.resources.ClearAdminWait,
+					&v1.ClearAdminWaitRequest{Resource: args[0], Node: node, Fault: fault})
+				if other == nil || !errors.As(other, &f) || f.code != errcode.NotFound {
 					err = other
 				}
 			}

@@ -233,7 +233,9 @@ refused from then on: ask another node than the one that leaves.`,
 				return err
 			}
 			if remove && n.GetNode().GetSelf() {
-				return &failure{code: errcode.Conflict, message: args[0] + " can't remove itself: its daemon ends when it leaves", next: "run this on another node, or name its API with --api"}
+				return &failure{code: errcode.Conflict,
+					message: args[0] + " can't remove itself: its daemon ends when it leaves",
+					next:    "run this on another node, or name its API with --api"}
 			}
 			if remove && w.no {
 				return usage("--remove waits until the node has left: leave out --no-wait")

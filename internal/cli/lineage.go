@@ -227,7 +227,8 @@ node recently, if one has voted against this node, or if no majority can answer;
 that has just started cannot. --despite-points overrides that.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if !lineage || !sure {
-				return usage("this risks a split brain: read holdfast cluster reseed --help, then give both --new-lineage and --others-are-down")
+				return usage("this risks a split brain: read holdfast cluster reseed --help, then give both " +
+					"--new-lineage and --others-are-down")
 			}
 			id, s, err := identity.LastKnown(stateDir)
 			if err != nil {
@@ -257,7 +258,8 @@ that has just started cannot. --despite-points overrides that.`,
 }
 
 // othersAreGone asks the coordination points that a state names whether the other side of a split that was there
-// before lives (docs/tasks/backup.md). What they hold against the node itself counts if the state is its newest, not if it is a backup's.
+// before lives (docs/tasks/backup.md). What they hold against the node itself counts if the state is its newest, not if
+// it is a backup's.
 func (a *app) othersAreGone(ctx context.Context, id *identity.Identity, s *statepb.State, newest, despite bool) error {
 	if w := s.GetWitness(); len(w.GetPoints())+len(w.GetWanted().GetPoints()) == 0 {
 		return nil
@@ -290,12 +292,14 @@ func judgeOthers(node string, told points.Answers) error {
 		return conflict("switch it off, wait a minute and retry; if you are sure that it is off: --despite-points",
 			"%s lives: both sides would run the same groups", told.Signs[0].Node)
 	case len(told.Suspecting) > 0:
-		return conflict("use a node of the side that continued, which has newer state; if none is left: --despite-points",
+		return conflict("use a node of the side that continued, which has newer state; "+
+			"if none is left: --despite-points",
 			"coordination point %s has sided against %s: the others went on without it, and what they have committed since is not known here", told.Suspecting[0], node)
 	}
 	for _, set := range told.Sets {
 		if set.Points > 0 && set.Told <= set.Points/2 {
-			return conflict("make more points reachable, or wait as they say; if you have checked the nodes: --despite-points",
+			return conflict("make more points reachable, or wait as they say; "+
+				"if you have checked the nodes: --despite-points",
 				"%d of %d coordination points say that the other nodes are gone: that is no majority, and by the others the other side may live", set.Told, set.Points)
 		}
 	}

@@ -488,7 +488,8 @@ func (a *app) followPoints(ctx context.Context, c *client, begun *v1.ChangeQuoru
 		const next = "the change continues; holdfast quorum show reports its progress"
 		switch {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) && e.Code() == connect.CodeDeadlineExceeded:
-			return nil, &failure{code: errcode.WaitedTooLong, message: "the coordination points are not in use yet", next: next}
+			return nil, &failure{code: errcode.WaitedTooLong, message: "the coordination points are not in use yet",
+				next: next}
 		case ctx.Err() != nil:
 			return nil, &failure{message: "interrupted", next: next}
 		case errors.As(err, &e) && detailOf(e) != nil:

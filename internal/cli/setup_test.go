@@ -19,11 +19,14 @@ func TestSetupStartsTheUnit(t *testing.T) {
 		want, asked     string
 		err             string
 	}{
-		{"a unit", "exit 0", defaultStateDir, nil, "started: systemctl enable --now holdfast.service", "cat holdfast.service\nenable --now holdfast.service\n", ""},
+		{"a unit", "exit 0", defaultStateDir, nil, "started: systemctl enable --now holdfast.service",
+			"cat holdfast.service\nenable --now holdfast.service\n", ""},
 		{"no unit", "exit 1", defaultStateDir, nil, "start it with: holdfast guard --state-dir /var/lib/holdfast --run-dir /run/holdfast", "cat holdfast.service\n", ""},
 		{"other directories", "exit 0", "/elsewhere", nil, "start it with: holdfast guard --state-dir /elsewhere", "", ""},
-		{"not wanted", "exit 0", defaultStateDir, new(bool), "start it with: systemctl enable --now holdfast.service", "cat holdfast.service\n", "later"},
-		{"failure", "[ $1 = cat ] || { echo Job failed; exit 3; }", defaultStateDir, nil, "", "cat holdfast.service\nenable --now holdfast.service\n", "exit status 3: Job failed"},
+		{"not wanted", "exit 0", defaultStateDir, new(bool), "start it with: systemctl enable --now holdfast.service",
+			"cat holdfast.service\n", "later"},
+		{"failure", "[ $1 = cat ] || { echo Job failed; exit 3; }", defaultStateDir, nil, "",
+			"cat holdfast.service\nenable --now holdfast.service\n", "exit status 3: Job failed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -31,7 +31,8 @@ func (a *app) guideSetup(ctx context.Context, o setupOptions) error {
 	if identity.Occupied(defaultStateDir) {
 		return &failure{code: errcode.Conflict,
 			message: defaultStateDir + " has files of an earlier use; nothing was changed",
-			next:    "deport this machine's disk groups, run systemctl stop holdfast-volumes, and move the directory away"}
+			next: "deport this machine's disk groups, run systemctl stop holdfast-volumes, " +
+				"and move the directory away"}
 	}
 	if os.Geteuid() != 0 && !o.check {
 		fmt.Fprintln(a.Err, "warning: you are not root, so the checks will fail")

@@ -44,8 +44,10 @@ func (s *setupRun) makeState(ctx context.Context) error {
 		}
 		s.done("joined: this machine is %s of cluster %s; its state is in %s", node, cluster, dir)
 		if want := s.GetCluster(); want != "" && want != cluster {
-			return &failure{code: errcode.Conflict, message: fmt.Sprintf("the token was for cluster %s, not %s", cluster, want),
-				next: "correct the response file, or remove the node there (holdfast node remove " + node + ") and move " + dir + " away"}
+			return &failure{code: errcode.Conflict,
+				message: fmt.Sprintf("the token was for cluster %s, not %s", cluster, want),
+				next: "correct the response file, or remove the node there (holdfast node remove " + node +
+					") and move " + dir + " away"}
 		}
 		return nil
 	}
@@ -99,7 +101,8 @@ func (s *setupRun) status(ctx context.Context) (*v1.StatusResponse, error) {
 		return nil, err
 	}
 	if node := m.GetSource().GetNode(); node != s.GetNode() {
-		return nil, &failure{code: errcode.Usage, message: fmt.Sprintf("the daemon at %s is that of node %s", s.c.address, node), next: "name another run-dir"}
+		return nil, &failure{code: errcode.Usage,
+			message: fmt.Sprintf("the daemon at %s is that of node %s", s.c.address, node), next: "name another run-dir"}
 	}
 	return m, nil
 }
@@ -176,7 +179,8 @@ func (s *setupRun) await(ctx context.Context, missing func(*v1.StatusResponse) s
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return ctx.Err()
 		}
-		return &failure{code: errcode.WaitedTooLong, message: fmt.Sprintf("waited %s in vain: %s", protoyaml.Duration(limit), why)}
+		return &failure{code: errcode.WaitedTooLong,
+			message: fmt.Sprintf("waited %s in vain: %s", protoyaml.Duration(limit), why)}
 	}
 }
 

@@ -228,7 +228,8 @@ func (s *simulation) state(a *app) (*statepb.State, error) {
 		st, err := api.FromSnapshot(s.snapshot, raw)
 		if err != nil {
 			lines := strings.Split(err.Error(), "\n")
-			return nil, &failure{code: errcode.BadConfig, message: lines[0], faults: lines[1:], next: "holdfast cluster snapshot FILE writes one of a live cluster"}
+			return nil, &failure{code: errcode.BadConfig, message: lines[0], faults: lines[1:],
+				next: "holdfast cluster snapshot FILE writes one of a live cluster"}
 		}
 		return st, nil
 	}

@@ -42,7 +42,10 @@ func TestCommandsOfOtherPackages(t *testing.T) {
 		sub.AddCommand(&cobra.Command{Use: "deep", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error { return nil }})
 		c.AddCommand(sub,
 			&cobra.Command{Use: "one NODE", Args: cobra.ExactArgs(1), RunE: func(*cobra.Command, []string) error { return nil }},
-			&cobra.Command{Use: "own", Args: func(*cobra.Command, []string) error { return &Exit{Status: errcode.ExitNotFound, Err: os.ErrNotExist} }, RunE: func(*cobra.Command, []string) error { return nil }},
+			&cobra.Command{Use: "own", Args: func(*cobra.Command, []string) error {
+				return &Exit{Status: errcode.ExitNotFound, Err: os.ErrNotExist}
+			},
+				RunE: func(*cobra.Command, []string) error { return nil }},
 		)
 		return c
 	}

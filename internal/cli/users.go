@@ -130,7 +130,8 @@ together with the certificate; the cluster only signs.`,
 				return usage("name a new directory for the certificate with --out")
 			}
 			if _, err := os.Lstat(out); err == nil {
-				return &failure{code: errcode.Usage, message: out + " exists already; nothing was changed", next: "choose another directory, or move it away"}
+				return &failure{code: errcode.Usage, message: out + " exists already; nothing was changed",
+					next: "choose another directory, or move it away"}
 			}
 			key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 			if err != nil {

@@ -120,7 +120,8 @@ func (a *app) fieldCommands() []*cobra.Command {
 			"Prints whether the cluster functions are active here, and which node is master.", a.vxdctl),
 		one("vxclustadm nidmap|nodestate|setmaster NODE", "v", "verbose",
 			"Veritas-style command for volume cluster show and dg master",
-			"nidmap lists the nodes with their part, nodestate says what this one is, setmaster has a node serve all shared disk groups.", a.vxclustadm),
+			"nidmap lists the nodes with their part, nodestate says what this one is, setmaster has a node serve all "+
+				"shared disk groups.", a.vxclustadm),
 	}
 }
 

@@ -83,12 +83,14 @@ func (a *app) finish(ctx context.Context, c *client, op *v1.Operation, w *waitin
 	}
 	action := end.GetKind() == v1.OperationKind_OPERATION_KIND_RESOURCE_ACTION
 	if end.GetState() == v1.OperationState_OPERATION_STATE_FAILED && action {
-		return &failure{code: errcode.Failed, message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
+		return &failure{code: errcode.Failed,
+			message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
 	}
 	if end.GetState() == v1.OperationState_OPERATION_STATE_FAILED {
 		f := &failure{code: errcode.Failed, message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
 		if p.last == "" { // nothing was ever begun: the planner refused it
-			f = &failure{code: errcode.Conflict, message: fmt.Sprintf("%s was refused: %s", operationName(end), end.GetMessage())}
+			f = &failure{code: errcode.Conflict,
+				message: fmt.Sprintf("%s was refused: %s", operationName(end), end.GetMessage())}
 		}
 		if end.GetGroup() != "" {
 			f.next = "holdfast explain group " + end.GetGroup() + " says more"
@@ -137,8 +139,9 @@ func (a *app) follow(ctx context.Context, c *client, op *v1.Operation, p *progre
 		var e *connect.Error
 		switch {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) && e.Code() == connect.CodeDeadlineExceeded:
-			return nil, &failure{code: errcode.WaitedTooLong, message: fmt.Sprintf("%s has not ended yet", operationName(op)),
-				next: fmt.Sprintf("it continues; follow it with: holdfast operation wait %d", op.GetId())}
+			return nil, &failure{code: errcode.WaitedTooLong,
+				message: fmt.Sprintf("%s has not ended yet", operationName(op)),
+				next:    fmt.Sprintf("it continues; follow it with: holdfast operation wait %d", op.GetId())}
 		case ctx.Err() != nil:
 			return nil, &failure{message: "interrupted",
 				next: fmt.Sprintf("%s continues; follow it with: holdfast operation wait %d", operationName(op),
@@ -146,7 +149,8 @@ func (a *app) follow(ctx context.Context, c *client, op *v1.Operation, p *progre
 		case lost > 0 && lost < catchUpTries && errors.As(err, &e) &&
 			(detailOf(e).GetCode() == errcode.NotFound || detailOf(e).GetCode() == errcode.Conflict):
 			// The daemon has restarted, and has not caught up with the operation yet.
-		case errors.As(err, &e) && detailOf(e) != nil && (gone == "" || detailOf(e).GetCode() != errcode.Internal): // else it is ending
+		case errors.As(err, &e) && detailOf(e) != nil &&
+			(gone == "" || detailOf(e).GetCode() != errcode.Internal): // else it is ending
 			return nil, c.failed(err)
 		}
 		lost++

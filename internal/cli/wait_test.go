@@ -106,7 +106,8 @@ func TestFailedOperation(t *testing.T) {
 func TestWaitTimesOut(t *testing.T) {
 	s := newSite(t)
 	got := s.run(t, "group", "offline", "web", "--timeout", "20ms")
-	want := "stderr:\nholdfast: offline group web has not ended yet [HF3004]\n  it continues; follow it with: holdfast operation wait 1\nexit 5\n"
+	want := "stderr:\nholdfast: offline group web has not ended yet [HF3004]\n  it continues; follow it with: " +
+		"holdfast operation wait 1\nexit 5\n"
 	if got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}

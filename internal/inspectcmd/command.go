@@ -45,7 +45,8 @@ func Command() *cobra.Command {
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: errcode.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
+	return &cli.Exit{Status: errcode.ExitUsage,
+		Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
 func disk() *cobra.Command {

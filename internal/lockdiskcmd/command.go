@@ -62,7 +62,8 @@ decides which half goes on. It needs no reservations. Clusters can share one.`,
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: errcode.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
+	return &cli.Exit{Status: errcode.ExitUsage,
+		Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
 // explained gives an error its exit status.

@@ -93,7 +93,8 @@ func TestCheck(t *testing.T) {
 		t.Errorf("%d %s\n%s", status, said, out)
 	}
 	out, said, status = run(t, "check", path, "--read-only", "--expect", "n1,n2", "--timeout", "10ms")
-	if status != errcode.ExitError || !regexp.MustCompile(`Silent: +n1, n2\n`).MatchString(out) || !strings.Contains(said, "n1, n2 did not write within 10ms") {
+	if status != errcode.ExitError || !regexp.MustCompile(`Silent: +n1, n2\n`).MatchString(out) ||
+		!strings.Contains(said, "n1, n2 did not write within 10ms") {
 		t.Errorf("%d %s\n%s", status, said, out)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -105,7 +106,9 @@ func TestCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, said, status = run(t, "check", path)
-	if status != errcode.ExitError || !strings.Contains(out, "slot 0, block 1 (n1): area 0, copy 1 has a wrong checksum") || !strings.Contains(said, "1 problem on the disk") {
+	if status != errcode.ExitError ||
+		!strings.Contains(out, "slot 0, block 1 (n1): area 0, copy 1 has a wrong checksum") ||
+		!strings.Contains(said, "1 problem on the disk") {
 		t.Errorf("%d %s\n%s", status, said, out)
 	}
 }
@@ -122,7 +125,8 @@ func TestErrors(t *testing.T) {
 		status int
 		says   string
 	}{
-		{[]string{"format", path}, errcode.ExitRefused, "that a cluster uses: choose another disk, or destroy that with --force"},
+		{[]string{"format", path}, errcode.ExitRefused,
+			"that a cluster uses: choose another disk, or destroy that with --force"},
 		{[]string{"format", blank}, errcode.ExitError, "is too small"},
 		{[]string{"format", blank + ".none"}, errcode.ExitUsage, "--create makes a file"},
 		{[]string{"format", blank, "--slots", "0"}, errcode.ExitUsage, "--slots 0: 1 to 1024"},
@@ -148,7 +152,8 @@ func TestFreeRefuses(t *testing.T) {
 	if _, said, status := run(t, "free", path); status != errcode.ExitUsage || !strings.Contains(said, "--cluster") {
 		t.Errorf("%d %s", status, said)
 	}
-	if _, said, status := run(t, "free", path, "--cluster", strings.Repeat("7", 32)); status != errcode.ExitRefused || !strings.Contains(said, "no slot of") {
+	if _, said, status := run(t, "free", path, "--cluster", strings.Repeat("7", 32)); status != errcode.ExitRefused ||
+		!strings.Contains(said, "no slot of") {
 		t.Errorf("%d %s", status, said)
 	}
 }

@@ -240,7 +240,8 @@ func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (
 	}
 	if m.survivors != "" {
 		state := filepath.Join(work, m.name+".state")
-		if err := command(ctx, test, "cluster", "init", "-f", "internal/vmtest/cluster.yaml", "--out", state); err != nil {
+		err := command(ctx, test, "cluster", "init", "-f", "internal/vmtest/cluster.yaml", "--out", state)
+		if err != nil {
 			return "", err
 		}
 		if err := a.Tree("state", state); err != nil {

@@ -58,7 +58,8 @@ clusters that it serves, best at a site of its own. One process serves thousands
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: errcode.ExitUsage, Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
+	return &cli.Exit{Status: errcode.ExitUsage,
+		Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
 // exact number of arguments.
@@ -142,7 +143,8 @@ func (l *line) init() *cobra.Command {
 			fmt.Fprint(c.OutOrStdout(), describe(made))
 			fmt.Fprintf(c.OutOrStdout(), "\nNext: holdfast arbiter serve --dir %s\n", l.dir)
 			if l.dir == defaultDir {
-				fmt.Fprintln(c.OutOrStdout(), "or, to start it now and at every boot: systemctl enable --now holdfast-arbiter")
+				fmt.Fprintln(c.OutOrStdout(),
+					"or, to start it now and at every boot: systemctl enable --now holdfast-arbiter")
 			}
 			return nil
 		},
@@ -337,7 +339,8 @@ cluster may then both win. If in doubt, restore instead (holdfast arbiter restor
 		RunE: func(c *cobra.Command, _ []string) error {
 			if !yes {
 				return usage(c,
-					"an outdated store can cause a split brain; if nothing has run from the original since the move, say --yes")
+					"an outdated store can cause a split brain; if nothing has run from the original since the move, "+
+						"say --yes")
 			}
 			return explained(arbiterd.Moved(l.dir))
 		},

@@ -78,11 +78,13 @@ func same(t *testing.T, what, got, want string) {
 func TestCommands(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a")
 	for _, args := range [][]string{{"serve"}, {"moved", "--yes"}} {
-		if out, status := run(t, append(args, "--dir", dir)...); status != errcode.ExitRefused || !strings.Contains(out, "holdfast arbiter init --dir "+dir) {
+		if out, status := run(t, append(args, "--dir", dir)...); status != errcode.ExitRefused ||
+			!strings.Contains(out, "holdfast arbiter init --dir "+dir) {
 			t.Errorf("%v without an arbiter: %d, %s", args, status, out)
 		}
 	}
-	if out, status := run(t, "token", "--dir", dir); status != errcode.ExitUnreachable || !strings.Contains(out, "holdfast arbiter serve --dir "+dir) {
+	if out, status := run(t, "token", "--dir", dir); status != errcode.ExitUnreachable ||
+		!strings.Contains(out, "holdfast arbiter serve --dir "+dir) {
 		t.Error(status, out)
 	}
 	out, status := run(t, "init", "--dir", dir, "--listen", "127.0.0.1:0", "--address", "127.0.0.1:1")

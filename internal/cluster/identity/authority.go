@@ -205,7 +205,8 @@ func (a *Authority) renewNode(p Principal, stateDir string) error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.Write(filepath.Join(stateDir, FileCertificate), append(made.cert, made.key...), 0o600); err != nil {
+	both := append(made.cert, made.key...)
+	if err := atomicfile.Write(filepath.Join(stateDir, FileCertificate), both, 0o600); err != nil {
 		return err
 	}
 	if err := os.Remove(filepath.Join(stateDir, FileKey)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -240,7 +240,8 @@ func (id *Identity) KeepAuthority(a *Authority) error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.Write(filepath.Join(id.Dir, fileNextAuthority), append(certPEM(a.cert.Raw), key...), 0o600); err != nil {
+	both := append(certPEM(a.cert.Raw), key...)
+	if err := atomicfile.Write(filepath.Join(id.Dir, fileNextAuthority), both, 0o600); err != nil {
 		return err
 	}
 	return id.reload()

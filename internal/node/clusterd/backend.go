@@ -29,7 +29,8 @@ const certificateWarning = 30 * 24 * time.Hour
 
 var (
 	errEnding  = errors.New("clusterd is ending")
-	errNoState = &api.Refusal{Code: errcode.Conflict, Message: "this node has no state of the cluster yet: it is joining; ask another node, or again in a moment"}
+	errNoState = &api.Refusal{Code: errcode.Conflict,
+		Message: "this node has no state of the cluster yet: it is joining; ask another node, or again in a moment"}
 )
 
 // No certificate outlives the authority: it is replaced a while before.

@@ -177,13 +177,20 @@ func (b *backend) enrolled(ctx context.Context, own *x509.Certificate, r *peerpb
 	case refused != nil:
 		return nil, refused
 	case n.wall().UnixMilli() > inv.GetExpiresMs():
-		return nil, &api.Refusal{Code: errcode.Conflict, Message: fmt.Sprintf("this token was good until %s; make a new one with holdfast node token", time.UnixMilli(inv.GetExpiresMs()).UTC().Format(time.RFC3339))}
+		return nil, &api.Refusal{Code: errcode.Conflict,
+			Message: fmt.Sprintf("this token was good until %s; make a new one with holdfast node token",
+				time.UnixMilli(inv.GetExpiresMs()).UTC().Format(time.RFC3339))}
 	case r.GetProtocolMax() < s.GetProtocol() || r.GetProtocolMin() > max(s.GetProtocol(), peer.ProtocolMax):
-		return nil, &api.Refusal{Code: errcode.Conflict, Message: fmt.Sprintf("the cluster speaks protocol version %d, this machine %d to %d: install the version of holdfast that the cluster runs", max(s.GetProtocol(), 1), r.GetProtocolMin(), r.GetProtocolMax())}
+		return nil, &api.Refusal{Code: errcode.Conflict,
+			Message: fmt.Sprintf("the cluster speaks protocol version %d, this machine %d to %d: "+
+				"install the version of holdfast that the cluster runs", max(s.GetProtocol(), 1), r.GetProtocolMin(),
+				r.GetProtocolMax())}
 	}
 	if s.GetNodes()[inv.GetNode().GetName()] == nil {
 		if err := api.CheckNode(s, inv.GetNode()); err != nil {
-			return nil, &api.Refusal{Code: errcode.Conflict, Message: "the configuration has changed since the token was made, and the node does not fit any more: " + err.Error()}
+			return nil, &api.Refusal{Code: errcode.Conflict,
+				Message: "the configuration has changed since the token was made, and the node does not fit any " +
+					"more: " + err.Error()}
 		}
 	}
 	authority, err := n.id.Authority()

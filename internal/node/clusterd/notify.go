@@ -425,7 +425,8 @@ func (b *backend) TestNotifier(ctx context.Context, name string, here bool) (*v1
 	defer cancel()
 	c, stop, err := b.leaderAPI(ctx, here)
 	if err != nil {
-		return nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error() + "; repeat it when one does, or send the test from this node with --here"}
+		return nil, &api.Refusal{Code: errcode.Conflict,
+			Message: err.Error() + "; repeat it when one does, or send the test from this node with --here"}
 	}
 	defer stop()
 	if c != nil {

@@ -273,7 +273,8 @@ func (b *backend) takeTurn(ctx context.Context) error {
 		select {
 		case <-time.After(turnPause):
 		case <-limit:
-			return &api.Refusal{Code: errcode.Conflict, Message: "keys or certificates are being changed at this moment: try again"}
+			return &api.Refusal{Code: errcode.Conflict,
+				Message: "keys or certificates are being changed at this moment: try again"}
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -477,9 +477,11 @@ func (e *Engine) appliedCommand(c *statepb.Command, repeated bool) {
 func (e *Engine) askSilence(token uint64, length time.Duration) {
 	switch {
 	case e.groups.silence != nil:
-		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: errcode.Conflict, Message: "this node has asked for a silence already"}})
+		e.out.Results = append(e.out.Results, Result{Token: token,
+			Err: &state.Refused{Code: errcode.Conflict, Message: "this node has asked for a silence already"}})
 	case e.self() == nil:
-		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: errcode.Conflict, Message: "this node is not a member of the cluster"}})
+		e.out.Results = append(e.out.Results, Result{Token: token,
+			Err: &state.Refused{Code: errcode.Conflict, Message: "this node is not a member of the cluster"}})
 	default:
 		e.groups.silence = &silence{token: token, length: length}
 	}

@@ -104,8 +104,10 @@ func (p *proposals) refused(now time.Duration, request uint64) {
 
 func (e *Engine) propose(token uint64, c *statepb.Command) {
 	if n, bytes := e.waiting.asked(); n >= maxAsked || bytes+proto.Size(c) > maxAskedBytes && n > 0 {
-		e.out.Results = append(e.out.Results, Result{Token: token, Err: &state.Refused{Code: errcode.Conflict, Message: fmt.Sprintf(
-			"%d commands of this node wait already, so that this one was not even begun: holdfast status shows whether there is a quorum; repeat it later", n)}})
+		e.out.Results = append(e.out.Results,
+			Result{Token: token, Err: &state.Refused{Code: errcode.Conflict, Message: fmt.Sprintf(
+				"%d commands of this node wait already, so that this one was not even begun: "+
+					"holdfast status shows whether there is a quorum; repeat it later", n)}})
 		return
 	}
 	e.submit(&proposal{token: token, command: proto.CloneOf(c)})

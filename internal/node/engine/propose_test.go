@@ -33,7 +33,8 @@ func TestOpenCommandsAreBounded(t *testing.T) {
 				e.Step(0, 0, Propose{Token: token, Command: note(text)})
 				for _, r := range e.Take().Results {
 					var no *state.Refused
-					if !errors.As(r.Err, &no) || no.Code != errcode.Conflict || !strings.Contains(no.Message, "not even begun") {
+					if !errors.As(r.Err, &no) || no.Code != errcode.Conflict ||
+						!strings.Contains(no.Message, "not even begun") {
 						t.Fatalf("command %d: %v", r.Token, r.Err)
 					}
 					refused = append(refused, r.Token)
