@@ -187,7 +187,7 @@ func (c *client) failed(err error) error {
 		return &failure{code: errcode.Unknown, message: fmt.Sprintf("the daemon at %s did not answer in %s", c.address, callLimit), next: "try again, or ask another node"}
 	case e.Code() == connect.CodeUnavailable && c.address == defaultAPI && !isNode():
 		return &failure{code: errcode.Unreachable, message: "no daemon answers at " + c.address + ": this machine is in no cluster",
-			next: "make or join one with holdfast setup, or name a node's API with --api or HOLDFAST_API"}
+			next: withoutNode() + ", or name a node's API with --api or HOLDFAST_API"}
 	case e.Code() == connect.CodeUnavailable || e.Code() == connect.CodeUnknown:
 		return &failure{code: errcode.Unreachable, message: fmt.Sprintf("no daemon answers at %s: %s", c.address, e.Message()),
 			next: cmp.Or(c.start, "start it with systemctl start holdfast, or name another node's API with --api or HOLDFAST_API")}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -80,6 +81,12 @@ The exit status is 1 if a check has failed. Warnings alone give 0.`,
 				stateDir = ""
 			}
 			findings := m.Examine(cmd.Context(), stateDir)
+			alone := stateDir == defaultStateDir && !isNode()
+			for i, f := range findings {
+				if alone && strings.HasPrefix(f.Message, "clusterd does not answer") {
+					findings[i].Next = "this machine is in no cluster; " + withoutNode()
+				}
+			}
 			if err := a.showFindings(findings); err != nil {
 				return err
 			}

@@ -24,6 +24,14 @@ func isNode() bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
+// withoutNode says what to type on a machine that is in no cluster.
+func withoutNode() string {
+	if _, err := os.Stat("/var/lib/holdfast-arbiter/arbiter.db"); err == nil {
+		return "it is an arbiter: run holdfast arbiter status"
+	}
+	return "make or join one with holdfast setup"
+}
+
 func (a *app) guideSetup(ctx context.Context, o setupOptions) error {
 	if isNode() {
 		return a.resumeSetup(ctx, o)

@@ -46,6 +46,9 @@ func (a *app) beside(name string) (string, error) {
 	return filepath.Join(filepath.Dir(address), name), nil
 }
 
+const startVolumes = "volumes need holdfast volumed on their machine: run systemctl enable --now holdfast-volumes, " +
+	"or in a cluster add a resource of type VolumeDaemon (docs/tasks/database.md)"
+
 func (a *app) dialVolumes() (*volumes, error) {
 	address, err := a.beside("vold.sock")
 	if err != nil {
@@ -67,7 +70,7 @@ func (a *app) dialVolumes() (*volumes, error) {
 		messages: v1.NewMessageServiceClient(h, base),
 		loads:    v1.NewLoadServiceClient(h, base),
 
-		client:  &client{address: address, start: "volumes need holdfast volumed on their machine; in a cluster a resource of type VolumeDaemon starts it"},
+		client:  &client{address: address, start: startVolumes},
 		moves:   v1.NewMoveServiceClient(h, base),
 		disks:   v1.NewDiskServiceClient(h, base),
 		groups:  v1.NewDiskGroupServiceClient(h, base),

@@ -45,6 +45,7 @@ func TestUnattended(t *testing.T) {
 	s := newSite(t)
 	s.follow("install.md", "Install")
 	s.n3.run("holdfast arbiter init --address 10.0.1.3:7947; systemctl enable --now holdfast-arbiter")
+	s.n3.refuses("holdfast status", "it is an arbiter: run holdfast arbiter status…")
 	s.n1.run("umask 077; echo " + s.n3.run("holdfast arbiter token 2>/dev/null") + " >arb1.token")
 	page := steps(t, "unattended.md", "")
 	first := slices.IndexFunc(page, func(s *step) bool { return s.on == "n2" })
@@ -71,6 +72,8 @@ func TestThreeNodes(t *testing.T) {
 		t.Error(out)
 	}
 	s.n1.refuses("holdfast status", "make or join one with holdfast setup…")
+	s.n1.refuses("holdfast doctor", "next: …make or join one with holdfast setup")
+	s.n1.refuses("holdfast volume list", "…systemctl enable --now holdfast-volumes…")
 	s.n1.refuses("systemctl start holdfast")
 
 	page := steps(t, "first-cluster.md", "Three nodes")

@@ -156,6 +156,9 @@ func (v *Interview) NewCluster(ctx context.Context) (*Draft, error) {
 	r := &setuppb.Response{Init: true}
 	d := &Draft{Response: r, Tokens: map[string]string{}}
 	err := v.Ask(ctx, "Name of the cluster?", "", func(answer string) error {
+		if _, err := peer.ParseToken(answer); err == nil {
+			return errors.New("that is a token for joining a cluster: press Ctrl-C, and run holdfast setup --join -")
+		}
 		r.Cluster = answer
 		return firstFault(r.Cluster, nil, func(path string) bool { return strings.HasPrefix(path, "cluster") })
 	})

@@ -59,6 +59,14 @@ func TestInterviewAsksAgainAfterABadAnswer(t *testing.T) {
 	}
 }
 
+func TestTokenAsAClustersName(t *testing.T) {
+	var out strings.Builder
+	_, err := interview(joinToken(t, "n2")+"\n", &out).NewCluster(t.Context())
+	if !errors.Is(err, ErrNoAnswer) || !strings.Contains(out.String(), "holdfast setup --join -") {
+		t.Errorf("%v after\n%s", err, &out)
+	}
+}
+
 func TestInterruptEndsAQuestion(t *testing.T) {
 	silent, w := io.Pipe()
 	defer w.Close()
