@@ -80,7 +80,8 @@ func (r *replica) source() *link {
 		return nil
 	}
 	for _, l := range r.links {
-		if l.hello.GetRole() == primary && l.hello.Term == r.header.Term && l.name == r.header.Primary {
+		if l.hello.GetRole() == primary && l.hello.Term == r.header.Term && l.name == r.header.Primary &&
+			!r.head.outlived(l.hello.Epochs) {
 			return l
 		}
 	}
@@ -145,7 +146,7 @@ func (s *session) ask() {
 	if s.asked.NeedsPass && s.asked.From >= 0 {
 		ours = s.changes.since(s.asked.From)
 	}
-	s.received, s.told = s.head, min(s.told, s.head.offset)
+	s.received, s.told, s.last = s.head, min(s.told, s.head.offset), nil
 	s.say(&replicapb.Frame{Kind: &replicapb.Frame_Follow{Follow: s.asked}}, ours)
 }
 

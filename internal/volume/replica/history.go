@@ -33,6 +33,15 @@ func (e *era) epoch() *replicapb.Epoch {
 	return e.epochs[len(e.epochs)-1]
 }
 
+// outlived: the last of these epochs has ended here. Whoever still speaks for it is a node that has lost its disk group.
+func (e *era) outlived(epochs []*replicapb.Epoch) bool {
+	if len(epochs) == 0 {
+		return true
+	}
+	index, _ := history{epochs: e.epochs}.find(epochs[len(epochs)-1].GetId())
+	return index >= 0 && index < len(e.epochs)-1
+}
+
 // A mark is the end of a batch, with all that the log needs to go on from there.
 type mark struct {
 	offset, writes, time int64

@@ -20,7 +20,7 @@ type repairing struct {
 
 // repair the volumes by a pass, which is next in the inbox.
 func (s *session) repair() error {
-	s.announced = s.inbox[0].frame.GetPass()
+	s.announced, s.last = s.inbox[0].frame.GetPass(), nil
 	if s.announced.GetMark() == nil || s.announced.Base < -1 || s.announced.Mark.Offset%page != 0 {
 		return errors.New("it has sent a part of a pass that it has not announced")
 	}

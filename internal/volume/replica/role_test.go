@@ -49,7 +49,9 @@ func TestOldPrimaryKeepsItsBranchAndGetsDifferences(t *testing.T) {
 	w.converge()
 	w.disconnect(a, b)
 	b.must(takeover(false))
-	b.reigns()
+	if b.reigns(); b.linkTo(a).Role == primary {
+		t.Error("the new Primary shows two")
+	}
 	if err := errors.Join(a.put(3, 0), b.put(9, 0)); err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +136,7 @@ func TestCrashDuringMigrate(t *testing.T) {
 
 // L9 and spec 10.11.
 func TestTakeoverDuringResyncGoesBack(t *testing.T) {
-	w, a, b := synchronised(t, options{log: 128 << 10})
+	w, a, b := synchronised(t, options{log: 128 << 10, settings: &replicapb.Settings{Synchronous: protectionOverride}})
 	a.puts(5)
 	w.converge()
 	b.debt = &debt{reign: a.reign, all: w.tick(), why: "that it had before"}
@@ -142,7 +144,7 @@ func TestTakeoverDuringResyncGoesBack(t *testing.T) {
 	a.puts(30)
 	w.wire(a, b).cut, w.wire(a, b).perKiB = false, 5*ms
 	w.await("half is copied", func() bool { return b.linkTo(a).PassCopied > 100<<10 })
-	if s := b.state(); s.Usable || s.Kept == "" {
+	if s := b.state(); s.Usable || s.Kept == "" || b.linkTo(a).Listed {
 		t.Fatalf("in the middle: %v", s)
 	}
 	a.crash(true)
@@ -256,4 +258,21 @@ func TestStopKeepsUnflushedWrites(t *testing.T) {
 	a.crash(true)
 	a.start()
 	a.reigns()
+}
+
+// A master that was paused may reach a Secondary after its successor has.
+func TestFormerMasterIsNotFollowed(t *testing.T) {
+	w, a, b := synchronised(t, options{})
+	former := b.core().link("a").hello
+	a.crash(false)
+	a.start()
+	a.reigns()
+	a.puts(3)
+	w.converge()
+	x, asked := w.wire(a, b), false
+	x.tamper = func(f *replicapb.Frame, _ []byte) { asked = asked || f.GetFollow() != nil }
+	x.ends[1].receiver.Receive(&replicapb.Frame{Kind: &replicapb.Frame_Hello{Hello: former}}, nil)
+	if w.runFor(time.Second); asked {
+		t.Error("UNSAFE: the Secondary asks for an older history")
+	}
 }

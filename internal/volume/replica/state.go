@@ -50,14 +50,16 @@ func (v *Volume) State() *replicapb.State {
 func (l *link) state() *replicapb.LinkState {
 	r := l.replica
 	s := &replicapb.LinkState{
-		Member: l.name, Phase: l.phase(), Connected: l.end != nil, Role: l.known.GetRole(), Usable: l.known.GetUsable(),
-		Rate: int64(l.rate.rate), Reason: l.reason,
+		Member: l.name, Phase: l.phase(), Connected: l.end != nil, Rate: int64(l.rate.rate), Reason: l.reason,
+	}
+	if l.known.GetTerm() >= r.header.Term { // what it was before a takeover says nothing
+		s.Role, s.Usable = l.known.GetRole(), l.known.GetUsable()
 	}
 	switch session := r.session; {
 	case r.primary():
 		l.describeSecondary(s)
 	case l.name == r.header.Primary:
-		s.Listed, s.Unapplied = r.last.GetListed(), r.head.offset-r.applied.offset
+		s.Listed, s.Unapplied = r.last.GetListed() && l.end != nil, r.head.offset-r.applied.offset
 		s.Reason = cmp.Or(r.hindered(), s.Reason)
 		if r.usable() {
 			s.LagBytes = max(0, max(r.last.GetEnd(), l.hello.GetEnd())-r.durable)
