@@ -240,7 +240,7 @@ func (v visit) Digest(ctx context.Context, q *sitepb.DigestRequest) (*sitepb.Dig
 		return &sitepb.DigestResponse{}, nil
 	case len(snapshots) == 0 && work.missed[0] == q.Label:
 		return nil, refused("%s", work.missed[1])
-	case len(snapshots) == 0 && live.Applied <= q.Position:
+	case live.Applied < q.Position, len(snapshots) == 0 && live.Applied == q.Position: // records precede tables
 		return &sitepb.DigestResponse{Early: true}, nil
 	}
 	for _, s := range snapshots {
