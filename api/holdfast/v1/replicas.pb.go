@@ -3846,7 +3846,9 @@ type MigrateReplicaRequest struct {
 	Group   string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Replica string                 `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
 	// The new Primary. Empty on a Secondary: this site.
-	Site          string `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
+	Site string `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
+	// Refuse while somebody at the Primary has a volume open.
+	IfUnused      bool `protobuf:"varint,4,opt,name=if_unused,json=ifUnused,proto3" json:"if_unused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3900,6 +3902,13 @@ func (x *MigrateReplicaRequest) GetSite() string {
 		return x.Site
 	}
 	return ""
+}
+
+func (x *MigrateReplicaRequest) GetIfUnused() bool {
+	if x != nil {
+		return x.IfUnused
+	}
+	return false
 }
 
 type MigrateReplicaResponse struct {
@@ -5787,11 +5796,12 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\n" +
 	"checkpoint\x18\x03 \x01(\tR\n" +
 	"checkpoint\"\x1a\n" +
-	"\x18DeleteCheckpointResponse\"[\n" +
+	"\x18DeleteCheckpointResponse\"x\n" +
 	"\x15MigrateReplicaRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x12\n" +
-	"\x04site\x18\x03 \x01(\tR\x04site\"{\n" +
+	"\x04site\x18\x03 \x01(\tR\x04site\x12\x1b\n" +
+	"\tif_unused\x18\x04 \x01(\bR\bifUnused\"{\n" +
 	"\x16MigrateReplicaResponse\x122\n" +
 	"\areplica\x18\x01 \x01(\v2\x18.holdfast.v1.ReplicaInfoR\areplica\x12-\n" +
 	"\x04held\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04held\"w\n" +

@@ -29,9 +29,9 @@ func (s replicaService) Migrate(ctx context.Context, q *v1.MigrateReplicaRequest
 	}
 	var held int64
 	if live.Role == rolePrimary {
-		held, err = r.migrate(ctx, q.Site)
+		held, err = r.migrate(ctx, q.Site, q.IfUnused)
 	} else {
-		held, err = r.askToMigrate(ctx, live, cmp.Or(q.Site, r.site()))
+		held, err = r.askToMigrate(ctx, live, cmp.Or(q.Site, r.site()), q.IfUnused)
 	}
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (s replicaService) Migrate(ctx context.Context, q *v1.MigrateReplicaRequest
 }
 
 // migrate from this Primary, and return for how many nanoseconds writes were held.
-func (r replica) migrate(ctx context.Context, site string) (int64, error) {
+func (r replica) migrate(ctx context.Context, site string, ifUnused bool) (int64, error) {
 	defer r.g.m.Lock(&r.g.replicas.busy)()
 	if _, err := r.leading(ctx); err != nil {
 		return 0, err
@@ -52,17 +52,23 @@ func (r replica) migrate(ctx context.Context, site string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	if ifUnused {
+		if uses := r.g.uses(ctx, r.bound()); len(uses) > 0 {
+			return 0, refused("site %s is the Primary, and %s: take the application offline there first",
+				r.site(), few(uses))
+		}
+	}
 	answer, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Migrate{Migrate: to.Name}})
 	return answer.GetHeld(), err
 }
 
-func (r replica) askToMigrate(ctx context.Context, live *replicapb.State, to string) (int64, error) {
+func (r replica) askToMigrate(ctx context.Context, live *replicapb.State, to string, ifUnused bool) (int64, error) {
 	primary := layout.MemberNamed(r.config(), live.Primary)
 	if primary == nil {
 		return 0, refused("replica %s has not heard of its Primary yet: see holdfast replica show %[1]s", r)
 	}
 	answer, err := askMember[*sitepb.MigrateResponse](ctx, r, primary,
-		&sitepb.MigrateRequest{Replica: r.config().GetId(), To: to})
+		&sitepb.MigrateRequest{Replica: r.config().GetId(), To: to, IfUnused: ifUnused})
 	if errors.Is(err, errSilent) {
 		return 0, fmt.Errorf("%w. If it is lost, holdfast replica takeover %s goes on without it", err, r)
 	}
@@ -77,7 +83,7 @@ func (v visit) Migrate(ctx context.Context, q *sitepb.MigrateRequest) (*sitepb.M
 	if err != nil {
 		return nil, err
 	}
-	held, err := r.migrate(ctx, q.To)
+	held, err := r.migrate(ctx, q.To, q.IfUnused)
 	return &sitepb.MigrateResponse{Held: held}, err
 }
 

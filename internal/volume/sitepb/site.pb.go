@@ -899,6 +899,7 @@ type MigrateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replica       []byte                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
 	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	IfUnused      bool                   `protobuf:"varint,3,opt,name=if_unused,json=ifUnused,proto3" json:"if_unused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -945,6 +946,13 @@ func (x *MigrateRequest) GetTo() string {
 		return x.To
 	}
 	return ""
+}
+
+func (x *MigrateRequest) GetIfUnused() bool {
+	if x != nil {
+		return x.IfUnused
+	}
+	return false
 }
 
 type MigrateResponse struct {
@@ -1277,10 +1285,11 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\vFitResponse\x12\x1e\n" +
 	"\n" +
 	"mismatches\x18\x01 \x03(\tR\n" +
-	"mismatches\":\n" +
+	"mismatches\"W\n" +
 	"\x0eMigrateRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\tR\x02to\"%\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1b\n" +
+	"\tif_unused\x18\x03 \x01(\bR\bifUnused\"%\n" +
 	"\x0fMigrateResponse\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\x03R\x04held\")\n" +
 	"\rResumeRequest\x12\x18\n" +
