@@ -1,0 +1,509 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/datapath"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+	core "github.com/holdfast-ha/holdfast/internal/volume/replica"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+	"github.com/holdfast-ha/holdfast/internal/volume/target"
+	"github.com/holdfast-ha/holdfast/internal/volume/volsim"
+)
+
+const mib = 1 << 20
+
+// A country is some sites in one virtual time. Each is a rig with the real data path, and has a group "data".
+type country struct {
+	t     *testing.T
+	now   time.Duration
+	rand  *rand.Rand
+	sites []*rigSite
+	wires []*wire
+	// stirs counts what one scheduler has done to another.
+	stirs int
+	// diskSize of the sites that are added.
+	diskSize int64
+}
+
+type rigSite struct {
+	*rig
+	c    *country
+	name string
+	// cut off from all others.
+	cut       bool
+	listening []LocalSite
+	events    []string
+
+	loop    *volsim.Loop
+	path    *datapath.Path
+	disks   map[string]*volsim.Disk
+	exports map[*datapath.Volume][]*iodpb.ExportState
+	members map[core.ID]*replicapb.Table
+}
+
+func newCountry(t *testing.T) *country {
+	return &country{t: t, rand: rand.New(rand.NewPCG(1, 2)), diskSize: 96 * mib}
+}
+
+func (c *country) date() time.Time { return time.Unix(1_800_000_000, int64(c.now)) }
+
+func (c *country) site(name string, shared bool, disks int) *rigSite {
+	s := &rigSite{c: c, name: name, disks: map[string]*volsim.Disk{}, rig: &rig{
+		t: c.t, shared: shared, media: map[string]*medium{}, records: map[string]*v1.DiskGroupRecord{},
+		ids: uint64(len(c.sites)+1) << 32,
+	}}
+	c.sites = append(c.sites, s)
+	for i := range disks {
+		path := fmt.Sprintf("/d%d", i)
+		plan, _ := ondisk.Plan(c.diskSize, 0)
+		s.format(path, plan, &recordpb.DiskHeader{Size: c.diskSize})
+		s.disks[path] = volsim.NewDisk(volsim.NewLoop(0), c.rand, path, c.diskSize, 512)
+	}
+	s.reboot()
+	s.do(&v1.CreateDiskGroupRequest{Name: "data", Disks: s.Paths(), Shared: shared})
+	return s
+}
+
+// reboot after a power cut. In a cluster another node has the disks then.
+func (s *rigSite) reboot() {
+	if s.shared {
+		s.node++
+	}
+	s.startIod(true)
+	s.restartVold()
+}
+
+func (s *rigSite) startIod(power bool) {
+	if s.path != nil {
+		s.path.Kill()
+	}
+	s.loop = volsim.NewLoop(s.c.now)
+	s.exports, s.members = map[*datapath.Volume][]*iodpb.ExportState{}, map[core.ID]*replicapb.Table{}
+	for _, path := range s.Paths() {
+		if d := s.disks[path]; d != nil {
+			d.Crash(power, s.loop)
+		}
+	}
+	s.path = datapath.New(datapath.Config{
+		Loop: s.loop, Node: s.host, Note: func(string, ...any) {}, Random: s.c.rand.Uint64, Date: s.c.date,
+		OpenDisk: func(q *iodpb.Disk, done func(datapath.Disk, error)) {
+			done(datapath.NewOwn(s.loop, rigDisk{s.disks[q.Path]}, remote.Import{}), nil)
+		},
+		Target: func(id target.ID) target.Config {
+			return target.Config{Event: func(e target.Event) { s.m.IodEvent(datapath.EventOf(id, e)) }}
+		},
+		ReplicaChanged: func(log core.ID, t *replicapb.Table) {
+			if s.members[log] = t; t == nil {
+				delete(s.members, log)
+			}
+		},
+	})
+}
+
+func (s *rigSite) host() string { return fmt.Sprintf("%s%d", s.name, s.node) }
+
+func (s *rigSite) restartVold() {
+	if s.Scheduler != nil {
+		s.Kill()
+	}
+	s.Scheduler = &fiber.Scheduler{Now: func() time.Duration { return s.c.now }}
+	s.writes, s.listening = -1, nil
+	s.m = New(context.Background(), Config{
+		Env:  session.Env{Scheduler: s.Scheduler, Date: s.c.date, NewID: s.newID, Log: slog.New(slog.DiscardHandler)},
+		Host: diskgroup.Host{ID: ondisk.ID{1, s.node}, Name: s.host(), Boot: s.newID()}, InCluster: s.shared,
+		RunDir: "/run", Machine: s.rig, Iod: rigIod{s}, Monitor: s.rig, Peers: lonely{}, Sites: rigSites{s},
+		Event: func(code, text string) {
+			s.events = append(s.events, code)
+			s.t.Logf("%8.3f %s: %s: %s", s.c.now.Seconds(), s.name, code, text)
+		},
+	})
+	if s.m.IodUp(); s.shared {
+		s.m.View(&v1.ClusterView{
+			Epoch: uint64(s.node), Cluster: ondisk.ID{0xc1}.String(), Node: s.host(), Lease: true, Protocol: 2,
+			Members: []*v1.ClusterMember{{Node: s.host(), Addresses: []string{s.name + ":7946"}}},
+		}, true)
+	}
+	s.inFiber(s.m.Start)
+}
+
+// runFor some time, or until a condition holds.
+func (c *country) runFor(d time.Duration, holds func() bool) bool {
+	for end := c.now + d; ; {
+		seen, next := c.stirs, end
+		c.connect()
+		for _, s := range c.sites {
+			s.loop.Wake(c.now)
+			next = min(next, s.Run())
+		}
+		for _, s := range c.sites {
+			if at, ok := s.loop.Next(); ok {
+				next = min(next, at)
+			}
+		}
+		switch {
+		case holds != nil && holds():
+			return true
+		case c.stirs != seen || next <= c.now && c.now < end:
+		case c.now >= end:
+			return false
+		default:
+			c.now = next
+		}
+	}
+}
+
+// inFiber runs f to its end, or until the site's records can't be written any more.
+func (s *rigSite) inFiber(f func()) {
+	done := false
+	s.Go(func() { f(); done = true })
+	if !s.c.runFor(10*time.Minute, func() bool { return done || s.writes == 0 }) {
+		s.t.Fatalf("the manager of %s hangs", s.name)
+	}
+}
+
+func (s *rigSite) try(q proto.Message) (answer proto.Message, err error) {
+	err = errors.New("the power has failed")
+	s.inFiber(func() { answer, err = s.m.Do(context.Background(), Caller{}, q) })
+	return answer, err
+}
+
+func (s *rigSite) do(q proto.Message) proto.Message {
+	s.t.Helper()
+	answer, err := s.try(q)
+	if err != nil {
+		s.t.Fatalf("%s: %T %[2]v: %v", s.name, q, err)
+	}
+	return answer
+}
+
+// refuses a request with all of some words, and changes nothing.
+func (s *rigSite) refuses(q proto.Message, words ...string) {
+	s.t.Helper()
+	before := s.config()
+	_, err := s.try(q)
+	for _, w := range words {
+		if err == nil || !strings.Contains(err.Error(), w) {
+			s.t.Errorf("%s: %T %[2]v: %v; want %q", s.name, q, err, w)
+		}
+	}
+	if after := s.config(); !proto.Equal(before, after) {
+		s.t.Errorf("%s: %T %[2]v has changed the records:\n%v\n%v", s.name, q, before, after)
+	}
+}
+
+func (s *rigSite) config() *recordpb.Group {
+	c := s.m.lookup("data").Config()
+	return &recordpb.Group{Name: c.Name, Disks: c.Disks, Volumes: c.Volumes, Site: c.Site}
+}
+
+func (s *rigSite) volumes() string { return strings.Join(volumeNames(s.config().Volumes), " ") }
+
+// eventually a condition holds, which may ask the managers.
+func (c *country) eventually(what string, holds func() bool) {
+	c.t.Helper()
+	for end := c.now + 5*time.Minute; !holds(); c.runFor(200*time.Millisecond, nil) {
+		if c.now > end {
+			for _, s := range c.sites {
+				answer, _ := s.try(&v1.ListReplicasRequest{})
+				c.t.Logf("%s: %s; %v; %v", s.name, s.volumes(), s.m.reported, answer)
+			}
+			c.t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// submit a request to a volume, as its user.
+func (s *rigSite) submit(volume string, r block.Request) error {
+	s.t.Helper()
+	v, err := s.path.Find(layout.Find(s.config(), volume).GetId())
+	if err != nil {
+		return err
+	}
+	q := &rigRequest{Request: r}
+	q.Owner = q
+	if v.Submit(&q.Request); !s.c.runFor(time.Minute, func() bool { return q.done }) {
+		s.t.Fatalf("%s: a request to %s hangs", s.name, volume)
+	}
+	return q.Err
+}
+
+type rigRequest struct {
+	block.Request
+	done bool
+}
+
+func (q *rigRequest) Completed(*block.Request) { q.done = true }
+
+// fill some MiBs of a volume with a byte, and flush.
+func (s *rigSite) fill(volume string, from, count int64, b byte) error {
+	for i := range count {
+		r := block.Request{Op: block.Write, Offset: (from + i) * mib, Length: mib, Data: bytes.Repeat([]byte{b}, mib)}
+		if err := s.submit(volume, r); err != nil {
+			return err
+		}
+	}
+	return s.submit(volume, block.Request{Op: block.Flush})
+}
+
+func (s *rigSite) put(volume string, from, count int64, b byte) {
+	s.t.Helper()
+	if err := s.fill(volume, from, count, b); err != nil {
+		s.t.Fatalf("%s: writing %s: %v", s.name, volume, err)
+	}
+}
+
+// content of a volume: for each MiB its byte, "." for zeroes, "?" if it is mixed, "!" if it can't be read.
+func (s *rigSite) content(volume string) string {
+	var all []byte
+	data := make([]byte, mib)
+	for at := int64(0); at < layout.Find(s.config(), volume).GetLength(); at += mib {
+		switch err := s.submit(volume, block.Request{Op: block.Read, Offset: at, Length: mib, Data: data}); {
+		case err != nil:
+			all = append(all, '!')
+		case bytes.Count(data, data[:1]) != mib:
+			all = append(all, '?')
+		default:
+			all = append(all, cmp.Or(data[0], '.'))
+		}
+	}
+	return string(all)
+}
+
+func (s *rigSite) has(volume, want string) {
+	s.t.Helper()
+	if got := s.content(volume); got != want {
+		s.t.Errorf("%s: %s has %q, want %q", s.name, volume, got, want)
+	}
+}
+
+type rigDisk struct{ *volsim.Disk }
+
+func (d rigDisk) Path() string           { return d.Name }
+func (rigDisk) Gone() bool               { return false }
+func (rigDisk) Counters() block.Counters { return block.Counters{} }
+func (rigDisk) Revoke()                  {}
+func (rigDisk) Close(done func())        { done() }
+
+// rigIod implements [Iod].
+type rigIod struct{ s *rigSite }
+
+func (d rigIod) Waiting(context.Context) ([]*iodpb.Event, error) { return d.s.path.Waiting(), nil }
+func (rigIod) Discard(context.Context, string) error             { return nil }
+
+func (d rigIod) Zero(ctx context.Context, socket string) error {
+	for v, exports := range d.s.exports {
+		if len(exports) > 0 && exports[0].Address == socket {
+			q := &rigRequest{Request: block.Request{Op: block.Zero, Length: v.Info().Size}}
+			q.Owner = q
+			v.Submit(&q.Request)
+			d.s.Until(ctx, func() bool { return q.done })
+			return q.Err
+		}
+	}
+	return errors.New("no such socket")
+}
+
+func (d rigIod) Call(ctx context.Context, q proto.Message) (answer proto.Message, err error) {
+	s, done := d.s, false
+	s.Sleep(ctx, 100*time.Microsecond)
+	path := s.path
+	reply := func(m proto.Message, failed error) { answer, err, done = proto.Clone(m), failed, true }
+	if failed := d.handle(proto.Clone(q), reply); failed != nil {
+		reply(nil, failed)
+	}
+	if s.Until(ctx, func() bool { return done || s.path != path }); !done {
+		return nil, Unavailable.Errorf("no answer")
+	}
+	if err == nil {
+		return answer, nil
+	}
+	kind := Refused
+	if r, ok := errors.AsType[*datapath.Refusal](err); ok {
+		kind = map[datapath.Kind]Kind{
+			datapath.Invalid: Invalid, datapath.Missing: NotFound, datapath.Impossible: Refused,
+			datapath.Busy: Unavailable, datapath.Lost: Lost,
+		}[r.Kind]
+	}
+	return nil, &Error{Kind: kind, Message: err.Error(), Plex: datapath.Spoiler(err)}
+}
+
+func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error {
+	s, p := d.s, d.s.path
+	done := func(err error) { reply(nil, err) }
+	withdraw := func(v *datapath.Volume, done func(error)) { delete(s.exports, v); done(nil) }
+	switch q := q.(type) {
+	case *iodpb.StateRequest:
+		reply(p.State(func(v *datapath.Volume) []*iodpb.ExportState { return s.exports[v] }), nil)
+	case *iodpb.OpenDisksRequest:
+		p.OpenAll(q.Disks, func(all []*iodpb.DiskState) { reply(&iodpb.OpenDisksResponse{Disks: all}, nil) })
+	case *iodpb.CloseDisksRequest:
+		p.Close(q.Ids, done)
+	case *iodpb.PrepareRequest:
+		return p.Prepare(q, 1, done)
+	case *iodpb.ResumeRequest:
+		_, err := p.Resume(q)
+		done(err)
+	case *iodpb.RemoveRequest:
+		return p.Remove(q.Volumes, func(*datapath.Volume) error { return nil }, withdraw, done)
+	case *iodpb.ExportRequest:
+		v, err := p.Find(q.Volume)
+		if address := q.GetNbdSocket().GetPath(); err == nil {
+			s.exports[v] = []*iodpb.ExportState{{Name: address, Address: address}}
+		}
+		reply(&iodpb.ExportResponse{}, err)
+	case *iodpb.UnexportRequest:
+		v, err := p.Find(q.Volume)
+		delete(s.exports, v)
+		done(err)
+	case *iodpb.ReplicateRequest:
+		p.Replicate(q, func(m *iodpb.ReplicateResponse, err error) { reply(m, err) })
+	case *iodpb.DigestRequest:
+		p.Digest(q, func(m *iodpb.DigestResponse, err error) { reply(m, err) })
+	default:
+		done(nil)
+	}
+	return nil
+}
+
+// rigSites implements [Sites]. A site's host has its name.
+type rigSites struct{ s *rigSite }
+
+func (r rigSites) Listen(sites []LocalSite) []error {
+	r.s.listening = sites
+	return make([]error, len(sites))
+}
+
+func (r rigSites) Site(as ed25519.PrivateKey, to ed25519.PublicKey, addresses []string) Service {
+	return rigCall{r.s, as.Public().(ed25519.PublicKey), to, addresses}
+}
+
+type rigCall struct {
+	s         *rigSite
+	as, to    ed25519.PublicKey
+	addresses []string
+}
+
+func (r rigCall) Call(ctx context.Context, q proto.Message) (answer proto.Message, err error) {
+	c := r.s.c
+	r.s.Sleep(ctx, time.Millisecond)
+	for _, there := range c.sites {
+		if there.cut || r.s.cut || !slices.ContainsFunc(there.listening, func(l LocalSite) bool {
+			return r.to.Equal(l.Key.Public()) && slices.Contains(r.addresses, there.name+l.Address)
+		}) {
+			continue
+		}
+		m, done := there.m, false
+		there.Go(func() {
+			answer, err = m.DoForSite(context.Background(), r.to, r.as, proto.Clone(q))
+			answer, done = proto.Clone(answer), true
+			c.stirs++
+		})
+		c.stirs++
+		if r.s.Until(ctx, func() bool { return done || there.m != m || there.writes == 0 }); done {
+			return answer, err
+		}
+	}
+	return nil, Unavailable.Errorf("no route")
+}
+
+// A wire is one direction of a link.
+type wire struct {
+	from, to *rigSite
+	path     *datapath.Path // of to
+	log      core.ID        // of to
+	endpoint core.Endpoint
+	receiver core.Receiver
+	back     *wire
+	closed   bool
+}
+
+func (w *wire) later(f func()) {
+	if w.to.path == w.path {
+		w.to.loop.Set(&block.Timer{Fire: f}, w.to.c.now+time.Millisecond)
+	}
+}
+
+func (w *wire) Send(f *replicapb.Frame, data []byte) {
+	f, data = proto.CloneOf(f), slices.Clone(data)
+	w.later(func() {
+		if !w.closed {
+			w.receiver.Receive(f, data)
+		}
+	})
+}
+
+func (w *wire) Close(why error) {
+	w.back.closed = true
+	w.later(func() { w.end(why) })
+}
+
+func (w *wire) end(why error) {
+	if was := w.closed; !was && w.to.path == w.path {
+		w.closed = true
+		w.receiver.Closed(why)
+	}
+	w.closed = true
+}
+
+// whole: the far end of the wire is there, and wants it.
+func (w *wire) whole() bool {
+	return !w.to.cut && w.to.path == w.path && w.path.Replicas.Endpoint(w.log) == w.endpoint &&
+		layout.MemberNamed(w.to.members[w.log].GetConfig(), w.from.name) != nil
+}
+
+// connect the members that know each other, as the driver of links does, and end the other links.
+func (c *country) connect() {
+	c.wires = slices.DeleteFunc(c.wires, func(w *wire) bool {
+		if !w.whole() || !w.back.whole() {
+			w.end(errors.New("the link is cut"))
+			w.back.end(errors.New("the link is cut"))
+		}
+		return w.closed && w.back.closed
+	})
+	for i, a := range c.sites {
+		for _, b := range c.sites[:i] {
+			for logA, tableA := range a.members {
+				for logB, tableB := range b.members {
+					there := &wire{from: a, to: b, path: b.path, log: logB, endpoint: b.path.Replicas.Endpoint(logB)}
+					back := &wire{from: b, to: a, path: a.path, log: logA, endpoint: a.path.Replicas.Endpoint(logA)}
+					linked := func(w *wire) bool { return w.from == a && w.endpoint == there.endpoint }
+					if bytes.Equal(tableA.Config.Id, tableB.Config.Id) && there.whole() && back.whole() &&
+						!slices.ContainsFunc(c.wires, linked) {
+						there.back, back.back, c.wires = back, there, append(c.wires, there)
+						there.receiver, back.receiver = there.endpoint.Connect(a.name, back), back.endpoint.Connect(b.name, there)
+					}
+				}
+			}
+		}
+	}
+}
+
+// table that the data path has of a volume.
+func (s *rigSite) table(volume string) *tablepb.Table {
+	state := s.path.State(func(*datapath.Volume) []*iodpb.ExportState { return nil })
+	return volumeState(state, layout.Find(s.config(), volume).GetId()).GetTable()
+}
