@@ -165,7 +165,7 @@ func (r replica) resume(ctx context.Context, site string) (ends []*replicapb.Mem
 		return nil, err
 	}
 	ends, _ = r.secondaries(site)
-	live, _ = r.await(ctx, 0, func(*replicapb.State) bool { return true })
+	live = r.glance(ctx)
 	for _, m := range ends {
 		if linkTo(live, m.Name).GetPhase() == phaseStale {
 			if _, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Resume{Resume: m.Name}}); err != nil {

@@ -133,11 +133,11 @@ func (s replicaService) Takeover(
 	return m, nil
 }
 
+// stopsWrites when it is far behind. A synchronous link can't, before it has been up to date under this Primary.
 func stopsWrites(m *replicapb.Member) bool {
-	const fail = replicapb.Protection_PROTECTION_FAIL
-	s := m.Settings
-	return m.Activity != replicapb.Activity_ACTIVITY_STOPPED && (s.GetSynchronous() == fail ||
-		s.GetLatencyProtection() == fail || s.GetLogProtection() == replicapb.LogProtection_LOG_PROTECTION_FAIL)
+	return m.Activity != replicapb.Activity_ACTIVITY_STOPPED &&
+		(m.Settings.GetLatencyProtection() == replicapb.Protection_PROTECTION_FAIL ||
+			m.Settings.GetLogProtection() == replicapb.LogProtection_LOG_PROTECTION_FAIL)
 }
 
 // foresee the answer to a takeover.

@@ -81,7 +81,7 @@ func (r replica) heed(ctx context.Context, from string, m *sitepb.MembershipResp
 	case m.Standing == standingMember || editionOf(m).compare(joined(record)) <= 0:
 		return nil, nil // a Primary that has deleted only its own part leaves this one the choice to take over
 	}
-	live, _ := r.await(ctx, 0, func(*replicapb.State) bool { return true })
+	live := r.glance(ctx)
 	if !record.Leaving && (live.GetRole() != roleSecondary || m.Term < live.Term) {
 		return nil, refused("it does not follow site %s in replica %s: run holdfast replica delete %[2]s --force there",
 			from, r)
@@ -131,7 +131,7 @@ func (g *group) keepInquiring() {
 func (r replica) inquire(ctx context.Context) {
 	whom := r.record().GetSponsor()
 	if whom == "" {
-		live, _ := r.await(ctx, 0, func(*replicapb.State) bool { return true })
+		live := r.glance(ctx)
 		if whom = live.GetPrimary(); live.GetRole() != roleSecondary || linkTo(live, whom).GetConnected() {
 			return
 		}

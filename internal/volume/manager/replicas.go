@@ -209,13 +209,18 @@ func linkTo(s *replicapb.State, member string) *replicapb.LinkState {
 	return nil
 }
 
+// glance at its state; nil: iod does not answer, or does not serve it.
+func (r replica) glance(ctx context.Context) *replicapb.State {
+	state, _ := r.g.m.iod.state(ctx)
+	return r.in(state)
+}
+
 // await a state for some time, and return the last one. It may be nil.
 func (r replica) await(ctx context.Context, d time.Duration, ok func(*replicapb.State) bool) (*replicapb.State, bool) {
 	m := r.g.m
 	for end, pause := m.Now()+d, retryFirst; ; pause = min(2*pause, retryCalm) {
 		seen := r.g.replicas.news
-		state, _ := m.iod.state(ctx)
-		live := r.in(state)
+		live := r.glance(ctx)
 		if done := ok(live); done || m.Now() >= end || ctx.Err() != nil || r.g.life.Err() != nil {
 			return live, done
 		}

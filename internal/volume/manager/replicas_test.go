@@ -13,9 +13,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
-	"github.com/holdfast-ha/holdfast/internal/volume/datapath"
-	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
 // twoSites are paired. East has a volume db with "aa..b...".
@@ -48,7 +47,9 @@ func (s *rigSite) replicate(to ...*v1.NewSecondary) {
 	s.settles()
 }
 
-func (s *rigSite) replica() replica { return s.m.lookup("data").allReplicas()[0] }
+func (s *rigSite) replicas() []replica     { return s.m.lookup("data").allReplicas() }
+func (s *rigSite) replica() replica        { return s.replicas()[0] }
+func (s *rigSite) state() *replicapb.State { return s.replica().in(s.iodState()) }
 
 func (s *rigSite) show() *v1.ReplicaInfo {
 	s.t.Helper()
@@ -377,6 +378,68 @@ func TestTakeoverAndReturn(t *testing.T) {
 	}
 }
 
+func TestTakeoverFromASynchronousPrimary(t *testing.T) {
+	c, east, west := twoSites(t)
+	began := c.now
+	east.do(replicating(&v1.NewSecondary{Settings: &v1.ReplicaSettings{Synchronous: new("fail")}}))
+	if east.put("db", 2, 1, 'c'); c.now-began > 200*time.Millisecond {
+		t.Errorf("users have waited %v for a new replica", c.now-began)
+	}
+	c.eventually("the link is synchronous", func() bool { return west.show().Members[0].Synchronous })
+	east.put("db", 3, 1, 'd')
+	east.cut = true
+	m := west.do(&v1.TakeoverReplicaRequest{}).(*v1.TakeoverReplicaResponse)
+	if !m.Synchronous || !strings.Contains(m.Notes[0], "has every flush") {
+		t.Error(m)
+	}
+	west.put("db", 5, 1, 'e')
+	west.has("db", "aacdbe..")
+	east.says("writes fail: west does not take them")
+}
+
+// TestTakeoverWithChangesInTheLog: a Primary edits no configuration that is older than its log's.
+func TestTakeoverWithChangesInTheLog(t *testing.T) {
+	c, east, west := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	for _, s := range c.sites {
+		s.do(&v1.RegisterApplicationRequest{Application: "backup"})
+	}
+	east.do(&v1.SendMessageRequest{Application: "backup", Freeze: true})
+	east.create("wal", 1)
+	east.do(&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}})
+	east.put("wal", 0, 1, 'w')
+	c.runFor(time.Second, nil)
+	if east.cut = true; west.volumes() != "db db.srl" {
+		t.Fatal("west is not frozen")
+	}
+	west.do(&v1.TakeoverReplicaRequest{})
+	west.do(&v1.StopReplicaRequest{})
+	if west.has("wal", "w"); len(west.show().Volumes) != 2 {
+		t.Error(west.show())
+	}
+}
+
+func TestSecondaryLeavesDuringResynchronisation(t *testing.T) {
+	c, east, west := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	west.cut = true
+	east.put("db", 0, 8, 'c')
+	west.cut = false
+	c.runFor(time.Minute, func() bool { return !west.state().Usable })
+	west.cut = true
+	kept := west.marked(layout.ForResync)
+	notes := west.do(&v1.DeleteReplicaRequest{Force: true}).(*v1.DeleteReplicaResponse).Notes
+	c.runFor(time.Minute, nil)
+	if west.has(kept, "aa..b..."); !strings.Contains(strings.Join(notes, " "), kept) || len(west.replicas()) > 0 {
+		t.Error(notes, west.volumes())
+	}
+	west.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{kept}})
+	west.has("db", "aa..b...")
+	west.cut = false
+	east.do(&v1.DeleteReplicaRequest{})
+	east.comesTo("db")
+}
+
 func TestTakeoverDuringResynchronisation(t *testing.T) {
 	c := newCountry(t)
 	c.diskSize = 160 * mib
@@ -388,10 +451,7 @@ func TestTakeoverDuringResynchronisation(t *testing.T) {
 	west.cut = true
 	east.put("db", 0, 48, 'b')
 	west.cut = false
-	c.runFor(time.Minute, func() bool {
-		state := west.path.State(func(*datapath.Volume) []*iodpb.ExportState { return nil })
-		return linkTo(west.replica().in(state), "east").GetPassCopied() >= 36*mib
-	})
+	c.runFor(time.Minute, func() bool { return linkTo(west.state(), "east").GetPassCopied() >= 36*mib })
 	west.cut = true
 	kept := west.marked(layout.ForResync)
 	west.refuses(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: []string{kept}}, "last usable state")
@@ -529,7 +589,9 @@ func TestLogIsLost(t *testing.T) {
 	c := newCountry(t)
 	east, west := c.site("east", false, 3), c.site("west", false, 1)
 	east.pair(west)
-	on := func(disk int) *v1.VolumeRules { return &v1.VolumeRules{Disks: []string{east.config().Disks[disk].Name}} }
+	on := func(disk int) *v1.VolumeRules {
+		return &v1.VolumeRules{Disks: []string{east.config().Disks[disk].Name}}
+	}
 	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib, Rules: on(0)})
 	east.put("db", 0, 1, 'a')
 	q := replicating(&v1.NewSecondary{})

@@ -29,7 +29,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 	core "github.com/holdfast-ha/holdfast/internal/volume/replica"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
-	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 	"github.com/holdfast-ha/holdfast/internal/volume/volsim"
 )
@@ -357,7 +356,7 @@ func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error 
 	withdraw := func(v *datapath.Volume, done func(error)) { delete(s.exports, v); done(nil) }
 	switch q := q.(type) {
 	case *iodpb.StateRequest:
-		reply(p.State(func(v *datapath.Volume) []*iodpb.ExportState { return s.exports[v] }), nil)
+		reply(s.iodState(), nil)
 	case *iodpb.OpenDisksRequest:
 		p.OpenAll(q.Disks, func(all []*iodpb.DiskState) { reply(&iodpb.OpenDisksResponse{Disks: all}, nil) })
 	case *iodpb.CloseDisksRequest:
@@ -502,8 +501,6 @@ func (c *country) connect() {
 	}
 }
 
-// table that the data path has of a volume.
-func (s *rigSite) table(volume string) *tablepb.Table {
-	state := s.path.State(func(*datapath.Volume) []*iodpb.ExportState { return nil })
-	return volumeState(state, layout.Find(s.config(), volume).GetId()).GetTable()
+func (s *rigSite) iodState() *iodpb.StateResponse {
+	return s.path.State(func(v *datapath.Volume) []*iodpb.ExportState { return s.exports[v] })
 }

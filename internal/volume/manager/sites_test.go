@@ -49,8 +49,9 @@ func TestPairing(t *testing.T) {
 	}
 	west.refuses(&v1.InviteSiteRequest{Group: "data", Valid: durationpb.New(0)}, "a week at most")
 
-	expired := west.invite()
-	if c.runFor(usualInvitation+lookEvery, nil); len(west.listening) > 0 {
+	brief := &v1.InviteSiteRequest{Group: "data", Site: west.identity(), Valid: durationpb.New(time.Minute)}
+	expired := west.do(brief).(*v1.InviteSiteResponse).Token
+	if c.runFor(time.Minute+2*lookEvery, nil); len(west.listening) > 0 {
 		t.Error("a site without peers and tokens listens")
 	}
 	east.refuses(east.pairing(expired), "may have expired")
@@ -120,7 +121,7 @@ func TestSitesReachOnlyWhatTheyShare(t *testing.T) {
 	_ = call(publicKey(north.config().Site), review)
 
 	shown := []proto.Message{
-		east.table("db.srl"), east.do(&v1.ListSitesRequest{}), east.do(&v1.ListReplicasRequest{}),
+		east.iodState(), east.do(&v1.ListSitesRequest{}), east.do(&v1.ListReplicasRequest{}),
 		east.do(&v1.ShowDiskGroupRequest{Name: "data", Trees: true}),
 	}
 	for _, m := range shown {
