@@ -53,7 +53,10 @@ func used(t *testing.T) string {
 		t.Fatal(err)
 	}
 	cause := &recordpb.Cause{Actor: "uid 0", Time: timestamppb.New(time.Unix(1_800_000_000, 0))}
-	g, err := s.Create(t.Context(), &recordpb.Group{Name: "data", Disks: []*recordpb.Disk{d.Record("disk01", h)}}, false, cause)
+	config := &recordpb.Group{
+		Name: "data", Disks: []*recordpb.Disk{d.Record("disk01", h)}, Site: &recordpb.Site{Name: "east", Key: []byte{1}},
+	}
+	g, err := s.Create(t.Context(), config, false, cause)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,10 +100,16 @@ disk01  *  8388608  yes   n1:*
 	out, _, status = run(t, "disk", path, "-o", "json")
 	var v struct {
 		Schema, Group string
-		Configuration struct{ Name string }
+		Configuration struct {
+			Name string
+			Site struct{ Name, Key string }
+		}
 	}
 	if err := json.Unmarshal([]byte(out), &v); err != nil || status != 0 || v.Schema != DiskSchema || v.Configuration.Name != "data" {
 		t.Error(err, status, out)
+	}
+	if site := v.Configuration.Site; site.Name != "east" || site.Key != "" {
+		t.Errorf("the site is shown as %v", site)
 	}
 }
 

@@ -5,7 +5,6 @@ package vold
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -21,19 +20,23 @@ type siteHost struct {
 	replicas v1.ReplicaServiceClient
 }
 
-func newSiteHost(t *testing.T, name string, number int) siteHost {
+func newSiteHost(t *testing.T, name, node string) siteHost {
 	h := newHost(t)
 	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "g", Disks: h.files("a", "b")})
-	s, address := localService(nil, filepath.Join(h.dir, "run", SocketName)), siteAddress(t, number)
+	return asSite(h, name, siteAddress(t, node))
+}
+
+func asSite(h *host, name, address string) siteHost {
+	s := localService(nil, filepath.Join(h.dir, "run", SocketName))
 	return siteHost{
 		withSnapshots(h), &v1.SiteIdentity{Name: name, Addresses: []string{address}, Listen: address},
 		v1.NewSiteServiceClient(s.client, s.url), v1.NewReplicaServiceClient(s.client, s.url),
 	}
 }
 
-// siteAddress has a free port, and the next one is free, too. No other test has its host.
-func siteAddress(t *testing.T, number int) string {
-	host := fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8%250, os.Getpid()%256, number)
+// siteAddress has a free port, and the next one is free, too.
+func siteAddress(t *testing.T, node string) string {
+	host := addressOf(node)
 	for {
 		first, err := net.Listen("tcp", host+":0")
 		if err != nil {
@@ -70,7 +73,7 @@ func (s siteHost) die() {
 
 // TestReplication between two machines, each with its vold and its iod.
 func TestReplication(t *testing.T) {
-	east, west := newSiteHost(t, "east", 1), newSiteHost(t, "west", 2)
+	east, west := newSiteHost(t, "east", "n8"), newSiteHost(t, "west", "n9")
 	taken, err := net.Listen("tcp", west.identity.Listen)
 	if err != nil {
 		t.Fatal(err)
@@ -119,4 +122,38 @@ func TestReplication(t *testing.T) {
 		s.leaves(1)
 		s.expect("v", "read -P 4 1M 11M", "write -P 5 0 1M")
 	}
+}
+
+// TestReplicationInASharedGroup: any node takes the commands, and the log goes on with the next master.
+func TestReplicationInASharedGroup(t *testing.T) {
+	m, all := nodes(t, "n1", "n2")
+	address, west := siteAddress(t, "n8"), newSiteHost(t, "west", "n9")
+	n1, n2 := asSite(all["n1"], "east", address), asSite(all["n2"], "east", address)
+	disk := filepath.Join(n2.dir, "disk")
+	do(n2.host, n2.disks.Share, &v1.ShareDisksRequest{Paths: []string{disk}})
+	do(n1.host, n1.groups.Create, &v1.CreateDiskGroupRequest{Name: "g", Shared: true, Disks: []string{"n2:" + disk}})
+	n1.source("v", 1)
+	token := do(n2.host, n2.sites.Invite, &v1.InviteSiteRequest{Group: "g", Site: n2.identity}).Token
+	do(west.host, west.sites.Pair, &v1.PairSiteRequest{Group: "g", Site: west.identity, Token: token})
+	do(n2.host, n2.replicas.Create, &v1.CreateReplicaRequest{
+		Group: "g", Volumes: []string{"v"}, LogSize: 8 << 20,
+		Secondaries: []*v1.NewSecondary{{Settings: &v1.ReplicaSettings{Synchronous: new("override")}}},
+	})
+	if list := do(n2.host, n2.replicas.List, &v1.ListReplicasRequest{}).Replicas; len(list) != 1 {
+		t.Errorf("a node that is not the master lists %v", list)
+	}
+	n1.expect("v", "write -P 2 0 1M")
+	do(n1.host, n1.groups.SetMaster, &v1.SetMasterRequest{Group: "g", Node: "n2"})
+	n2.expect("v", "read -P 2 0 1M", "write -P 3 1M 1M")
+	do(n2.host, n2.groups.SetMaster, &v1.SetMasterRequest{Group: "g", Node: "n1"})
+	n1.expect("v", "write -P 4 2M 1M", "flush")
+
+	n1.die()
+	m.members("n2")
+	do(n2.host, n2.groups.Import, &v1.ImportDiskGroupRequest{Group: "g"})
+	n2.settles()
+	do(west.host, west.replicas.Migrate, &v1.MigrateReplicaRequest{Group: "g"})
+	west.expect("v", "read -P 2 0 1M", "read -P 3 1M 1M", "read -P 4 2M 1M", "read -P 1 3M 5M")
+	n1.startIod()
+	n1.startVold()
 }

@@ -102,6 +102,9 @@ func (s replicaService) Takeover(
 	if before.Role == rolePrimary && before.Offered == "" && !q.Force {
 		return nil, refused("site %s is the Primary of replica %s already", r.site(), r)
 	}
+	if err := r.revertible(ctx, before); err != nil {
+		return nil, err
+	}
 	var answer *replicapb.Answer
 	if q.DryRun {
 		answer, err = r.foresee(before, q.Force)

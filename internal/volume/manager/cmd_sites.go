@@ -154,7 +154,7 @@ func (s siteService) Invite(ctx context.Context, q *v1.InviteSiteRequest) (*v1.I
 		if err != nil {
 			return err
 		}
-		if s.listenAsSites(); g.replicas.deaf != nil {
+		if _ = s.listenAsSites(); g.replicas.deaf != nil {
 			deaf := refused("nobody could use a token, because site %s can't listen: %v; free the port, or give "+
 				"the site an address with another one", site.Name, g.replicas.deaf)
 			return errors.Join(deaf, g.edit(ctx, cause{why.actor, progress}, false, func(next *recordpb.Group) error {
@@ -197,7 +197,7 @@ func (s siteService) Pair(ctx context.Context, q *v1.PairSiteRequest) (*v1.PairS
 			err = g.edit(ctx, byCaller(ctx, "replica pair "+peer.Name), false, pair)
 		}
 		if err == nil {
-			s.listenAsSites()
+			_ = s.listenAsSites()
 			m.Local, m.Remote = g.siteInfo(), peerInfo(g.Config(), peer)
 		}
 		return err
@@ -306,7 +306,7 @@ func (s siteService) Set(ctx context.Context, q *v1.SetSiteRequest) (*v1.SetSite
 	case !own:
 		return &v1.SetSiteResponse{Site: peerInfo(g.Config(), peer)}, nil
 	case s.Sites != nil:
-		s.listenAsSites()
+		_ = s.listenAsSites()
 	}
 	c, m := g.Config(), &v1.SetSiteResponse{Site: g.siteInfo()}
 	if len(q.Addresses) > 0 {

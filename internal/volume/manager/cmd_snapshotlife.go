@@ -40,9 +40,8 @@ func (s snapshotService) Delete(
 			stuck := cmp.Or(layer.GetFill().GetError(), layer.GetError(), g.unavailable(source, state),
 				g.unavailable(v, state))
 			switch {
-			case layout.Fallback(v) && !q.Force:
-				return refused("snapshot %s keeps the last usable state of a replica: wait until that is "+
-					"resynchronised, or give the state up with --force", v.Name)
+			case g.keepsFallback(v, q) != nil:
+				return g.keepsFallback(v, q)
 			case stuck != "" && layout.Restoring(next, v):
 				if !q.Force {
 					return refused("%s is being restored from %s, and that can't go on: %s; --force gives it up, "+

@@ -111,7 +111,7 @@ func (r replica) infoIn(state *iodpb.StateResponse) *v1.ReplicaInfo {
 		Frozen: live.GetFrozen(), Paused: log.Replica.Paused,
 		Settings: settingsInfo(layout.MemberNamed(c, r.site()).GetSettings()),
 	}
-	if live.GetKept() != "" {
+	if len(r.marked(live.GetKept())) > 0 {
 		info.Kept = timestamppb.New(time.Unix(0, live.KeptTime))
 	}
 	for _, v := range c.Volumes {

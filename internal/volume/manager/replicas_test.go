@@ -440,6 +440,27 @@ func TestSecondaryLeavesDuringResynchronisation(t *testing.T) {
 	east.comesTo("db")
 }
 
+func TestKeptStateIsGivenUp(t *testing.T) {
+	c, east, west := twoSites(t)
+	east.create("wal", 1)
+	east.replicate(&v1.NewSecondary{})
+	east.do(&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}})
+	east.settles()
+	west.cut = true
+	east.put("db", 0, 8, 'c')
+	west.cut = false
+	c.runFor(time.Minute, func() bool { return !west.state().Usable })
+	west.cut = true
+	kept := volumeNames(layout.Snapshots(west.config()))
+	west.refuses(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: kept[:1], Force: true}, kept[1])
+	west.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: kept, Force: true})
+	west.says("without a usable copy")
+	west.refuses(&v1.TakeoverReplicaRequest{Force: true}, "are lost")
+	west.cut = false
+	east.settles()
+	west.has("db", "cccccccc")
+}
+
 func TestTakeoverDuringResynchronisation(t *testing.T) {
 	c := newCountry(t)
 	c.diskSize = 160 * mib

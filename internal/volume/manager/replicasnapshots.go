@@ -154,6 +154,34 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	return nil
 }
 
+// keepsFallback refuses to delete the state that a takeover goes back to, unless all of it goes by force: a part would
+// be restored as if it were whole.
+func (g *group) keepsFallback(v *recordpb.Volume, q *v1.DeleteSnapshotsRequest) error {
+	if !layout.Fallback(v) {
+		return nil
+	}
+	c := g.Config()
+	all := volumeNames(layout.Marked(c, layout.LogOf(c, layout.SourceOf(c, v)), v.Snapshot.Mark))
+	if q.Force && !slices.ContainsFunc(all, func(name string) bool { return !slices.Contains(q.Snapshots, name) }) {
+		return nil
+	}
+	return refused("snapshot %s keeps the last usable state of a replica: wait until that is resynchronised, or give "+
+		"the state up by deleting all of these with --force: %s", v.Name, strings.Join(all, " "))
+}
+
+// revertible refuses a takeover that would go back to snapshots which are lost. It could never end.
+func (r replica) revertible(ctx context.Context, live *replicapb.State) error {
+	if live.Usable || live.Kept == "" {
+		return nil
+	}
+	kept, state := r.marked(live.Kept), r.g.m.look(ctx, r.g).state
+	if len(kept) > 0 && !slices.ContainsFunc(kept, func(s *recordpb.Volume) bool { return r.g.brokenBy(s, state) != "" }) {
+		return nil
+	}
+	return refused("replica %s is half resynchronised here, and the snapshots of its last usable state are lost: take "+
+		"over at another site, or free the volumes as they are with holdfast replica delete %[1]s --force", r)
+}
+
 // revert the volumes to the snapshots with a mark. They read as those at once.
 func (r replica) revert(ctx context.Context, mark string) error {
 	g := r.g

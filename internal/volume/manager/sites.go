@@ -135,22 +135,27 @@ func (m *Manager) keepListening() {
 		}
 		return n
 	}
-	keep(m.life, m, lookEvery, news, func() error { m.listenAsSites(); return nil })
+	keep(m.life, m, lookEvery, news, m.listenAsSites)
 }
 
-func (m *Manager) listenAsSites() {
+// listenAsSites notes in each group why it does not listen. An address may be about to come, or to be given up.
+func (m *Manager) listenAsSites() error {
 	defer m.Lock(&m.listening)()
 	var groups []*group
 	var sites []LocalSite
 	for _, g := range m.groups {
 		c := g.Config()
-		if g.replicas.deaf = nil; len(c.Site.GetPeers())+len(m.invitations(c.Site))+len(layout.ReplicaLogs(c)) > 0 {
-			groups, sites = append(groups, g), append(sites, LocalSite{privateKey(c.Site), layout.Listen(c.Site)})
+		if len(c.Site.GetPeers())+len(m.invitations(c.Site))+len(layout.ReplicaLogs(c)) == 0 {
+			g.replicas.deaf = nil
+			continue
 		}
+		groups, sites = append(groups, g), append(sites, LocalSite{privateKey(c.Site), layout.Listen(c.Site)})
 	}
-	for i, err := range m.Sites.Listen(sites) {
+	faults := m.Sites.Listen(sites)
+	for i, err := range faults {
 		groups[i].replicas.deaf = m.report(err, "a site does not listen", "group", groups[i].Config().Name)
 	}
+	return errors.Join(faults...)
 }
 
 // errSilent is the cause of errors about sites that were not reached.

@@ -56,7 +56,11 @@ func (r *replica) recover() error {
 	}
 	r.promised.written, r.promised.durable = 0, 0
 	if r.role, r.told = r.header.Role, r.header.Bound; r.primary() {
-		r.lead(r.Loop.Now() + listenFirst)
+		listen := listenFirst
+		if r.head.epoch() == nil { // the replica is new, so nobody can have taken over
+			listen = 0
+		}
+		r.lead(r.Loop.Now() + listen)
 	} else {
 		r.down = nil
 	}
