@@ -14,7 +14,7 @@ import (
 var (
 	firstSeed  = flag.Uint64("first", 1, "first seed of TestSimulation")
 	seeds      = flag.Uint64("seeds", 60, "how many seeds it runs")
-	traceLines = flag.Int("trace", 40, "last lines of the trace that a failure prints")
+	traceLines = flag.Int("lines", 40, "last lines of the trace that a failure prints")
 )
 
 // TestSimulation has users write at whoever is Primary, while sites crash, links are cut, disks fail, logs overflow,
