@@ -12,7 +12,7 @@ FROM ?= all
 export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
-.PHONY: sim-replica demo-replica
+.PHONY: sim-replica demo-replica bench-replica
 .PHONY: package install test-all test-install test-upgrade tidy-check
 
 build: ## bin/holdfast
@@ -75,6 +75,10 @@ bench: build ## Go benchmarks, and a short failover measurement in a lab
 bench-volumes: ## the data path beside nbdkit and qemu-nbd; VOLUMES="-seconds 1 -repeats 1" for a short run, -h for the rest
 	$(GO) build -o bin/volbench ./internal/volume/volbench
 	./bin/volbench $(VOLUMES)
+
+bench-replica: ## two sites beside a plain volume and the floor of two durable copies; REPLICA="-jobs floor" for one part
+	$(GO) build -o bin/volbench ./internal/volume/volbench
+	./bin/volbench -groups replica -size 512 $(REPLICA)
 
 bench-ocf: build ## as root: what 200 OCF resources cost here and under Pacemaker, which is installed for it, in the same minutes
 	$(GO) run ./internal/testrun -only peers

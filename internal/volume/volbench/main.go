@@ -30,6 +30,7 @@ type options struct {
 	jobs      *regexp.Regexp
 	placement string
 	spin      time.Duration
+	profile   string
 }
 
 func main() {
@@ -44,7 +45,7 @@ func main() {
 	flag.DurationVar(&o.spin, "spin", 0, "how long Holdfast's loop looks for events before it sleeps; 0: as iod does, negative: not at all")
 	serve := flag.String("serve", "", "be a server of this kind on -socket; used by the program itself")
 	socket := flag.String("socket", "", "see -serve")
-	profile := flag.String("profile", "", "with -serve: write a CPU profile to this file at the end")
+	flag.StringVar(&o.profile, "profile", "", "with -serve or -groups replica: write a CPU profile to this file at the end")
 	device := flag.String("device", "", "be who makes the block device of a server; used by the program itself")
 	flag.Parse()
 
@@ -55,8 +56,10 @@ func main() {
 		err = bePeer(spec)
 	} else if *device != "" {
 		err = fileDevice(ctx, *device)
+	} else if *serve == "iod" {
+		err = beIod(ctx, o, *socket, o.profile)
 	} else if *serve != "" {
-		err = serveUntil(ctx, *serve, *socket, o, *profile)
+		err = serveUntil(ctx, *serve, *socket, o, o.profile)
 	} else {
 		if o.groups, err = regexp.Compile(*groups); err == nil {
 			if o.jobs, err = regexp.Compile(*jobs); err == nil {
@@ -124,6 +127,9 @@ func run(ctx context.Context, o options) error {
 		if err := copies(ctx, o); err != nil {
 			return err
 		}
+	}
+	if o.groups.String() == "replica" { // it is long, so it runs only by its name
+		return replicas(ctx, o)
 	}
 	if o.groups.MatchString("nodes") {
 		return replication(ctx, o)

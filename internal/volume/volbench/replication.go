@@ -98,7 +98,7 @@ func replication(ctx context.Context, o options) error {
 				return err
 			}
 			floors = append(floors, n)
-			if n, err = writeVolume(loop, v, o, depth); err != nil {
+			if n, err = writeVolume(loop, v, o, depth, block.FUA); err != nil {
 				return err
 			}
 			ours = append(ours, n)
@@ -114,7 +114,8 @@ func replication(ctx context.Context, o options) error {
 // durable writes of a volume, so many at a time.
 type durable struct {
 	block.Request
-	v     *target.Volume
+	v     block.Device
+	flags block.Flags
 	size  int64
 	end   time.Time
 	count int
@@ -122,7 +123,7 @@ type durable struct {
 }
 
 func (d *durable) next() {
-	d.Op, d.Flags, d.Offset, d.Length, d.Owner = block.Write, block.FUA, mathrand.Int64N(d.size/replicaBlock)*replicaBlock, replicaBlock, d
+	d.Op, d.Flags, d.Offset, d.Length, d.Owner = block.Write, d.flags, mathrand.Int64N(d.size/replicaBlock)*replicaBlock, replicaBlock, d
 	d.v.Submit(&d.Request)
 }
 
@@ -136,11 +137,11 @@ func (d *durable) Completed(*block.Request) {
 }
 
 // writeVolume returns writes a second.
-func writeVolume(loop *ring.Loop, v *target.Volume, o options, depth int) (float64, error) {
+func writeVolume(loop *ring.Loop, v block.Device, o options, depth int, flags block.Flags) (float64, error) {
 	began := time.Now()
 	all := make([]*durable, depth)
 	for i := range all {
-		all[i] = &durable{v: v, size: int64(o.used()) << 20, end: began.Add(time.Duration(o.seconds * float64(time.Second))), done: make(chan error, 1)}
+		all[i] = &durable{v: v, flags: flags, size: int64(o.used()) << 20, end: began.Add(time.Duration(o.seconds * float64(time.Second))), done: make(chan error, 1)}
 	}
 	if err := loop.Call(func() {
 		for _, d := range all {
