@@ -52,7 +52,7 @@ func (b *bench) link(holds func(*replicapb.LinkState) bool) {
 	}
 }
 
-// TestLinks: a write reaches the other site, and a master that has lost its disks or its lease neither dials nor listens.
+// TestLinks: a write reaches the other site, and a master that has lost its disks or its lease has no link.
 func TestLinks(t *testing.T) {
 	for name, lose := range map[string]func(*bench){
 		"disks": func(b *bench) { do(b, b.Revoke, &iodpb.RevokeRequest{Disks: [][]byte{b.disks[0].Id}}) },
@@ -62,13 +62,14 @@ func TestLinks(t *testing.T) {
 			const length = 4 << 20
 			c := &replicapb.Config{
 				Id: volumeID, Name: "db", Term: 1, Version: 1, MapPages: 8, LogSize: 8 << 20,
-				Volumes: []*replicapb.Volume{{Number: 1, Name: "data", Length: length, BlockSize: 512, RegionShift: 16}},
+				Volumes: []*replicapb.Volume{{Number: 1, Name: "v", Length: length, BlockSize: 512, RegionShift: 16}},
 			}
+			settings := &replicapb.Settings{Synchronous: replicapb.Protection_PROTECTION_OVERRIDE, Timeout: 60_000}
 			seed := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize) }
 			for i, name := range []string{"a", "b"} {
 				c.Members = append(c.Members, &replicapb.Member{
-					Name: name, Key: ed25519.NewKeyFromSeed(seed(i))[ed25519.SeedSize:], Addresses: []string{reservePort(t)},
-					Settings: &replicapb.Settings{Synchronous: replicapb.Protection_PROTECTION_OVERRIDE, Timeout: 60_000},
+					Name: name, Key: ed25519.NewKeyFromSeed(seed(i))[ed25519.SeedSize:],
+					Addresses: []string{reservePort(t)}, Settings: settings,
 				})
 			}
 			var sites []*bench

@@ -43,7 +43,8 @@ func TestCommandsBetweenSites(t *testing.T) {
 	defer silent.Close()
 	const free = "127.0.0.1:0"
 	faults := s.Listen([]manager.LocalSite{
-		{Key: keys["b"], Address: free}, {Key: keys["c"], Address: free}, {Key: keys["c"], Address: silent.Addr().String()},
+		{Key: keys["b"], Address: free}, {Key: keys["c"], Address: free},
+		{Key: keys["c"], Address: silent.Addr().String()},
 	})
 	if faults[0] != nil || faults[1] != nil || faults[2] == nil {
 		t.Fatal(faults)

@@ -28,7 +28,8 @@ type listener struct {
 func Bindings(addresses []string) []string {
 	everywhere := map[string]bool{}
 	for _, address := range addresses {
-		if host, port, err := net.SplitHostPort(address); err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
+		host, port, err := net.SplitHostPort(address)
+		if err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
 			everywhere[port] = true
 		}
 	}

@@ -97,7 +97,7 @@ func (d *decoder) decode(b []byte, deliver func(f *replicapb.Frame, data []byte)
 			d.state, d.want = inLengths, d.pair[:]
 		case d.state == inLengths:
 			if first > maxFrame || second > replica.MaxData {
-				return fmt.Errorf("the other side has sent too large a frame: %d bytes, and %d beside it", first, second)
+				return fmt.Errorf("the other side has sent too large a frame: %d and %d bytes", first, second)
 			}
 			d.whole, d.beside = d.memory.Alloc(int(first+second)), int(second)
 			d.state, d.rest, d.want = inBytes, d.whole[:second], d.whole[second:]

@@ -50,7 +50,7 @@ func TestGoldenBytes(t *testing.T) {
 	}
 }
 
-// FuzzStream: any bytes are frames or an error within bounded memory, and as data they come through however they are cut.
+// FuzzStream: any bytes are frames or an error within bounded memory. As data they arrive, however they are cut.
 func FuzzStream(f *testing.F) {
 	f.Add(encoded(f, batch(7), append(make([]byte, 512), "abc"...)), uint8(3))
 	f.Add(slices.Concat(random(1, 300), make([]byte, 1000), random(2, 10), make([]byte, 700)), uint8(200))
