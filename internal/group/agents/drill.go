@@ -40,6 +40,8 @@ var drills = map[string]func(ctx context.Context, a map[string]string, d *findin
 	"PackageService":  drillPackageService,
 	"Phantom":         func(_ context.Context, _ map[string]string, d *findings) { d.ok("it needs nothing") },
 	"Process":         drillProcess,
+	"Replica":         drillVolumes,
+	"ReplicaPrimary":  drillVolumes,
 	"SystemdUnit":     drillSystemdUnit,
 	"Volume":          drillVolumes,
 	"VolumeDaemon":    drillVolumeDaemon,

@@ -19,8 +19,9 @@ import (
 
 // volumes are the services of this node's vold.
 type volumes struct {
-	groups  v1.DiskGroupServiceClient
-	volumes v1.VolumeServiceClient
+	groups   v1.DiskGroupServiceClient
+	volumes  v1.VolumeServiceClient
+	replicas v1.ReplicaServiceClient
 }
 
 func (h *Host) volumeManager() volumes {
@@ -30,7 +31,10 @@ func (h *Host) volumeManager() volumes {
 	}
 	c := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
 	o := connect.WithOptions(audit.AsAgent, connect.WithInterceptors(connect.UnaryInterceptorFunc(h.acrossRestarts)))
-	return volumes{v1.NewDiskGroupServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url, o)}
+	return volumes{
+		v1.NewDiskGroupServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url, o),
+		v1.NewReplicaServiceClient(c, url, o),
+	}
 }
 
 // withVold runs f when the node's vold answers. It is started if need be.
