@@ -33,6 +33,9 @@ demo-web: build ## three nodes on this machine, a web service, a crash, the move
 demo-day2: build ## a database works while its volume is snapshotted, relaid, moved and grown; then it is restored
 	./bin/holdfast lab demo-day2
 
+demo-replica: build ## two sites; the link fails, the log overflows, a site loses its power and comes back
+	./bin/holdfast lab demo-replica
+
 demo-volume: build ## a mirrored volume on three disks; its daemons are killed, a disk fails and is replaced
 	./bin/holdfast lab demo-volume
 

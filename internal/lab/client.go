@@ -27,6 +27,7 @@ type Client struct {
 	events    v1.EventServiceClient
 	operation v1.OperationServiceClient
 	volumes   v1.VolumeServiceClient
+	replicas  v1.ReplicaServiceClient
 }
 
 // Client of a node. The node need not run yet; a connection is made per call.
@@ -35,7 +36,7 @@ func (l *Lab) Client(node string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := overSocket(p.APISocket())
+	h, vold := overSocket(p.APISocket()), overSocket(filepath.Join(p.RunDir(), "vold.sock"))
 	const base = "http://holdfast" // the name is not looked up
 	return &Client{
 		node:      node,
@@ -46,7 +47,8 @@ func (l *Lab) Client(node string) (*Client, error) {
 		explain:   v1.NewExplainServiceClient(h, base),
 		events:    v1.NewEventServiceClient(h, base),
 		operation: v1.NewOperationServiceClient(h, base),
-		volumes:   v1.NewVolumeServiceClient(overSocket(filepath.Join(p.RunDir(), "vold.sock")), base),
+		volumes:   v1.NewVolumeServiceClient(vold, base),
+		replicas:  v1.NewReplicaServiceClient(vold, base),
 	}, nil
 }
 
@@ -112,6 +114,17 @@ func (c *Client) Volume(ctx context.Context, name string) (*v1.VolumeInfo, error
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
 	return r.Msg.Volume, nil
+}
+
+// Replica is the only one of a disk group, as the node's site knows it.
+func (c *Client) Replica(ctx context.Context, group string) (*v1.ReplicaInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	r, err := c.replicas.Show(ctx, connect.NewRequest(&v1.ShowReplicaRequest{Group: group}))
+	if err != nil {
+		return nil, fmt.Errorf("node %s: %w", c.node, err)
+	}
+	return r.Msg.Replica, nil
 }
 
 // Switch moves a group and waits until that is done.

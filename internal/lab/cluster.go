@@ -55,8 +55,8 @@ type clusterSpec struct {
 	number  int
 	nodes   []nodeAddresses
 	service string
-	// Documents for `holdfast cluster init`.
-	yaml string
+	// Documents for `holdfast cluster init`, by the names of [plan.clusters].
+	yaml map[string]string
 	// Files below the lab's directory that the resources use.
 	files map[string]string
 	// The lab is a test of itself and runs no cluster.
@@ -66,12 +66,12 @@ type clusterSpec struct {
 
 // newClusterSpec reads the given configuration or makes the default one.
 func newClusterSpec(o Options, mode Mode, number int, dir string) (*clusterSpec, error) {
-	c := &clusterSpec{number: number, none: len(o.Command) > 0, aged: o.Tune.Aged}
+	c := &clusterSpec{number: number, none: len(o.Command) > 0, aged: o.Tune.Aged, yaml: map[string]string{}}
 	if len(o.Config) > 0 {
 		if o.Nodes != 0 {
 			return nil, bad("--nodes does not go with -f: the file says which nodes there are")
 		}
-		c.yaml = string(o.Config)
+		c.yaml[""] = string(o.Config)
 		var err error
 		c.nodes, err = nodesOf(o.Config)
 		return c, err
@@ -84,6 +84,7 @@ func newClusterSpec(o Options, mode Mode, number int, dir string) (*clusterSpec,
 	if err != nil {
 		return nil, err
 	}
+	p.divide(o.Clusters)
 	c.service = p.service().String()
 	binary := o.Binary
 	if binary == "" {
@@ -95,9 +96,14 @@ func newClusterSpec(o Options, mode Mode, number int, dir string) (*clusterSpec,
 		if sampleOf[o.Sample].plain {
 			c.service = ""
 		}
-		groups, files, err := sampleGroups(o.Sample, binary, mode, p)
-		c.yaml, c.files = clusterAndNodes(o, p)+groups, files
-		return c, err
+		for _, name := range p.clusters() {
+			groups, files, err := sampleGroups(o.Sample, binary, mode, p.only(name))
+			if err != nil {
+				return nil, err
+			}
+			c.yaml[name], c.files = clusterAndNodes(o, p.only(name))+groups, files
+		}
+		return c, nil
 	}
 	web := webServer(o, mode, p, binary)
 	c.files = web.files
@@ -107,7 +113,7 @@ func newClusterSpec(o Options, mode Mode, number int, dir string) (*clusterSpec,
 			return nil, err
 		}
 	}
-	c.yaml = clusterAndNodes(o, p) + types + defaultGroups(o, p, web)
+	c.yaml[""] = clusterAndNodes(o, p) + types + defaultGroups(o, p, web)
 	return c, nil
 }
 
@@ -288,8 +294,19 @@ func (c *clusterSpec) prepare(ctx context.Context, rec *record) error {
 	if err := os.Mkdir(livesDir(p.Dir), 0o700); err != nil {
 		return err
 	}
-	file := filepath.Join(p.Dir, "cluster.yaml")
-	if err := os.WriteFile(file, []byte(c.yaml), 0o600); err != nil {
+	for _, name := range p.clusters() {
+		if err := c.initialize(ctx, rec, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// initialize one cluster. Its files begin with its name if there are several.
+func (c *clusterSpec) initialize(ctx context.Context, rec *record, name string) error {
+	p, prefix := rec.Plan.only(name), strings.TrimPrefix(name+"-", "-")
+	file := filepath.Join(p.Dir, prefix+"cluster.yaml")
+	if err := os.WriteFile(file, []byte(c.yaml[name]), 0o600); err != nil {
 		return err
 	}
 	out := filepath.Join(p.Dir, "init")
@@ -308,7 +325,7 @@ func (c *clusterSpec) prepare(ctx context.Context, rec *record) error {
 		}
 	}
 	// For holdfast cluster client: what signs certificates of this cluster.
-	if err := os.Rename(filepath.Join(out, "authority"), filepath.Join(p.Dir, "authority")); err != nil {
+	if err := os.Rename(filepath.Join(out, "authority"), filepath.Join(p.Dir, prefix+"authority")); err != nil {
 		return err
 	}
 	return os.Remove(out)

@@ -18,12 +18,12 @@ func TestDefaultClusterIsValid(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			docs := config.Parse(config.File{Name: "cluster.yaml", Text: []byte(c.yaml)})
+			docs := config.Parse(config.File{Name: "cluster.yaml", Text: []byte(c.yaml[""])})
 			if faults := docs.Check(nil, agents.Types(), false); len(faults) > 0 {
-				t.Errorf("%s %+v: %v\n%s", mode, tune, faults, c.yaml)
+				t.Errorf("%s %+v: %v\n%s", mode, tune, faults, c.yaml[""])
 			}
 			// lab up -f with it gives the same nodes.
-			back, err := nodesOf([]byte(c.yaml))
+			back, err := nodesOf([]byte(c.yaml[""]))
 			if err != nil || len(back) != 3 || back[2].Name != "n3" || back[2].Links[1] != c.nodes[2].Links[1] {
 				t.Errorf("read back: %v %+v", err, back)
 			}

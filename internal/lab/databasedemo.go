@@ -74,31 +74,38 @@ func (d *databaseLab) create(ctx context.Context) error {
 	if err := d.mirror(ctx, 512); err != nil {
 		return err
 	}
-	for _, argv := range slices.Concat(
-		[][]string{{"mkfs.ext4", "-q", databaseDevice}, {"mkdir", "-p", databaseMount}, {"mount", databaseDevice, databaseMount}},
-		d.db.create, [][]string{{"umount", databaseMount}},
-	) {
-		if _, err := d.lab.Output(ctx, first, argv...); err != nil {
-			return err
-		}
+	if err := d.format(ctx, first); err != nil {
+		return err
 	}
 	if err := d.holdfast(ctx, first, "dg", "deport", "data"); err != nil {
 		return err
 	}
 	d.say("== A group of the cluster: the volume, an address, and %s", d.db.title)
-	file, err := d.groupFile()
+	file, err := d.groupFile("database.yaml")
 	if err != nil {
 		return err
 	}
 	return d.holdfast(ctx, first, "apply", "-f", file)
 }
 
+// format the volume with a file system and an empty database.
+func (d *databaseLab) format(ctx context.Context, node string) error {
+	for _, argv := range slices.Concat(
+		[][]string{{"mkfs.ext4", "-q", databaseDevice}, {"mkdir", "-p", databaseMount}, {"mount", databaseDevice, databaseMount}},
+		d.db.create, [][]string{{"umount", databaseMount}},
+	) {
+		if _, err := d.lab.Output(ctx, node, argv...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (d *databaseLab) disk(node string) string { return filepath.Join(d.lab.Dir(), "disk-"+node) }
 
-// mirror makes a volume of so many MiB over a disk of each node, attached where its group is imported.
-func (d *databaseLab) mirror(ctx context.Context, size int) error {
-	first, second := d.lab.Nodes()[0], d.lab.Nodes()[1]
-	room := fmt.Sprintf("%dM", size+size/4+128)
+// share makes a disk group of a disk of each node, with so many MiB each, and imports it on the first.
+func (d *databaseLab) share(ctx context.Context, size int) error {
+	first, second, room := d.lab.Nodes()[0], d.lab.Nodes()[1], fmt.Sprintf("%dM", size)
 	for _, step := range []struct {
 		node string
 		args []string
@@ -107,8 +114,6 @@ func (d *databaseLab) mirror(ctx context.Context, size int) error {
 		{second, []string{"disk", "init", "--create", room, d.disk(second)}},
 		{second, []string{"disk", "share", d.disk(second)}},
 		{first, []string{"dg", "create", "data", "--shared", first + "=" + d.disk(first), second + "=" + second + ":" + d.disk(second)}},
-		{first, []string{"volume", "create", databaseVolume, "--size", fmt.Sprintf("%dM", size), "--mirrors", "2"}},
-		{first, []string{"volume", "attach", databaseVolume}},
 	} {
 		if err := d.holdfast(ctx, step.node, step.args...); err != nil {
 			return err
@@ -117,8 +122,25 @@ func (d *databaseLab) mirror(ctx context.Context, size int) error {
 	return nil
 }
 
+// mirror makes a volume of so many MiB over a disk of each node, attached where its group is imported.
+func (d *databaseLab) mirror(ctx context.Context, size int) error {
+	if err := d.share(ctx, size+size/4+128); err != nil {
+		return err
+	}
+	return d.createVolume(ctx, size)
+}
+
+func (d *databaseLab) createVolume(ctx context.Context, size int) error {
+	first := d.lab.Nodes()[0]
+	err := d.holdfast(ctx, first, "volume", "create", databaseVolume, "--size", fmt.Sprintf("%dM", size), "--mirrors", "2")
+	if err != nil {
+		return err
+	}
+	return d.holdfast(ctx, first, "volume", "attach", databaseVolume)
+}
+
 // groupFile is the database's group as people would write it.
-func (d *databaseLab) groupFile() (string, error) {
+func (d *databaseLab) groupFile(sample string) (string, error) {
 	attributes, err := json.Marshal(d.db.attributes) // which is YAML, too
 	if err != nil {
 		return "", err
@@ -131,7 +153,7 @@ func (d *databaseLab) groupFile() (string, error) {
 		}
 		b.WriteString(types + "---\n")
 	}
-	group, err := fillSample("database.yaml", map[string]string{
+	group, err := fillSample(sample, map[string]string{
 		"Nodes": "[" + strings.Join(d.lab.Nodes(), ", ") + "]", "Mount": databaseMount, "Device": databaseDevice,
 		"Address": d.address(), "Type": d.db.kind, "Attributes": string(attributes),
 	})
@@ -139,7 +161,7 @@ func (d *databaseLab) groupFile() (string, error) {
 		return "", err
 	}
 	b.WriteString(group)
-	path := filepath.Join(d.lab.Dir(), "database.yaml")
+	path := filepath.Join(d.lab.Dir(), strings.TrimPrefix(d.lab.cluster+"-", "-")+sample)
 	return path, os.WriteFile(path, b.Bytes(), 0o644)
 }
 

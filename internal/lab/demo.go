@@ -29,9 +29,11 @@ func Bring(ctx context.Context, o Options) (*Lab, error) {
 	}
 	begin := monotonic()
 	note := func(missing string) { o.Progress(fmt.Sprintf("%6.2f s  %s", (monotonic() - begin).Seconds(), missing)) }
-	_, err = l.awaitStatus(ctx, settled(l.Nodes()), note)
-	if err != nil {
-		return l, fmt.Errorf("the cluster is not online: %w; see holdfast lab logs %s --name %s, and holdfast lab down --name %s", err, l.Nodes()[0], l.Name(), l.Name())
+	for _, cluster := range l.Clusters() {
+		if _, err := cluster.awaitStatus(ctx, settled(cluster.Nodes()), note); err != nil {
+			return l, fmt.Errorf("the cluster is not online: %w; see holdfast lab logs %s --name %s, "+
+				"and holdfast lab down --name %[3]s", err, cluster.Nodes()[0], l.Name())
+		}
 	}
 	if err := l.AddPoints(ctx); err != nil {
 		return l, fmt.Errorf("the coordination points are not in use: %w; see holdfast lab logs %s --name %s, and holdfast lab down --name %s", err, l.Nodes()[0], l.Name(), l.Name())

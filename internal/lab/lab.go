@@ -41,6 +41,8 @@ type Options struct {
 	Dir string
 	// Number of nodes of the default cluster; 0: three. Not with Config.
 	Nodes int
+	// Names of several clusters, among which the nodes are divided in their order. All use the same arbiters.
+	Clusters []string
 	// Coordination points: 0, 1 or 3 in all.
 	Arbiters, LockDisks int
 	// What a machine receives on each link, bits per second; 0: as much as comes.
@@ -69,6 +71,8 @@ type Lab struct {
 	reg   registry
 	rec   *record
 	owner *os.File
+	// cluster to whose nodes it is limited; empty: it has all.
+	cluster string
 }
 
 // Name of the lab.
@@ -85,7 +89,25 @@ func (l *Lab) Mode() Mode { return l.rec.Plan.Mode }
 func (l *Lab) Service() string { return l.rec.Service }
 
 // Nodes are the names of the nodes, in order.
-func (l *Lab) Nodes() []string { return l.machineNames()[:len(l.rec.Plan.Nodes)] }
+func (l *Lab) Nodes() (names []string) {
+	for _, n := range l.rec.Plan.Nodes {
+		if l.cluster == "" || n.Cluster == l.cluster {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// Clusters returns the lab once for each of its clusters, with only that one's nodes.
+func (l *Lab) Clusters() (all []*Lab) {
+	for _, name := range l.rec.Plan.clusters() {
+		if name == l.cluster {
+			return []*Lab{l}
+		}
+		all = append(all, &Lab{reg: l.reg, rec: l.rec, cluster: name})
+	}
+	return all
+}
 
 // Arbiters are the names of the arbiters, in order. What can be done to a
 // node, as a machine, can be done to an arbiter.
@@ -195,6 +217,7 @@ func newRecord(o Options, reg registry) (*record, *clusterSpec, error) {
 	if err := p.addPoints(o.Arbiters, o.LockDisks); err != nil {
 		return nil, nil, err
 	}
+	p.divide(o.Clusters)
 	p.LinkRate = o.LinkRate
 	rec.Plan, rec.Service = *p, cluster.service
 	rec.Nodes, rec.Arbiters = make([]nodeRecord, len(p.Nodes)), make([]nodeRecord, len(p.Arbiters))

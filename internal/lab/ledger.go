@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -196,6 +197,38 @@ func (g *ledger) check(ctx context.Context) (commits int, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return len(g.acked), missingOrTwice(g.acked, there)
+}
+
+// count of the commits that were acknowledged so far.
+func (g *ledger) count() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.acked)
+}
+
+// writeOff the commits that a takeover has lost. They must be the last ones before it, and none of the first safe ones.
+func (g *ledger) writeOff(ctx context.Context, safe, takeover int) (lost int, err error) {
+	there, err := g.numbers(ctx)
+	if err != nil {
+		return 0, err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	kept, err := survivors(g.acked[:takeover], safe, there)
+	if err != nil {
+		return 0, err
+	}
+	g.acked = slices.Delete(g.acked, kept, takeover)
+	return takeover - kept, nil
+}
+
+// survivors counts the commits up to the last one that is there, and checks that none before it is missing.
+func survivors(acked []int, safe int, there map[int]int) (int, error) {
+	kept := len(acked)
+	for kept > safe && there[acked[kept-1]] == 0 {
+		kept--
+	}
+	return kept, missingOrTwice(acked[:kept], there)
 }
 
 func missingOrTwice(acked []int, there map[int]int) error {

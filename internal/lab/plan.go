@@ -1,11 +1,13 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
 	"path/filepath"
 	"regexp"
+	"slices"
 )
 
 // Mode says how much of a real machine each node of a lab has.
@@ -43,6 +45,8 @@ const (
 type nodePlan struct {
 	Name string `json:"name"`
 	Dir  string `json:"dir"`
+	// Cluster that the node belongs to, where a lab has several.
+	Cluster string `json:"cluster,omitempty"`
 	// It is no node of the cluster but runs holdfast arbiter, here.
 	Arbiter netip.AddrPort `json:"arbiter,omitzero"`
 	// Netns is the node's network namespace below /run/netns.
@@ -313,6 +317,29 @@ func (p *plan) addPoints(arbiters, lockDisks int) error {
 		p.LockDisks = append(p.LockDisks, diskPlan{Name: name, Path: filepath.Join(p.Dir, "disks", name)})
 	}
 	return nil
+}
+
+// divide the nodes among clusters, in their order.
+func (p *plan) divide(clusters []string) {
+	for i := 0; i < len(p.Nodes) && len(clusters) > 0; i++ {
+		p.Nodes[i].Cluster = clusters[i*len(clusters)/len(p.Nodes)]
+	}
+}
+
+// clusters are the names of those that the nodes belong to. A lab's only one has the empty name.
+func (p *plan) clusters() (names []string) {
+	for _, n := range p.Nodes {
+		names = append(names, n.Cluster)
+	}
+	return slices.Compact(names)
+}
+
+// only returns the plan with the nodes of one cluster, and under that one's name.
+func (p *plan) only(cluster string) *plan {
+	part := *p
+	part.Name = cmp.Or(cluster, p.Name)
+	part.Nodes = slices.DeleteFunc(slices.Clone(p.Nodes), func(n nodePlan) bool { return n.Cluster != cluster })
+	return &part
 }
 
 // machines are the nodes and the arbiters.

@@ -111,7 +111,16 @@ func (l *Lab) AddPoints(ctx context.Context) error {
 	if len(p.points()) == 0 || l.rec.PointsAdded || len(l.rec.Command) > 0 {
 		return nil
 	}
-	node := p.Nodes[0].Name
+	for _, cluster := range l.Clusters() {
+		if err := cluster.usePoints(ctx); err != nil {
+			return err
+		}
+	}
+	return l.change(func() error { l.rec.PointsAdded = true; return nil })
+}
+
+func (l *Lab) usePoints(ctx context.Context) error {
+	node := l.Nodes()[0]
 	c, err := l.Client(node)
 	if err != nil {
 		return err
@@ -132,10 +141,7 @@ func (l *Lab) AddPoints(ctx context.Context) error {
 			}
 		}
 	}
-	if err := l.AwaitPoints(ctx); err != nil {
-		return err
-	}
-	return l.change(func() error { l.rec.PointsAdded = true; return nil })
+	return l.AwaitPoints(ctx)
 }
 
 // addPoints runs the command, with fresh tokens, and returns what it said.
