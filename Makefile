@@ -48,7 +48,7 @@ test-all: ## as root: test, test-install and test-vm, in less time than one afte
 test-vm: ## what needs a kernel of its own: reservations, resets by a watchdog; in QEMU, at most 10 minutes
 	$(GO) run ./internal/vmtest
 
-INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 3 -v ./internal/installtest
+INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/installtest
 
 test-install: ## as root: the pages on install, set-up, a database and an upgrade, on three booted Debian systems
 	$(GO) run ./internal/testrun -only needs
