@@ -24,6 +24,7 @@ var programs = []need{
 	{"nginx", "nginx-light"},
 	{"ps", "procps"},
 	{"curl", "curl"},
+	{"dbus-daemon", "dbus-daemon"},
 	{"openssl", "openssl"},
 	{"runc", "runc"},
 	{"crun", "crun"},
