@@ -247,14 +247,12 @@ func (l *siteLab) takeOver(ctx context.Context, safe int) (lost int, took time.D
 	return lost, took, err
 }
 
-// powerOn the other site. Its cluster tries to start the database again, and is refused the role.
+// powerOn the other site, and wait until it has caught up.
 func (l *siteLab) powerOn(ctx context.Context) error {
-	s := l.standby
 	if err := l.lab.StartAll(); err != nil {
 		return err
 	}
-	return steps(ctx, s.online(replicationGroup), l.synchronous, s.settled,
-		s.run("group", "offline", databaseGroup), s.run("group", "clear", databaseGroup), s.online(replicationGroup))
+	return steps(ctx, l.standby.online(replicationGroup), l.synchronous, l.standby.settled)
 }
 
 // settled waits until both nodes are members, nothing starts or stops, and all mirrors are whole.
