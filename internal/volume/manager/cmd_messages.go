@@ -96,7 +96,7 @@ func (s messageService) Send(ctx context.Context, q *v1.SendMessageRequest) (*v1
 		}
 	}
 	answer, err := s.order(ctx, q, &replicapb.Order{Kind: &replicapb.Order_Send{Send: message}})
-	m.Position = answer.GetPosition().GetOffset()
+	m.Position = answer.GetMessage().GetOffset() // as the receiver sees it
 	return m, err
 }
 

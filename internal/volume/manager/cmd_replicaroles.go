@@ -178,8 +178,8 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 			"site %s had answered by then. Its last write is of %s. If that site went on alone, its later writes "+
 			"are not here.", old, when))
 	default:
-		notes = append(notes, fmt.Sprintf("The link was not synchronous. This site has the writes up to %s, and "+
-			"lacks all that site %s has acknowledged since.", when, old))
+		notes = append(notes, fmt.Sprintf("The link is not known to have been synchronous. This site has the writes "+
+			"up to %s, and lacks all that site %s has acknowledged since.", when, old))
 	}
 	if lag := linkTo(before, before.Primary).GetLagBytes(); lag > 0 {
 		notes = append(notes, fmt.Sprintf("When it was last heard, site %s was %s ahead.", old, layout.Bytes(lag)))

@@ -214,3 +214,6 @@ func (r *replica) restoreLinks() {
 		}
 	}
 }
+
+// believesListed is what a Secondary has last heard. One that has paused itself hears nothing, and knows better.
+func (r *replica) believesListed() bool { return r.last.GetListed() && !r.table.Paused }

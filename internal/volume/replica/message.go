@@ -154,7 +154,7 @@ func (r *replica) sendMessage(m *replicapb.Message) (*replicapb.Answer, error) {
 	if end == nil || !r.waitFor(maxWait/2, func() bool { return r.primary() && r.safe() >= end.Offset }) {
 		return nil, errors.New("EIO: the message is not known to be durable; it may still arrive")
 	}
-	return &replicapb.Answer{Position: end}, nil
+	return &replicapb.Answer{Position: end, Message: &replicapb.Message{Offset: m.Offset}}, nil
 }
 
 func (r *replica) receiveMessage(q *replicapb.Receive) (*replicapb.Answer, error) {

@@ -129,3 +129,13 @@ func TestRegistrations(t *testing.T) {
 	a.refuses(send(&replicapb.Message{Application: "app0", FreezeTimeout: -1}), "EIBC_RANGE")
 	b.refuses(send(&replicapb.Message{}), "only the Primary")
 }
+
+func TestBothSidesNameTheSamePosition(t *testing.T) {
+	_, a, b := synchronised(t, options{})
+	a.must(register("backup", 0))
+	b.must(register("backup", 0))
+	sent := a.must(send(&replicapb.Message{Application: "backup"})).Message.GetOffset()
+	if got := b.must(receive).Message.Offset; got != sent {
+		t.Errorf("sent at %d, received at %d", sent, got)
+	}
+}

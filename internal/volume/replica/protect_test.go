@@ -300,3 +300,26 @@ func TestOnlyFlushesWait(t *testing.T) {
 		t.Errorf("writes take %v, and the flush %v: %v", written-began, w.loop.Now()-written, err)
 	}
 }
+
+// A Secondary that takes nothing while it is connected must not believe that it has all flushes.
+func TestPausedSecondaryKnowsWhatItLacks(t *testing.T) {
+	for _, byPrimary := range []bool{true, false} {
+		t.Run(fmt.Sprint("by the Primary: ", byPrimary), func(t *testing.T) {
+			w, a, b := synchronised(t, options{settings: &replicapb.Settings{Synchronous: protectionOverride}})
+			if byPrimary {
+				a.edit(func(c *replicapb.Config) { c.Members[1].Activity = paused })
+			} else {
+				b.table.Paused = true
+				b.retable()
+			}
+			w.runFor(time.Second)
+			if err := a.put(0, block.FUA); err != nil {
+				t.Fatal(err)
+			}
+			w.runFor(2 * time.Second)
+			if l := b.linkTo(a); l.Listed || byPrimary && l.LagBytes < 16<<10 {
+				t.Error(l)
+			}
+		})
+	}
+}

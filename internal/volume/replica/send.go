@@ -44,10 +44,26 @@ func (l *link) serve(id uint64, f *replicapb.Follow, theirs []byte) error {
 
 func (s *service) alive() bool { return s.service == s && !s.replica.over() }
 
+// held: the member gets nothing until a person resumes it.
+func (s *service) held() bool { return s.replica.primary() && (s.activity() != 0 || s.stale) }
+
 // wait for a condition, and for the link not to be paused; false: the service has ended.
 func (s *service) wait(holds func() bool) bool {
+	s.replica.wait(func() bool { return !s.alive() || !s.held() && holds() })
+	return s.alive()
+}
+
+// waitTelling is wait for a stream. A member that is held still hears how far it is behind, and that it is off the
+// list: people decide about a takeover by that.
+func (s *service) waitTelling(holds func() bool) bool {
 	r := s.replica
-	r.wait(func() bool { return !s.alive() || (!r.primary() || s.activity() == 0 && !s.stale) && holds() })
+	relisted := func() bool { return s.listed != s.said.Listed }
+	untold := func() bool { return s.held() && (relisted() || r.head.offset > s.said.End) }
+	for r.wait(func() bool { return !s.alive() || untold() || !s.held() && holds() }) && s.alive() && untold() {
+		s.said = &replicapb.Batches{Durable: s.said.Durable, End: r.head.offset, Flush: s.said.Flush, Listed: s.listed}
+		s.say(&replicapb.Frame{Kind: &replicapb.Frame_Batches{Batches: s.said}}, nil)
+		r.waitFor(time.Second, func() bool { return !s.alive() || !s.held() || relisted() })
+	}
 	return s.alive()
 }
 
@@ -110,11 +126,11 @@ func (s *service) stream(has func() bool) {
 	news := func() bool {
 		return urgent() || r.primary() && (r.durable > s.said.Durable || r.head.offset > s.said.End)
 	}
-	for s.wait(news) {
+	for s.waitTelling(news) {
 		if !urgent() {
 			r.waitFor(newsDelay, urgent)
 		}
-		if !s.wait(news) || !has() {
+		if !s.waitTelling(news) || !has() {
 			return
 		}
 		var data []byte

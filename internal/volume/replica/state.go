@@ -59,7 +59,7 @@ func (l *link) state() *replicapb.LinkState {
 	case r.primary():
 		l.describeSecondary(s)
 	case l.name == r.header.Primary:
-		s.Listed, s.Unapplied = r.last.GetListed() && l.end != nil, r.head.offset-r.applied.offset
+		s.Listed, s.Unapplied = r.believesListed() && l.end != nil, r.head.offset-r.applied.offset
 		s.Reason = cmp.Or(r.hindered(), s.Reason)
 		if r.usable() {
 			s.LagBytes = max(0, max(r.last.GetEnd(), l.hello.GetEnd())-r.durable)

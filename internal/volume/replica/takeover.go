@@ -57,7 +57,7 @@ func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
 		return nil, fmt.Errorf("this copy is not usable: %s; take over at another site, or accept that with --force",
 			cmp.Or(repair.Damage, "its first synchronisation is not complete"))
 	}
-	answer := &replicapb.Answer{Position: r.head.position(), Time: r.head.time, Listed: r.last.GetListed()}
+	answer := &replicapb.Answer{Position: r.head.position(), Time: r.head.time, Listed: r.believesListed()}
 	if r.header.Repair != nil && !r.disown() || !r.promote(func(*replicapb.Header) {}) {
 		return nil, cmp.Or(r.failure, errStopped)
 	}
