@@ -121,7 +121,7 @@ func (v *vold) connect(others *peers) error {
 		Host: host, InCluster: alone == nil, Shared: shared,
 		Machine: machine, Tools: machine, Iod: iod, Monitor: clusterd, Peers: others, Health: v.health(),
 		StateDir: v.StateDir, RunDir: v.RunDir, DeviceDir: v.Devices, FileSystems: machine, Paths: paths,
-		Sites: v.newSites(),
+		Sites: v.newSites(), LoadFiles: v.openLoads(),
 		Event: func(code, message string) { event(&v1.AuditRequest{Event: code, Object: message}) },
 	})
 	v.services = v.newServices(audited(v.Log, event))

@@ -88,7 +88,7 @@ func (m *Manager) commands() []command {
 		once(v.Create), once(v.Delete), once(v.Set), once(v.AddMirror), once(v.RemoveMirror), once(v.Export),
 		once(v.Unexport), once(v.ChangeSet),
 
-		repeatable(t.List), once(t.Set),
+		repeatable(t.List), once(t.Set), repeatable(loadService{m}.Collect), repeatable(loadService{m}.Advise),
 		once(moves.Relayout), repeatable(moves.Evacuate), repeatable(moves.ReportDisk),
 		once(moves.Transfer), repeatable(moves.RecoverTransfer),
 	}

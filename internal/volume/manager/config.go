@@ -29,6 +29,8 @@ type Config struct {
 	FileSystems FileSystems
 	// Paths is nil where no disk can have several.
 	Paths Paths
+	// LoadFiles is nil where write loads are not recorded.
+	LoadFiles LoadFiles
 
 	Machine Machine
 	Tools   Tools

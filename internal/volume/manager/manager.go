@@ -53,6 +53,7 @@ type Manager struct {
 	givenUp map[ondisk.ID]bool
 	// reported has the last error that was logged for each subject.
 	reported map[string]string
+	loads    loads
 }
 
 // New returns a manager that works until life ends, once it is started.
@@ -60,7 +61,7 @@ func New(life context.Context, c Config) *Manager {
 	m := &Manager{
 		Config: c, life: life, began: c.Now(), givenUp: map[ondisk.ID]bool{}, reported: map[string]string{},
 	}
-	m.iod = &dataPath{m: m}
+	m.iod, m.loads.of = &dataPath{m: m}, map[string]*load{}
 	m.cluster = &cluster{
 		m: m, listed: map[string][16]byte{}, orphans: map[ondisk.ID]time.Duration{}, claiming: map[ondisk.ID]bool{},
 		detaching: map[string]int{},
@@ -86,10 +87,14 @@ func (m *Manager) Start() {
 	}
 	m.Go(m.keepCheckingHealth)
 	m.Go(m.cluster.keepFollowing)
+	if m.LoadFiles != nil {
+		m.Go(m.keepSampling)
+	}
 }
 
 // Close the groups after the end of the manager's life. They stay this host's, and iod serves on.
 func (m *Manager) Close() {
+	m.saveLoads()
 	defer m.Lock(&m.admin)()
 	for _, g := range m.imported() {
 		unlock := m.Lock(&g.change)
