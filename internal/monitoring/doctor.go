@@ -102,6 +102,9 @@ func (s *survey) examine(e *examination) {
 	if len(s.diskGroups) > 0 {
 		e.check("storage", "no disk or copy is missing", s.checkStorage)
 	}
+	if len(s.replicas) > 0 {
+		e.check("replicas", "all links replicate as they should", s.checkReplicas)
+	}
 }
 
 func (s *survey) checkCluster(e *examination) {

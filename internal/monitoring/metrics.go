@@ -87,6 +87,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	s.volumeMetrics(all)
 	s.snapshotMetrics(all)
+	s.replicaMetrics(all)
 	for k, v := range all.values {
 		out <- prometheus.MustNewConstMetric(c.descs[k.name], typeOf(k.name), v, k.labels[:k.count]...)
 	}

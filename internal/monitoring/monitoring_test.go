@@ -17,6 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
@@ -62,6 +64,18 @@ func sample(broken bool, minutes int64) *survey {
 		Caches: []*v1.CacheInfo{{Used: bad, Size: 1}}}
 	if broken {
 		s.snapshots.Snapshots[0].State, s.snapshots.Schedules[0].Failure = "broken", "no space"
+	}
+	west := &v1.ReplicaMember{Site: "west", State: "replicating", Usable: true, Synchronous: !broken,
+		Settings: &v1.ReplicaSettings{Synchronous: new("override")}}
+	db := &v1.ReplicaInfo{Group: "dg", Name: "db", Role: "primary", LogSize: 100, Members: []*v1.ReplicaMember{west}}
+	s.replicas = []*v1.ReplicaInfo{db, {Group: "dg", Name: "web", Role: "secondary", Primary: "west",
+		Members: []*v1.ReplicaMember{west, {Site: "north", State: "disconnected"}}}} // nothing flows between Secondaries
+	if broken {
+		west.Behind, db.LogUsed, db.LogFullIn, db.Throttle = durationpb.New(time.Hour), 90, durationpb.New(0), "full"
+		db.Members = append(db.Members, &v1.ReplicaMember{Site: "north", State: "disconnected"},
+			&v1.ReplicaMember{Site: "south", State: "conflict"},
+			&v1.ReplicaMember{Site: "up", State: "stale", Verification: &v1.ReplicaVerification{State: "different"}})
+		s.replicas[1].State, s.replicas[1].Members = "failed", nil
 	}
 	s.tasks = []*v1.TaskInfo{{Done: done}}
 	s.dataPath = &iodpb.StateResponse{Volumes: []*iodpb.VolumeState{{Table: &tablepb.Table{Name: "dg/db"}}},
@@ -217,9 +231,10 @@ func TestScrapesShareASurvey(t *testing.T) {
 
 func TestDoctor(t *testing.T) {
 	for broken, want := range map[bool]string{
-		false: "daemons ok; cluster ok; links ok; groups ok; storage ok; ",
+		false: "daemons ok; cluster ok; links ok; groups ok; storage ok; replicas ok; ",
 		true: "daemons failed; cluster failed; cluster warning; cluster warning; cluster warning; links warning; " +
-			"groups warning; storage warning; storage failed; storage warning; ",
+			"groups warning; storage warning; storage failed; storage warning; " +
+			"replicas warning; replicas warning; replicas warning; replicas failed; replicas failed; replicas failed; ",
 	} {
 		e, got := &examination{}, ""
 		sample(broken, 0).examine(e)

@@ -46,6 +46,7 @@ type survey struct {
 	diskGroups []*v1.DiskGroupInfo
 	volumes    []*v1.VolumeInfo
 	snapshots  *v1.ListSnapshotsResponse
+	replicas   []*v1.ReplicaInfo
 	tasks      []*v1.TaskInfo
 	dataPath   *iodpb.StateResponse
 }
@@ -120,4 +121,7 @@ func (s *survey) askVold(c *session, h *http.Client, url string) {
 		s.snapshots = ask(c, v1.NewSnapshotServiceClient(h, url).List, &v1.ListSnapshotsRequest{Imported: true})
 	}
 	s.tasks = ask(c, v1.NewTaskServiceClient(h, url).List, &v1.ListTasksRequest{}).GetTasks()
+	if s.snapshots != nil { // both need level 2
+		s.replicas = ask(c, v1.NewReplicaServiceClient(h, url).List, &v1.ListReplicasRequest{Imported: true}).GetReplicas()
+	}
 }

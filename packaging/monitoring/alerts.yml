@@ -181,3 +181,66 @@ groups:
         annotations:
           summary: "The {{ $labels.kind }} of {{ $labels.volume }} makes no progress"
           description: "Run holdfast task list."
+      - alert: HoldfastReplicaFailed
+        expr: holdfast_replica_failed == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The copy of {{ $labels.replica }} on {{ $labels.instance }} does not work"
+          description: "Run holdfast replica status {{ $labels.replica }}."
+      - alert: HoldfastReplicaTwoPrimaries
+        expr: holdfast_replica_link_state{state="conflict"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.replica }} has another Primary at {{ $labels.site }}"
+          description: "Run holdfast explain replica {{ $labels.replica }}."
+      - alert: HoldfastReplicaDiffers
+        expr: holdfast_replica_link_differs == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The copy of {{ $labels.replica }} at {{ $labels.site }} differs"
+          description: "Run holdfast replica verify {{ $labels.replica }} --site {{ $labels.site }}."
+      - alert: HoldfastReplicaHoldsWrites
+        expr: holdfast_replica_throttled == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes to {{ $labels.replica }} wait or fail"
+          description: "Run holdfast explain replica {{ $labels.replica }}."
+      - alert: HoldfastReplicaLinkDown
+        expr: holdfast_replica_link_state{state=~"disconnected|stale"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The link of {{ $labels.replica }} to {{ $labels.site }} is {{ $labels.state }}"
+          description: "Run holdfast explain replica {{ $labels.replica }}."
+      - alert: HoldfastReplicaNotUsable
+        expr: holdfast_replica_link_usable == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.site }} has no current usable copy of {{ $labels.replica }}"
+          description: "Run holdfast explain replica {{ $labels.replica }}."
+      - alert: HoldfastReplicaNotSynchronous
+        expr: holdfast_replica_link_synchronous < holdfast_replica_link_synchronous_wanted
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A takeover of {{ $labels.replica }} may lose flushed writes"
+          description: "Run holdfast explain replica {{ $labels.replica }}."
+      - alert: HoldfastReplicaBehind
+        expr: holdfast_replica_link_behind_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.site }} is more than five minutes behind with {{ $labels.replica }}"
+          description: "Run holdfast replica advise {{ $labels.replica }}."
+      - alert: HoldfastReplicaLogFilling
+        expr: >-
+          holdfast_replica_log_used_bytes > 0.8 * holdfast_replica_log_size_bytes
+          or holdfast_replica_log_full_in_seconds < 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The log of {{ $labels.replica }} is filling up"
+          description: "Run holdfast replica status {{ $labels.replica }}."
