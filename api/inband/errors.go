@@ -27,15 +27,13 @@ var (
 	ErrDropped = errors.New("EIBC_MSG_DROPPED")
 	// ErrNoMessage says that none has come.
 	ErrNoMessage = errors.New("ENOENT")
-	// ErrBusy says that another call of the application is under way.
-	ErrBusy = errors.New("EBUSY")
-	// ErrIO says that the log can't be written.
+	// ErrIO says that the log does not take the message now, or is not known to have it.
 	ErrIO = errors.New("EIO")
 )
 
 var sentinels = []error{
 	ErrTooMany, ErrDuplicate, ErrNoApplication, ErrNoLink, ErrLength, ErrRange, ErrPending, ErrDropped, ErrNoMessage,
-	ErrBusy, ErrIO,
+	ErrIO,
 }
 
 // refusal is an answer of the volume manager that begins with a name.

@@ -36,6 +36,7 @@ var manual = []struct {
 	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-disk-group"}},
 	{"relayout", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/move-data"}},
 	{"split", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/split-disk-group"}},
+	{"replica", Options{Sample: "volumes"}, []string{"tasks/replicate", "tasks/replica-messages", "tasks/replica-roles"}},
 }
 
 // TestManual follows the manual as a reader would. Each command must succeed and print the lines shown below it.
@@ -229,7 +230,7 @@ func (r *reader) localize(node, command string) string {
 // rename gives an example the lab's links, small sizes, and names that no disk group of this machine has.
 func (r *reader) rename(text string) string {
 	return strings.NewReplacer("0G", "0M", "net1=", "link0=", "net2=", "link1=", "10.0.0.1:", "127.0.0.1:",
-		"shop", r.Name(), "data", r.Name()+"data").Replace(text)
+		"192.0.2.", "10.77.1.", "shop", r.Name(), "data", r.Name()+"data").Replace(text)
 }
 
 func (r *reader) shell(node, command string) string {
