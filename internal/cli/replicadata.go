@@ -123,11 +123,10 @@ their hashes. The exit status is 1 if they differ. An interrupt ends only the wa
 func (a *app) awaitVerification(
 	ctx context.Context, v *volumes, r replicaRef, m *v1.ReplicaMember,
 ) (*v1.ReplicaMember, error) {
-	p := &progress{a: a}
+	p := a.calmProgress()
 	defer p.end()
 	for m.GetVerification().GetState() == "running" {
-		p.show(describeVerification(m.GetVerification()))
-		if err := rest(ctx, a.pollEvery()); err != nil {
+		if err := p.pause(ctx, describeVerification(m.GetVerification())); err != nil {
 			return nil, err
 		}
 		info, err := v.showReplica(ctx, r)

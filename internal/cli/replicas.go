@@ -169,3 +169,23 @@ func (a *app) changed(r *v1.ReplicaInfo, err error) error {
 	}
 	return a.show("replica/1", r, func(w io.Writer) { a.writeReplicaStatus(w, r) })
 }
+
+// noteSecondary warns people of a volume that refuses writes: the kernel will only say that they have failed.
+func (a *app) noteSecondary(ctx context.Context, v *volumes, volume string) {
+	if a.output != "table" {
+		return
+	}
+	group, name, full := strings.Cut(volume, "/")
+	if !full {
+		group, name = "", volume
+	}
+	ctx, cancel := context.WithTimeout(ctx, completeLimit)
+	defer cancel()
+	m, _ := call(ctx, v.client, v.replicas.List, &v1.ListReplicasRequest{Group: group})
+	for _, r := range m.GetReplicas() {
+		if r.GetRole() == "secondary" && slices.Contains(namesOf(r.GetVolumes()), name) {
+			a.writeNotes(a.Err, fmt.Sprintf("%s refuses writes, since this site is a Secondary. holdfast replica snapshot "+
+				"%s gives a writable copy, and holdfast replica migrate %[2]s makes this site the Primary.", volume, refOf(r)))
+		}
+	}
+}

@@ -102,7 +102,7 @@ func replicaAnswers(r *v1.ReplicaInfo) map[string]proto.Message {
 			Snapshots: []string{"db.monday"}},
 		"Status": &v1.MessageStatusResponse{Frozen: "backup",
 			Applications: []*v1.MessageApplication{{Name: "backup", Registered: true, Pending: 2}}},
-		"Advise": someLoad(),
+		"Advise": someLoad(), "Attach": &v1.AttachVolumeResponse{Device: "/dev/holdfast/data/x"},
 	}
 	// All these answers have the replica as their first field.
 	for _, method := range strings.Fields("Show AddSecondary AddVolumes RemoveVolumes Resize Set Pause Resume Stop") {

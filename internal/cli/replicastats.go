@@ -12,8 +12,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
+
+var errNoReplica = &failure{code: errcode.NotFound, message: "there is no replica",
+	next: "holdfast replica pair and holdfast replica create make one"}
 
 const statsLine = "%-8s  %-16s  %-10s  %-15s  %9s  %9s  %9s  %5s  %8s  %9s  %7s\n"
 
@@ -39,8 +43,10 @@ has the rates per second since the one before; JSON is one line of totals for ea
 		shown := statsShown{}
 		for round := int64(1); ; round++ {
 			all, err := v.chooseReplicas(ctx, args)
-			if err == nil {
-				err = a.writeStats(all, shown, round == 1, *follow)
+			if err == nil && len(all) == 0 && a.output == "table" {
+				return errNoReplica
+			} else if err == nil {
+				err = a.writeStats(all, shown, *follow)
 			}
 			if ctx.Err() != nil || err == nil && (round == rounds || rest(ctx, every) != nil) {
 				return nil
@@ -60,21 +66,27 @@ type linkCounters struct {
 	logged, data, wire int64
 }
 
-func (a *app) writeStats(all []*v1.ReplicaInfo, shown statsShown, first, follow bool) error {
+func (a *app) writeStats(all []*v1.ReplicaInfo, shown statsShown, follow bool) error {
 	m := &v1.ListReplicasResponse{Replicas: all}
 	if follow && a.output != "table" {
 		return a.showInStream("replicas/1", m)
 	}
 	return a.show("replicas/1", m, func(w io.Writer) {
-		if first {
-			fmt.Fprintf(w, statsLine, "TIME", "REPLICA", "SITE", "LINK", "LOGGED", "DATA", "WIRE", "RATIO", "TRIP", "BEHIND", "LAG")
-		}
 		for _, r := range all {
-			for _, link := range linksOf(r) {
-				fmt.Fprint(w, shown.line(r, link, time.Now()))
-			}
+			shown.write(w, r, linksOf(r)...)
 		}
 	})
+}
+
+// write a line for each link, and the header before the first.
+func (shown statsShown) write(w io.Writer, r *v1.ReplicaInfo, links ...*v1.ReplicaMember) {
+	for _, m := range links {
+		if len(shown) == 0 {
+			fmt.Fprintf(w, statsLine, "TIME", "REPLICA", "SITE", "LINK", "LOGGED", "DATA", "WIRE", "RATIO", "TRIP",
+				"BEHIND", "LAG")
+		}
+		fmt.Fprint(w, shown.line(r, m, time.Now()))
+	}
 }
 
 func (shown statsShown) line(r *v1.ReplicaInfo, m *v1.ReplicaMember, at time.Time) string {

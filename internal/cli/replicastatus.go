@@ -74,6 +74,8 @@ func (a *app) replicaList() *cobra.Command {
 
 func describeMode(m *v1.ReplicaMember) string {
 	switch {
+	case m.GetSynchronous() && !m.GetConnected():
+		return "last known as synchronous"
 	case m.GetSynchronous():
 		return "synchronous"
 	case wantsSynchronous(m.GetSettings()):
@@ -88,8 +90,10 @@ func describeBehind(m *v1.ReplicaMember) string {
 	case m.GetState() == "resynchronising" && m.GetResyncBytes() > 0:
 		return fmt.Sprintf("%d %% of %s done", int(100*float64(m.GetResyncDone())/float64(m.GetResyncBytes())),
 			size(m.GetResyncBytes()))
-	case m.GetBehindBytes() == 0 && m.GetState() != "replicating":
+	case m.GetBehindBytes() == 0 && m.GetState() != "replicating", m.GetRole() == "unknown" && m.GetOverflowed():
 		return ""
+	case m.GetOverflowed() && m.GetResyncBytes() > 0:
+		return listed(onlyIf(lag > 0, roughly(lag)), size(m.GetResyncBytes())+" by the change map")
 	case m.GetBehindBytes() == 0:
 		return "nothing"
 	}
@@ -97,7 +101,7 @@ func describeBehind(m *v1.ReplicaMember) string {
 }
 
 func describeRest(m *v1.ReplicaMember) string {
-	return onlyIf(m.GetRemaining() != nil, roughly(m.GetRemaining().AsDuration())+" left")
+	return onlyIf(m.GetRemaining().AsDuration() >= time.Second, roughly(m.GetRemaining().AsDuration())+" left")
 }
 
 func describeLog(r *v1.ReplicaInfo) string {
@@ -197,7 +201,7 @@ func (a *app) replicaExplain(verb string) *cobra.Command {
 func (a *app) explainReplica(w io.Writer, r *v1.ReplicaInfo) {
 	a.writeNotes(w, fmt.Sprintf("%s (%s): %s", refOf(r), r.GetState(), r.GetSummary()))
 	if r.GetThrottle() != "" {
-		a.writeNotes(w, "Writes are held up: "+r.GetThrottle())
+		a.writeNotes(w, "! "+r.GetThrottle())
 	}
 	for _, m := range linksOf(r) {
 		from, to, s := r.GetSite(), m.GetSite(), m.GetSettings()
@@ -206,7 +210,9 @@ func (a *app) explainReplica(w io.Writer, r *v1.ReplicaInfo) {
 		}
 		fmt.Fprintf(w, "\nThe link from %s to %s is %s.\n", from, to, describeMode(m))
 		why, next := m.GetWhyNotSynchronous(), m.GetNext()
-		if m.GetSynchronous() {
+		if m.GetSynchronous() && !m.GetConnected() {
+			why = "the connection has ended; with override, the Primary may have gone on alone"
+		} else if m.GetSynchronous() {
 			why = "it has caught up, and " + map[bool]string{false: "flushes", true: "all writes"}[s.GetEveryWrite()] +
 				" wait for it"
 		} else if !wantsSynchronous(s) {

@@ -22,12 +22,23 @@ func rest(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// pollEvery is longer where each line of progress stays.
-func (a *app) pollEvery() time.Duration {
-	if a.Terminal {
-		return 200 * time.Millisecond
+const pollEvery = 200 * time.Millisecond
+
+// calmProgress changes with every look. Where its lines stay, it prints one in five seconds.
+type calmProgress struct {
+	progress
+	shown time.Time
+}
+
+func (a *app) calmProgress() *calmProgress { return &calmProgress{progress: progress{a: a}} }
+
+// pause between two looks.
+func (p *calmProgress) pause(ctx context.Context, text string) error {
+	if p.a.Terminal || time.Since(p.shown) >= 5*time.Second {
+		p.shown = time.Now()
+		p.show(text)
 	}
-	return 500 * time.Millisecond
+	return rest(ctx, pollEvery)
 }
 
 func memberOf(r *v1.ReplicaInfo, site string) (*v1.ReplicaMember, error) {
@@ -73,7 +84,7 @@ the Secondaries then have all that was written before the command. An interrupt 
 func (a *app) awaitReplica(
 	ctx context.Context, v *volumes, ref replicaRef, site string, limit time.Duration,
 ) (*v1.ReplicaInfo, error) {
-	p := &progress{a: a}
+	p := a.calmProgress()
 	defer p.end()
 	goal := int64(-1)
 	for began := time.Now(); ; {
@@ -90,10 +101,15 @@ func (a *app) awaitReplica(
 			links = []*v1.ReplicaMember{m}
 		}
 		var open []string
-		copying := slices.ContainsFunc(r.GetVolumes(), func(v *v1.ReplicaVolume) bool { return v.GetUncopied() > 0 })
-		if r.GetState() != "ok" && r.GetState() != "degraded" || copying || r.GetRole() != "primary" && len(links) == 0 {
+		for _, v := range r.GetVolumes() {
+			if v.GetUncopied() > 0 {
+				open, goal = append(open, fmt.Sprintf("%s: %s to copy", v.GetName(), size(v.GetUncopied()))), -1
+			}
+		}
+		if r.GetState() != "ok" && r.GetState() != "degraded" || r.GetRole() != "primary" && len(links) == 0 {
 			open, goal = append(open, r.GetSummary()), -1
 		}
+		steady := len(open) == 0
 		for _, m := range links {
 			if slices.Contains([]string{"paused", "stopped", "stale", "conflict"}, m.GetState()) && time.Since(began) > settle {
 				return nil, &failure{code: errcode.Conflict, next: m.GetNext(),
@@ -103,7 +119,7 @@ func (a *app) awaitReplica(
 			if r.GetRole() != "primary" {
 				has, end = r.GetPosition(), r.GetPosition()+m.GetBehindBytes()
 			}
-			if goal < 0 && !copying && (r.GetRole() == "primary" || m.GetState() == "replicating") {
+			if goal < 0 && steady && (r.GetRole() == "primary" || m.GetState() == "replicating") {
 				goal = end
 			}
 			if m.GetState() != "replicating" || !secondaryUsable(r, m) || has < goal ||
@@ -118,8 +134,7 @@ func (a *app) awaitReplica(
 			return nil, &failure{code: errcode.WaitedTooLong, next: "holdfast replica status " + ref.String() + " follows it",
 				message: fmt.Sprintf("not caught up after %s: %s", roughly(limit), strings.Join(open, "; "))}
 		}
-		p.show(strings.Join(open, "; "))
-		if err := rest(ctx, a.pollEvery()); err != nil {
+		if err := p.pause(ctx, strings.Join(open, "; ")); err != nil {
 			return nil, err
 		}
 	}

@@ -137,6 +137,7 @@ func (a *app) volumeShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			defer a.noteSecondary(ctx, v, args[0])
 			return a.volume(m.GetVolume())
 		}),
 	})
@@ -311,6 +312,7 @@ group: alone (exclusive-write), beside other writers (--shared, for a cluster fi
 			if err != nil {
 				return err
 			}
+			defer a.noteSecondary(ctx, v, args[0])
 			return a.show("attached/1", m, func(w io.Writer) { fmt.Fprintln(w, m.GetDevice()) })
 		}),
 	})

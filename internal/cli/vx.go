@@ -52,7 +52,7 @@ type vxCall struct {
 
 // Arguments of a process for [Main]. Started through a link such as vxprint, the program is that command.
 func Arguments(argv []string) []string {
-	if name := filepath.Base(argv[0]); strings.HasPrefix(name, "vx") {
+	if name := filepath.Base(argv[0]); strings.HasPrefix(name, "vx") || name == "vradmin" || name == "vrstat" {
 		return append([]string{name}, argv[1:]...)
 	}
 	return argv[1:]
@@ -60,7 +60,7 @@ func Arguments(argv []string) []string {
 
 func vxTools() []vxTool {
 	return []vxTool{vxassist(), vxdg(), vxdisk(), vxevac(), vxplex(), vxprint(), vxrelayout(), vxresize(), vxsnap(),
-		vxstat(), vxtask(), vxvol()}
+		vxstat(), vxtask(), vxvol(), vradmin(), vrstat(), vxibc(), vxrlink(), vxrvg()}
 }
 
 func (a *app) vxCommands() (all []*cobra.Command) {
@@ -227,7 +227,11 @@ func (x *vxCall) flagIf(option, flag string) []string {
 
 // native runs one of Holdfast's commands. Like the original tools, it prints nothing when it succeeds.
 func (x *vxCall) native(command string, flags []string, operands ...string) error {
-	quiet := &app{Streams: Streams{In: x.In, Out: io.Discard, Err: x.Err, Terminal: x.Terminal}}
+	return x.nativeInto(io.Discard, command, flags, operands...)
+}
+
+func (x *vxCall) nativeInto(out io.Writer, command string, flags []string, operands ...string) error {
+	quiet := &app{Streams: Streams{In: x.In, Out: out, Err: x.Err, Terminal: x.Terminal}}
 	root := quiet.root()
 	root.SetArgs(slices.Concat(strings.Fields(command), flags, []string{"--api=" + x.api, "--"}, operands))
 	return root.ExecuteContext(x.ctx)

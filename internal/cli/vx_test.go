@@ -45,6 +45,11 @@ func vxGroup() *v1.ShowDiskGroupResponse {
 }
 
 func vxAnswers(tool string) map[string]proto.Message {
+	if slices.Contains(strings.Fields("vradmin vrstat vxibc vxrlink vxrvg"), tool) {
+		answers := replicaAnswers(someReplica())
+		answers["DiskGroupService/Show"] = vxGroup()
+		return answers
+	}
 	g := vxGroup()
 	web, copying := g.Volumes[0], proto.CloneOf(g.Volumes[0])
 	copying.Plexes[1].State = "temp" // and stale when it is shown next: the copy fails
@@ -108,7 +113,7 @@ func TestVeritasFormsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	short := strings.NewReplacer(vxLayout, " LAYOUT STORAGE", vxStorage, " STORAGE")
+	short := strings.NewReplacer(vxLayout, " LAYOUT STORAGE", vxStorage, " STORAGE", vrAttributes, " SETTINGS")
 	for _, tool := range vxTools() {
 		for _, f := range tool.forms {
 			if form := "`" + tool.name + " " + short.Replace(f.synopsis) + "`"; !strings.Contains(string(page), form) {
