@@ -61,7 +61,8 @@ Several replicas, volumes or files are added up, as if they shared a link.`,
 	f.Var(parsed("duration", parseSpan, into(&o.Outage)), "outage", "outage that the log must bridge (default 4h)")
 	f.Var(parsed("duration", parseSpan, into(&o.Lag)), "lag", "time that a Secondary may be behind; 0: any (default 30s)")
 	f.Var((*sizeValue)(&o.Loss), "loss", "bytes that a Secondary may be behind")
-	f.Var(parsed("rate", parseBandwidth, into(&o.Bandwidth)), "bandwidth", "what if the link had this rate, such as 200Mbit")
+	f.Var(parsed("rate", parseBandwidth, into(&o.Bandwidth)), "bandwidth",
+		"what if the link had this rate, such as 200Mbit")
 	f.Var((*sizeValue)(&o.LogSize), "log-size", "what if the log had this size")
 	f.Var(parsed("factor", parseFactor, into(&o.Growth)), "growth", "what if the load were so many times as high")
 	f.Var(parsed("factor", parseFactor, into(&o.Compression)), "compression", "what if the data shrank by this factor")
@@ -274,7 +275,8 @@ func writeAdvice(w io.Writer, r advisor.Record, q advisor.Question, a advisor.Ad
 		[2]string{"Log needed", onlyIf(a.Bandwidth >= a.Least, size(a.LogSize)+" for an outage of "+roughly(q.Outage))},
 		[2]string{"At " + bandwidth(a.Bandwidth), behind},
 		[2]string{"Catching up", onlyIf(a.Drain > 0, "takes "+estimate(a.Drain)+" after that outage")},
-		[2]string{"First copy", onlyIf(q.Size > 0 && a.Bandwidth > 0, "of "+size(q.Size)+" takes up to "+estimate(a.FirstCopy))},
+		[2]string{"First copy", onlyIf(q.Size > 0 && a.Bandwidth > 0,
+			"of "+size(q.Size)+" takes up to "+estimate(a.FirstCopy))},
 		[2]string{"A log of " + size(q.LogSize), onlyIf(q.LogSize > 0 && a.Bridges != advisor.Never,
 			"bridges "+estimate(a.Bridges))})
 	if r.Length() < 7*24*time.Hour {

@@ -134,8 +134,8 @@ func (a *app) replicaAdd() *cobra.Command {
 	var secondary func(string) *v1.NewSecondary
 	var site, checkpoint string
 	var force, dry, wait bool
-	c = a.onReplica("add REPLICA (VOLUME... | --to SITE)", "Add volumes or a Secondary while the replica runs", 0, maxNamed,
-		func(ctx context.Context, v *volumes, r replicaRef, args []string) error {
+	c = a.onReplica("add REPLICA (VOLUME... | --to SITE)", "Add volumes or a Secondary while the replica runs",
+		0, maxNamed, func(ctx context.Context, v *volumes, r replicaRef, args []string) error {
 			if (site == "") == (len(args) == 0) || site != "" && force {
 				return usage("name either volumes, perhaps with --force, or a site with --to").hint(c)
 			}
@@ -264,7 +264,8 @@ func (a *app) onLinks(
 }
 
 func (a *app) replicaPause() *cobra.Command {
-	return a.onLinks("pause", "Send nothing for a while", `Send nothing for a while, at either site. The log keeps the writes.
+	return a.onLinks("pause", "Send nothing for a while",
+		`Send nothing for a while, at either site. The log keeps the writes.
 Protections count the link as disconnected: one that is set to fail refuses writes.`,
 		func(ctx context.Context, v *volumes, r replicaRef, site string) (*v1.ReplicaInfo, error) {
 			m, err := call(ctx, v.client, v.replicas.Pause,

@@ -53,14 +53,16 @@ func (a *app) replicaCheckpoint() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return a.show("replica/1", info, func(w io.Writer) { table(w, checkpointRows(info.GetCheckpoints()...)...) })
+				return a.show("replica/1", info,
+					func(w io.Writer) { table(w, checkpointRows(info.GetCheckpoints()...)...) })
 			}
 			m, err := call(ctx, v.client, v.replicas.CreateCheckpoint,
 				&v1.CreateCheckpointRequest{Group: r.group, Replica: r.name, Checkpoint: args[0]})
 			if err != nil {
 				return err
 			}
-			return a.show("checkpoint/1", m.GetCheckpoint(), func(w io.Writer) { table(w, checkpointRows(m.GetCheckpoint())...) })
+			return a.show("checkpoint/1", m.GetCheckpoint(),
+				func(w io.Writer) { table(w, checkpointRows(m.GetCheckpoint())...) })
 		})
 	c.Long = `Name the present position, before you back up the volumes block by block. A site that
 has restored the backup then gets only what has changed since: holdfast replica add --checkpoint.`

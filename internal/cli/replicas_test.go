@@ -95,9 +95,10 @@ func replicaAnswers(r *v1.ReplicaInfo) map[string]proto.Message {
 		"Create":                &v1.CreateReplicaResponse{Actions: []string{"create the log data/db.srl of 1 GiB"}},
 		"CreateCheckpoint":      &v1.CreateCheckpointResponse{Checkpoint: &v1.ReplicaCheckpoint{Name: "x", Time: someMoment}},
 		"Migrate":               &v1.MigrateReplicaResponse{Replica: someSecondary(), Held: durationpb.New(4e7)},
-		"Takeover":              &v1.TakeoverReplicaResponse{Replica: r, LastWrite: someMoment, Notes: []string{"later ones are lost"}},
-		"Verify":                &v1.VerifyReplicaResponse{Member: r.Members[len(r.Members)-1]},
-		"Send":                  &v1.SendMessageResponse{Position: 8192, Label: "monday"},
+		"Takeover": &v1.TakeoverReplicaResponse{Replica: r, LastWrite: someMoment,
+			Notes: []string{"later ones are lost"}},
+		"Verify": &v1.VerifyReplicaResponse{Member: r.Members[len(r.Members)-1]},
+		"Send":   &v1.SendMessageResponse{Position: 8192, Label: "monday"},
 		"Receive": &v1.ReceiveMessageResponse{Body: []byte("hello\n"), Site: "west", Position: 8192, Frozen: true,
 			Snapshots: []string{"db.monday"}},
 		"Status": &v1.MessageStatusResponse{Frozen: "backup",
@@ -162,7 +163,9 @@ func TestAdviceAsPictureAndFromExport(t *testing.T) {
 func TestReplicaStatsShowRates(t *testing.T) {
 	r, shown := someReplica(), statsShown{}
 	m := r.Members[2]
-	for i, want := range []string{"total 5 GiB 5 GiB 2 GiB 2.5", "22:13:22 4 MiB 4 MiB 1 MiB 4.0", "total 5.0 GiB 1 B 1 B 1.0"} {
+	for i, want := range []string{
+		"total 5 GiB 5 GiB 2 GiB 2.5", "22:13:22 4 MiB 4 MiB 1 MiB 4.0", "total 5.0 GiB 1 B 1 B 1.0",
+	} {
 		f := strings.Fields(shown.line(r, m, someMoment.AsTime().Add(time.Duration(2*i)*time.Second)))
 		if got := f[0] + " " + strings.Join(f[4:11], " "); got != want {
 			t.Errorf("%s, want %s", got, want)

@@ -74,8 +74,6 @@ func (a *app) replicaList() *cobra.Command {
 
 func describeMode(m *v1.ReplicaMember) string {
 	switch {
-	case m.GetSynchronous() && !m.GetConnected():
-		return "last known as synchronous"
 	case m.GetSynchronous():
 		return "synchronous"
 	case wantsSynchronous(m.GetSettings()):
@@ -210,9 +208,7 @@ func (a *app) explainReplica(w io.Writer, r *v1.ReplicaInfo) {
 		}
 		fmt.Fprintf(w, "\nThe link from %s to %s is %s.\n", from, to, describeMode(m))
 		why, next := m.GetWhyNotSynchronous(), m.GetNext()
-		if m.GetSynchronous() && !m.GetConnected() {
-			why = "the connection has ended; with override, the Primary may have gone on alone"
-		} else if m.GetSynchronous() {
+		if m.GetSynchronous() {
 			why = "it has caught up, and " + map[bool]string{false: "flushes", true: "all writes"}[s.GetEveryWrite()] +
 				" wait for it"
 		} else if !wantsSynchronous(s) {
@@ -233,7 +229,7 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 		return "a takeover goes back to the state of " + timeOf(r.GetKept())
 	case !secondaryUsable(r, m):
 		return "a takeover needs an earlier usable state, if the Secondary has had one"
-	case m.GetSynchronous() && (m.GetConnected() || r.GetRole() == "primary"):
+	case m.GetSynchronous():
 		return "a takeover loses nothing that was flushed"
 	case r.GetRole() != "primary":
 		return "a takeover loses what was written after " + cmp.Or(timeOf(r.GetLastWrite()), "the first copy")

@@ -185,7 +185,8 @@ var files = []struct {
 	{"time,bytes\n2031-03-14T12:01:00Z,2048000\n2031-03-14T13:02:00+01:00,512\n", "", twoRows},
 	{"1931256060,4000\n1931256120,1", "", twoRows},
 	{"# by hand\n1931256120000  1\n1931256060000 4000\n", "", twoRows},
-	{"\ufeffsep=;\r\nLoad of db\r\n;;\r\nNote;Bytes written;Time;\r\nx;2.048.000;14.03.2031 12:01;\r\n;512,0;14.03.2031 12:02\r\n",
+	{"\ufeffsep=;\r\nLoad of db\r\n;;\r\nNote;Bytes written;Time;\r\n" +
+		"x;2.048.000;14.03.2031 12:01;\r\n;512,0;14.03.2031 12:02\r\n",
 		"", twoRows},
 	{"Time\tSectors\n3/14/2031 12:01 PM\t4 000\n3/14/2031 12:02 PM\t1\n", "", twoRows},
 	{"time, bytes\n\"Mar 14, 2031 12:01\", \"2,048,000\"\n\"Mar 14, 2031 12:02\", 5.12E+02\n", "", twoRows},
@@ -212,7 +213,8 @@ func TestParse(t *testing.T) {
 			t.Errorf("%q: %s, %v; want %s", f.text, describe(r), err, f.want)
 		}
 	}
-	r := Record{}.Add(Sample{noon, 1500 * time.Millisecond, 1, 2, 3, 4}).Add(Sample{noon.Add(time.Hour), time.Minute, 5, 6, 7, 8})
+	r := Record{}.Add(Sample{noon, 1500 * time.Millisecond, 1, 2, 3, 4})
+	r = r.Add(Sample{noon.Add(time.Hour), time.Minute, 5, 6, 7, 8})
 	if back, err := Parse(r.CSV(), "", time.UTC); err != nil || string(back.Encode()) != string(r.Encode()) {
 		t.Errorf("%s comes back as %v, %v", r.CSV(), back, err)
 	}

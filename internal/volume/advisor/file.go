@@ -116,7 +116,8 @@ func decode(b []byte) string {
 		}
 		text = string(utf16.Decode(units))
 	}
-	return strings.NewReplacer("\ufeff", "", "\x1a", "", "\r\n", "\n", "\r", "\n", "\u00a0", " ", "\u202f", " ").Replace(text)
+	return strings.NewReplacer("\ufeff", "", "\x1a", "", "\r\n", "\n", "\r", "\n", "\u00a0", " ", "\u202f", " ").
+		Replace(text)
 }
 
 // split a line into cells without the empty ones at its end. A blank as separator means any run of them.

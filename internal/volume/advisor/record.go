@@ -111,7 +111,7 @@ func (r Record) shorten() Record {
 	return slices.Delete(r, best, best+1)
 }
 
-// Sum is the load of volumes or replicas that share a log or a link. Peaks that may have coincided count as if they had.
+// Sum is the load of volumes that share a log or a link. Peaks that may have coincided count as if they had.
 func Sum(records ...Record) Record {
 	if len(records) == 1 {
 		return records[0]

@@ -42,7 +42,8 @@ func parseTime(text, date string, zone *time.Location) (time.Time, error) {
 			}
 		}
 	}
-	return time.Time{}, fmt.Errorf("%q is not a time like the others: write 2031-03-01 14:30:00, or seconds since 1970", text)
+	return time.Time{}, fmt.Errorf("%q is not a time like the others: write 2031-03-01 14:30:00, or seconds since 1970",
+		text)
 }
 
 func fits(text, layout string) bool {
@@ -91,8 +92,9 @@ var (
 	plainNumber = regexp.MustCompile(`^\+?\d+([.,]\d+)?([eE]\+?\d+)?$`)
 	// eitherWay may have a fraction or thousands.
 	eitherWay     = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
-	groupedNumber = regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:[ '’]\d{3})+([.,]\d+)?|(?:,\d{3})+(\.\d+)?|(?:\.\d{3})+(,\d+)?)$`)
-	notDigit      = regexp.MustCompile(`\D`)
+	groupedNumber = regexp.MustCompile(
+		`^[1-9]\d{0,2}(?:(?:[ '’]\d{3})+([.,]\d+)?|(?:,\d{3})+(\.\d+)?|(?:\.\d{3})+(,\d+)?)$`)
+	notDigit = regexp.MustCompile(`\D`)
 )
 
 // parseNumber reads what people and spreadsheets write. In seconds a point is always the decimal one.
