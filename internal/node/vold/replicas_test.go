@@ -111,7 +111,9 @@ func TestReplication(t *testing.T) {
 	west.expect("v", "read -P 3 0 1M", "read -P 4 1M 11M")
 
 	do(east.host, east.replicas.Verify, &v1.VerifyReplicaRequest{Group: "g"})
-	east.until("the verification ends", func() bool { return east.replica().Members[0].Verification.State != "running" })
+	east.until("the verification ends", func() bool {
+		return east.replica().Members[0].Verification.State != "running"
+	})
 	if v := east.replica().Members[0].Verification; v.State != "equal" || v.Done != 12<<20 {
 		t.Errorf("the verification: %v", v)
 	}

@@ -10,7 +10,8 @@ import (
 )
 
 func TestVolumesShareNoEntryOfTheChangeMap(t *testing.T) {
-	for _, lengths := range [][]int64{{Unit}, {100 << 30, Unit, 3 << 30}, {64 << 40, 1 << 40}, {700 * Unit, 300 * Unit}} {
+	sets := [][]int64{{Unit}, {100 << 30, Unit, 3 << 30}, {64 << 40, 1 << 40}, {700 * Unit, 300 * Unit}}
+	for _, lengths := range sets {
 		var volumes []*replicapb.Volume
 		var total int64
 		for i, n := range lengths {

@@ -233,7 +233,8 @@ func (s replicaService) DeleteCheckpoint(
 			c := log.Replica.Config
 			i := slices.Index(c.Checkpoints, checkpointNamed(c, q.Checkpoint))
 			if i < 0 {
-				return notFound("replica %s has no checkpoint %q; holdfast replica show %[1]s lists them", r, q.Checkpoint)
+				return notFound("replica %s has no checkpoint %q; holdfast replica show %[1]s lists them",
+					r, q.Checkpoint)
 			}
 			c.Checkpoints = slices.Delete(c.Checkpoints, i, i+1)
 			return nil

@@ -45,8 +45,8 @@ func (s replicaService) Delete(ctx context.Context, q *v1.DeleteReplicaRequest) 
 			}
 		}
 		if others := r.others(); len(others) > 0 && !r.record().GetLeaving() {
-			m.Notes = append(m.Notes, fmt.Sprintf("Only this site's part is deleted. Run holdfast replica show at site "+
-				"%s to see what is left there.", others[0].Name))
+			m.Notes = append(m.Notes, fmt.Sprintf("Only this site's part is deleted. Run holdfast replica show at "+
+				"site %s to see what is left there.", others[0].Name))
 		}
 		notes, err := r.leave(ctx, why, live, q.Abandon)
 		m.Notes = append(m.Notes, notes...)

@@ -279,7 +279,8 @@ func (v visit) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitRespon
 		offers := &log.Replica.Offered
 		for _, name := range q.Added {
 			if v := layout.Find(next, name); v != nil {
-				if *offers = slices.DeleteFunc(*offers, func(id []byte) bool { return bytes.Equal(id, v.Id) }); q.Existing {
+				*offers = slices.DeleteFunc(*offers, func(id []byte) bool { return bytes.Equal(id, v.Id) })
+				if q.Existing {
 					*offers = append(*offers, v.Id)
 				}
 			}

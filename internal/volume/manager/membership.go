@@ -108,7 +108,8 @@ func (r replica) leave(ctx context.Context, why cause, live *replicapb.State, ab
 		return nil, err
 	}
 	if !r.g.m.Within(ctx, iodPatience, func() bool { return r.log() == nil }) {
-		notes = append(notes, fmt.Sprintf("The log goes when the volumes have all of it: see holdfast replica show %s.", r))
+		notes = append(notes,
+			fmt.Sprintf("The log goes when the volumes have all of it: see holdfast replica show %s.", r))
 	}
 	return notes, nil
 }

@@ -124,7 +124,8 @@ func (r replica) infoIn(state *iodpb.StateResponse) *v1.ReplicaInfo {
 	}
 	if b := live.GetBranch(); len(r.marked(b.GetLabel())) > 0 { // it is forgotten with its snapshots
 		info.Branch = &v1.ReplicaBranch{
-			Snapshots: volumeNames(r.marked(b.Label)), Written: b.To - b.From, Changed: b.Bytes, LastWrite: timeOf(b.Time),
+			Snapshots: volumeNames(r.marked(b.Label)), Written: b.To - b.From, Changed: b.Bytes,
+			LastWrite: timeOf(b.Time),
 		}
 	}
 	for _, m := range r.others() {
@@ -176,8 +177,8 @@ func (r replica) memberInfo(m *replicapb.Member, live *replicapb.State) *v1.Repl
 	if t := l.GetTraffic(); t != nil {
 		info.Traffic = &v1.ReplicaTraffic{
 			Address: t.Address, Connections: t.Connections, Sent: t.Sent, SentWire: t.SentWire, Received: t.Received,
-			ReceivedWire: t.ReceivedWire, Frames: t.Frames, Bandwidth: t.Bandwidth, Connects: t.Connects, Error: t.Error,
-			RoundTrip:   durationpb.New(time.Duration(t.RoundTrip) * time.Microsecond),
+			ReceivedWire: t.ReceivedWire, Frames: t.Frames, Bandwidth: t.Bandwidth, Connects: t.Connects,
+			Error: t.Error, RoundTrip: durationpb.New(time.Duration(t.RoundTrip) * time.Microsecond),
 			Compression: wordFor(compressionNames, t.Compression),
 		}
 		if !l.Connected {

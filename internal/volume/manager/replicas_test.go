@@ -189,7 +189,7 @@ func TestCreateIsWholeOrNothing(t *testing.T) {
 		outcomes := map[string]int{}
 		for writes, ended := 0, false; !ended; writes++ {
 			c := newCountry(t)
-			c.diskSize = 16 * mib
+			c.diskSize = 12 * mib
 			east, west := c.site("east", false, 1), c.site("west", false, 1)
 			east.pair(west)
 			east.create("db", 1)
@@ -229,7 +229,8 @@ func TestBeginFromCopies(t *testing.T) {
 		s.put("db", 7, 1, 'x') // only a comparison finds it
 	}
 	east.put("db", 2, 1, 'c')
-	east.refuses(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "west", Checkpoint: "disk"}}, "no checkpoint")
+	east.refuses(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "west", Checkpoint: "disk"}},
+		"no checkpoint")
 	east.do(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "west", Checkpoint: "tape"}})
 	east.do(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "north", Existing: true}})
 	east.do(&v1.DeleteCheckpointRequest{Checkpoint: "tape"})
@@ -569,7 +570,8 @@ func TestReplicatedVolumesAreGuarded(t *testing.T) {
 		for _, q := range []proto.Message{
 			&v1.DeleteVolumeRequest{Volume: volume, Force: true}, &v1.StopVolumeRequest{Volume: volume, Force: true},
 			&v1.ResizeVolumeRequest{Volume: volume, Size: mib, Force: true},
-			&v1.SetVolumeRequest{Volume: volume, NewName: new("x")}, &v1.SetVolumeRequest{Volume: volume, ReadOnly: new(true)},
+			&v1.SetVolumeRequest{Volume: volume, NewName: new("x")},
+			&v1.SetVolumeRequest{Volume: volume, ReadOnly: new(true)},
 		} {
 			east.refuses(q, words)
 		}
@@ -597,7 +599,9 @@ func TestReplicatedVolumesAreGuarded(t *testing.T) {
 	east.has("db.m", "ax")
 	east.do(&v1.ReattachSnapshotsRequest{Group: "data", Snapshots: []string{"db.m"}})
 	east.put("db", 0, 1, 'b')
-	c.eventually("the mirror is back", func() bool { return layout.Copies(east.config(), east.replica().bound()[0]) == 2 })
+	c.eventually("the mirror is back", func() bool {
+		return layout.Copies(east.config(), east.replica().bound()[0]) == 2
+	})
 	east.do(&v1.RelayoutRequest{Volume: "data/db", Rules: &v1.VolumeRules{Layout: "stripe"}})
 	east.put("db", 1, 1, 'c')
 	c.eventually("the relayout ends", func() bool { return east.replica().bound()[0].Relayout == nil })

@@ -74,7 +74,7 @@ func (r replica) snapshotEverywhere(
 	ctx context.Context, live *replicapb.State, q *v1.SnapshotReplicaRequest,
 ) (*v1.SnapshotReplicaResponse, error) {
 	if q.Kind != "" && q.Kind != kindNames[layout.SpaceOptimised] || q.ReadOnly || q.Cache != "" {
-		return nil, invalid("snapshots at all sites are space-optimised and writable, and each site chooses their cache")
+		return nil, invalid("snapshots at all sites take only a name: they are space-optimised and writable")
 	}
 	label := cmp.Or(q.Label, r.g.m.timeLabel())
 	mark, err := r.g.m.newMark(label)
@@ -150,7 +150,8 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	}
 	// Replication matters more than a message's snapshots.
 	r.work().missed = [2]string{mark, forCaller(err).Error()}
-	g.m.announce("replica.snapshot-missed", "replica %s goes on beyond message %s: %v", r, labelOf(mark), forCaller(err))
+	g.m.announce("replica.snapshot-missed", "replica %s goes on beyond message %s: %v",
+		r, labelOf(mark), forCaller(err))
 	return nil
 }
 
@@ -175,7 +176,8 @@ func (r replica) revertible(ctx context.Context, live *replicapb.State) error {
 		return nil
 	}
 	kept, state := r.marked(live.Kept), r.g.m.look(ctx, r.g).state
-	if len(kept) > 0 && !slices.ContainsFunc(kept, func(s *recordpb.Volume) bool { return r.g.brokenBy(s, state) != "" }) {
+	broken := func(s *recordpb.Volume) bool { return r.g.brokenBy(s, state) != "" }
+	if len(kept) > 0 && !slices.ContainsFunc(kept, broken) {
 		return nil
 	}
 	return refused("replica %s is half resynchronised here, and the snapshots of its last usable state are lost: take "+

@@ -107,7 +107,8 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		j.degraded = true
 		j.say("it applies nothing: %s", why)
 	}
-	broken := live.GetError() != "" || state != nil && live == nil && (r.g.idle[string(r.id)] != "" || !startable(r.log()))
+	unserved := state != nil && live == nil && (r.g.idle[string(r.id)] != "" || !startable(r.log()))
+	broken := unserved || live.GetError() != ""
 	switch {
 	case record.Sponsor != "":
 		info.State, info.Summary = "creating", "Site "+record.Sponsor+" has not confirmed the replica yet."
@@ -173,8 +174,8 @@ func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 		degrade("%s; holdfast replica set %s changes the protections", live.Throttle, r)
 	}
 	if live.Offered != "" {
-		degrade("it refuses writes until site %s answers whether it has taken the role; if that site is lost, holdfast "+
-			"replica takeover %s --force takes the role back", live.Offered, r)
+		degrade("it refuses writes until site %s answers whether it has taken the role; if that site is lost, "+
+			"holdfast replica takeover %s --force takes the role back", live.Offered, r)
 	}
 	if err := r.g.replicas.deaf; err != nil {
 		degrade("other sites can't give this one commands: %v", err)

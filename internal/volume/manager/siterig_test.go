@@ -65,7 +65,7 @@ type rigSite struct {
 }
 
 func newCountry(t *testing.T) *country {
-	return &country{t: t, rand: rand.New(rand.NewPCG(1, 2)), diskSize: 96 * mib}
+	return &country{t: t, rand: rand.New(rand.NewPCG(1, 2)), diskSize: 64 * mib}
 }
 
 func (c *country) date() time.Time { return time.Unix(1_800_000_000, int64(c.now)) }
@@ -83,6 +83,10 @@ func (c *country) site(name string, shared bool, disks int) *rigSite {
 		s.disks[path] = volsim.NewDisk(volsim.NewLoop(0), c.rand, path, c.diskSize, 512)
 	}
 	s.reboot()
+	c.t.Cleanup(func() { // fibers that wait would keep the disks in memory
+		s.Kill()
+		s.path.Kill()
+	})
 	s.do(&v1.CreateDiskGroupRequest{Name: "data", Disks: s.Paths(), Shared: shared})
 	return s
 }
@@ -493,7 +497,8 @@ func (c *country) connect() {
 					if bytes.Equal(tableA.Config.Id, tableB.Config.Id) && there.whole() && back.whole() &&
 						!slices.ContainsFunc(c.wires, linked) {
 						there.back, back.back, c.wires = back, there, append(c.wires, there)
-						there.receiver, back.receiver = there.endpoint.Connect(a.name, back), back.endpoint.Connect(b.name, there)
+						there.receiver = there.endpoint.Connect(a.name, back)
+						back.receiver = back.endpoint.Connect(b.name, there)
 					}
 				}
 			}

@@ -100,7 +100,8 @@ func TestSitesReachOnlyWhatTheyShare(t *testing.T) {
 		}
 		return err
 	}
-	stranger, gone := make([]byte, ed25519.PublicKeySize), &sitepb.MembershipResponse{Standing: standingStranger, Term: 9}
+	stranger := make([]byte, ed25519.PublicKeySize)
+	gone := &sitepb.MembershipResponse{Standing: standingStranger, Term: 9}
 	about := []proto.Message{
 		&sitepb.FitRequest{Config: config}, &sitepb.MigrateRequest{Replica: config.Id},
 		&sitepb.ResumeRequest{Replica: config.Id}, &sitepb.DigestRequest{Replica: config.Id},
@@ -113,7 +114,9 @@ func TestSitesReachOnlyWhatTheyShare(t *testing.T) {
 		}
 	}
 	review := &sitepb.ReviewRequest{Replica: config.Id, Membership: gone}
-	for _, q := range []proto.Message{&sitepb.GreetRequest{}, &sitepb.UnpairRequest{}, &sitepb.MembershipRequest{}, review} {
+	for _, q := range []proto.Message{
+		&sitepb.GreetRequest{}, &sitepb.UnpairRequest{}, &sitepb.MembershipRequest{}, review,
+	} {
 		if call(stranger, q) != errUnpaired {
 			t.Errorf("%T of a stranger was taken", q)
 		}
