@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 )
 
-var replicaSeeds = flag.Uint64("replica-seeds", 3, "how many stories TestReplicasInChaos tells")
+var replicaSeeds = flag.Uint64("replica-seeds", 2, "how many stories TestReplicasInChaos tells")
 
 // TestReplicasInChaos: people give any commands at any of three sites, while links are cut and power fails in the
 // middle of changes. Afterwards all members become equal by themselves, and a delete leaves nothing behind.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -112,8 +113,12 @@ func (m *Manager) replicaFor(q replicaRequest) (replica, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return replica{}, notFound("there is no replica %s/%s; holdfast replica status has all",
-			cmp.Or(q.GetGroup(), "*"), cmp.Or(q.GetReplica(), "*"))
+		where := "this machine"
+		if q.GetGroup() != "" {
+			where = "group " + q.GetGroup()
+		}
+		return replica{}, notFound("%s has no %s; holdfast replica status has all",
+			where, strings.TrimSpace("replica "+q.GetReplica()))
 	}
 	return replica{}, invalid("%s and %s are both replicas: name one as GROUP/REPLICA", found[0], found[1])
 }

@@ -189,7 +189,7 @@ func TestCreateIsWholeOrNothing(t *testing.T) {
 		outcomes := map[string]int{}
 		for writes, ended := 0, false; !ended; writes++ {
 			c := newCountry(t)
-			c.diskSize = 12 * mib
+			c.diskSize = 16 * mib
 			east, west := c.site("east", false, 1), c.site("west", false, 1)
 			east.pair(west)
 			east.create("db", 1)
@@ -238,6 +238,7 @@ func TestBeginFromCopies(t *testing.T) {
 	west.has("db", "aac.b..x")
 	north.has("db", "aac.b...")
 
+	east.resumeLag, north.resumeLag = 100*time.Millisecond, 900*time.Millisecond
 	for site, want := range map[string]string{"north": "equal []", "west": "different [7]"} {
 		east.do(&v1.VerifyReplicaRequest{Site: site})
 		east.put("db", 3, 1, site[0])
@@ -254,6 +255,7 @@ func TestBeginFromCopies(t *testing.T) {
 			t.Errorf("%s: %v", site, v)
 		}
 	}
+	east.resumeLag, north.resumeLag = 0, 0
 	east.says("differed at site west")
 	east.comesTo("db spare")
 	north.comesTo("db db.srl")

@@ -102,7 +102,7 @@ func (r replica) markPosition(ctx context.Context, mark, site string) (position 
 	}
 	work := r.work()
 	r.g.m.Within(ctx, revertPatience, func() bool { return len(r.marked(mark)) > 0 || work.missed[0] == mark })
-	switch {
+	switch r.g.awaitChange(); {
 	case len(r.marked(mark)) > 0:
 		return answer.GetPosition().GetOffset(), nil
 	case work.missed[0] == mark:
@@ -110,6 +110,9 @@ func (r replica) markPosition(ctx context.Context, mark, site string) (position 
 	}
 	return 0, refused("the volumes have not reached the position in time: see holdfast replica show %s", r)
 }
+
+// awaitChange that is under way. The records show its snapshots before iod serves them.
+func (g *group) awaitChange() { g.m.Lock(&g.change)() }
 
 // keepState in snapshots, for a replica that waits between two batches.
 func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.Purpose) error {

@@ -56,6 +56,8 @@ type rigSite struct {
 	cut       bool
 	listening []LocalSite
 	events    []string
+	// resumeLag is how much later than the records the data path has a table.
+	resumeLag time.Duration
 
 	loop    *volsim.Loop
 	path    *datapath.Path
@@ -333,6 +335,9 @@ func (d rigIod) Zero(ctx context.Context, socket string) error {
 func (d rigIod) Call(ctx context.Context, q proto.Message) (answer proto.Message, err error) {
 	s, done := d.s, false
 	s.Sleep(ctx, 100*time.Microsecond)
+	if _, resumes := q.(*iodpb.ResumeRequest); resumes {
+		s.Sleep(ctx, s.resumeLag)
+	}
 	path := s.path
 	reply := func(m proto.Message, failed error) { answer, err, done = proto.Clone(m), failed, true }
 	if failed := d.handle(proto.Clone(q), reply); failed != nil {

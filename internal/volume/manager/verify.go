@@ -246,6 +246,7 @@ func (v visit) Digest(ctx context.Context, q *sitepb.DigestRequest) (*sitepb.Dig
 	for _, s := range snapshots {
 		if layout.SourceOf(c, s).Binding.Number == q.Volume {
 			work.asked[q.Label] = r.g.m.Now()
+			r.g.awaitChange()
 			sums, err := r.digest(ctx, s, q.Offset, q.Length)
 			return &sitepb.DigestResponse{Sums: sums}, err
 		}
