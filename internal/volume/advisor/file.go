@@ -36,6 +36,8 @@ type header struct {
 	at    map[string]int
 	unit  float64
 	width int
+	// thousands is what the file separates them with; empty: it does not show that.
+	thousands string
 }
 
 func headerOf(cells []string) (*header, error) {
@@ -82,6 +84,7 @@ func Parse(file []byte, counters Counters, zone *time.Location) (Record, error) 
 	if err != nil {
 		return nil, err
 	}
+	h.thousands = thousandsIn(rows, h.at["amount"])
 	for _, r := range rows {
 		if err := r.parse(h, layout, zone); err != nil {
 			return nil, fmt.Errorf("line %d: %w", r.line, err)
@@ -156,7 +159,8 @@ func findHeader(lines []string) (_ *header, separator rune, skip int, _ error) {
 		if i < 0 {
 			break
 		}
-		if cells := split(lines[i], separator); len(cells) == 2 && layoutsOf(cells[0]) != nil {
+		if cells := split(lines[i], separator); len(cells) == 2 && layoutsOf(cells[0]) != nil &&
+			!sheetDays.MatchString(cells[0]) { // those could be seconds since a start
 			return &header{at: map[string]int{"time": 0, "amount": 1}, unit: units["blocks"], width: 2}, separator, i, nil
 		}
 	}
@@ -200,7 +204,7 @@ func (r *row) parse(h *header, layout string, zone *time.Location) (err error) {
 	r.values = map[string]float64{}
 	for _, name := range []string{"amount", "writes", "seconds", "logged", "peak"} {
 		if i, has := h.at[name]; has {
-			if r.values[name], err = parseNumber(r.cells[i], name == "seconds"); err != nil {
+			if r.values[name], err = parseNumber(r.cells[i], h.thousands, name == "seconds"); err != nil {
 				return err
 			}
 		}

@@ -2,6 +2,7 @@ package advisor
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -9,7 +10,7 @@ import (
 	"time"
 )
 
-// unixTime stands for seconds or milliseconds since 1970 among the layouts.
+// unixTime stands for plain numbers among the layouts: seconds or milliseconds since 1970, or a spreadsheet's days.
 const unixTime = "unix"
 
 var (
@@ -21,6 +22,7 @@ var (
 	zoneLayouts  = []string{"", "Z07:00", "Z0700", "Z07", " Z07:00", " Z0700"}
 
 	isoSeparator = regexp.MustCompile(`(\d)T(\d)`)
+	sheetDays    = regexp.MustCompile(`^[3-6]\d{4}([.,]\d+)?$`)
 	unixSeconds  = regexp.MustCompile(`^\d{9,10}(\.\d+)?$|^\d{13}$`)
 )
 
@@ -32,6 +34,11 @@ func parseTime(text, date string, zone *time.Location) (time.Time, error) {
 			n *= 1000
 		}
 		return time.UnixMilli(whole(n)).In(zone), nil
+	}
+	if date == unixTime && sheetDays.MatchString(text) {
+		n, _ := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64)
+		days, part := math.Modf(n)
+		return time.Date(1899, 12, 30+int(days), 0, 0, int(math.Round(part*86400)), 0, zone), nil
 	}
 	plain := isoSeparator.ReplaceAllString(strings.Replace(strings.ToUpper(text), " UTC", "Z", 1), "$1 $2")
 	for _, offset := range zoneLayouts {
@@ -97,11 +104,27 @@ var (
 	notDigit = regexp.MustCompile(`\D`)
 )
 
+// thousandsIn finds a separator that a number has twice, so that it can't be the decimal one.
+func thousandsIn(rows []*row, column int) string {
+	for _, r := range rows {
+		for _, separator := range []string{",", "."} {
+			if strings.Count(r.cells[column], separator) > 1 {
+				return separator
+			}
+		}
+	}
+	return ""
+}
+
 // parseNumber reads what people and spreadsheets write. In seconds a point is always the decimal one.
-func parseNumber(text string, seconds bool) (float64, error) {
+func parseNumber(text, thousands string, seconds bool) (float64, error) {
 	digits := ""
 	switch m := groupedNumber.FindStringSubmatch(text); {
-	case eitherWay.MatchString(text) && !(seconds && strings.Contains(text, ".")):
+	case seconds && plainNumber.MatchString(text) && strings.Contains(text, "."):
+		digits = text
+	case eitherWay.MatchString(text) && thousands != "":
+		digits = strings.Replace(text, thousands, "", 1)
+	case eitherWay.MatchString(text):
 		return 0, fmt.Errorf("%q may have a fraction or thousands: write numbers without separators", text)
 	case plainNumber.MatchString(text):
 		digits = text
