@@ -105,11 +105,11 @@ type reader struct {
 }
 
 func newReader(t *testing.T, o Options) *reader {
+	var err error
+	o.Binary, err = holdfast() // the time to build it is not the pages'
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	r := &reader{site: &site{t: t, ctx: ctx}, home: t.TempDir()}
-	var err error
-	o.Binary, err = holdfast()
 	r.must(err)
 	o.Name, o.Dir, o.Attached = testName(t), filepath.Join(t.TempDir(), "lab"), true
 	o.Tune.PeerInact = 2 * time.Second // no example is about speed
