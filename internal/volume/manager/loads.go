@@ -108,7 +108,7 @@ func (m *Manager) sampleLoads(ctx context.Context) {
 		case !here:
 			m.saveLoad(id)
 			delete(m.loads.of, id)
-		case l.unsaved >= saveEvery:
+		case l.unsaved >= saveEvery || l.last == nil: // without a reading no more may come
 			m.saveLoad(id)
 		}
 	}

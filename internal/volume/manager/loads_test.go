@@ -88,7 +88,14 @@ func TestLoadIsRecordedAcrossRestarts(t *testing.T) {
 	r.boot()
 	watch()
 	pass(25 * time.Second)
-	expect(80) // 70 s were saved, and the first reading gives no sample
+	expect(80)                                      // 70 s were saved, and the first reading gives no sample
+	for _, volume := range []string{"g/x", "g/y"} { // a record that pauses is saved at once
+		r.must(&v1.StopVolumeRequest{Volume: volume})
+	}
+	pass(sampleEvery)
+	r.boot()
+	watch()
+	expect(80)
 	r.must(&v1.CollectLoadRequest{Group: "g", Volumes: []string{"x"}, Stop: true})
 	r.must(&v1.DeleteVolumeRequest{Volume: "g/y"})
 	if pass(sampleEvery); len(w.files) != 0 {

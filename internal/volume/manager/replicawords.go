@@ -72,6 +72,9 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 		if m.Summary = usable + ", " + behind(m); m.Remaining.AsDuration() >= time.Second {
 			m.Summary += ", catches up in about " + roughly(m.Remaining)
 		}
+	case phase == phaseIdle && l.Role == 0:
+		m.Summary = "connected, but its copy does not work yet, or any more"
+		m.Next = "holdfast replica status at site " + m.Site + " says why"
 	case phase == phaseIdle:
 		m.Summary = "connected, and about to begin"
 	case phase == phaseDisconnected && follows:
