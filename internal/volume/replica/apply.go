@@ -151,7 +151,9 @@ func (r *replica) applyRound(round []*batch) error {
 			}
 		}
 	}
-	same := func() bool { return len(r.batches) > 0 && r.batches[0] == round[0] && r.applicable() > round[0].from }
+	same := func() bool {
+		return len(r.batches) > 0 && r.batches[0] == round[0] && r.applicable() > round[0].from && !r.table.Abandoned
+	}
 	if !r.usable() && !r.awaitRoom(size, same) || !r.wait(func() bool { return r.pauses == 0 }) || !same() {
 		return errInterrupted
 	}
@@ -214,7 +216,7 @@ func (r *replica) load(round []*batch) (changes []change, release func(), _ erro
 			}
 			switch at := (place{c.volume, c.length, c.offset}); {
 			case seen[at]:
-			case c.to != nil && c.end() <= c.to.length():
+			case c.to != nil && c.to.has(c.offset, int64(c.length)):
 				seen[at], changes = true, append(changes, c)
 			case !r.dropped(c.volume):
 				return nil, release, fmt.Errorf("volume %s %w", volumeIn(b.end.config, c.volume).GetName(), errUnserved)

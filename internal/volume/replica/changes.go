@@ -102,9 +102,17 @@ func (m *changeMap) spans(c *replicapb.Config, pick func(v *replicapb.Volume, of
 
 // bytesSince counts the regions that have changed after an offset.
 func (m *changeMap) bytesSince(c *replicapb.Config, offset int64) (n int64) {
-	changed := m.since(offset)
-	for s := range m.spans(c, func(*replicapb.Volume, int64) selection { return changed }) {
-		n += s.length
+	size := int64(len(m.entries))
+	for _, v := range c.GetVolumes() { // by entry: a volume that has grown may have far more regions
+		last := (v.Length - 1) >> v.RegionShift
+		for i := range min(last+1, size) {
+			if m.entries[(int64(v.FirstEntry)+i)%size] <= offset {
+				continue
+			}
+			if n += ((last-i)/size + 1) << v.RegionShift; i == last%size {
+				n -= (last+1)<<v.RegionShift - v.Length
+			}
+		}
 	}
 	return n
 }

@@ -37,12 +37,14 @@ type session struct {
 	link *link
 	// hello and greetings are the link's, as the session knows them. It ends when they change.
 	hello     *replicapb.Hello
-	greetings int
+	greetings uint32
 	// goesOn reports whether the session is still wanted.
 	goesOn func() bool
 	asked  *replicapb.Follow
 	// diverged: this log has writes that the other one never had.
 	diverged bool
+	// unusable: the volumes were so when it asked.
+	unusable bool
 	// inbox has what has come and is not done yet, and waiting its bytes. received is the end of its last batch.
 	inbox    []delivery
 	waiting  int64
@@ -102,8 +104,8 @@ func (r *replica) keepFollowing() {
 
 // follow a member for one session.
 func (r *replica) follow(l *link, goesOn func() bool) {
-	s := &session{replica: r, id: r.random(), link: l, hello: l.hello, greetings: l.greetings, goesOn: goesOn}
-	r.session = s
+	s := &session{replica: r, link: l, hello: l.hello, greetings: l.greetings, goesOn: goesOn}
+	r.session, s.id = s, uint64(l.heard)<<32|uint64(uint32(r.random()))
 	if r.rest() && s.alive() {
 		s.ask()
 		r.work(s.keepAcknowledging)
@@ -116,16 +118,17 @@ func (r *replica) follow(l *link, goesOn func() bool) {
 }
 
 // meet returns the offset up to which this log is the same as another member's, and whether what lies beyond it here
-// is a branch of its own.
+// is a branch of its own. A tail that was called durable is one, too: the Primary has lost it by damage.
 func (r *replica) meet(hello *replicapb.Hello) (common int64, diverged bool) {
 	common, tentative := history{r.head.epochs, r.head.offset}.common(historyOf(hello))
-	return common, common < r.head.offset && (!tentative || common < r.header.Bound || common < r.applied.offset)
+	return common, common < r.head.offset && (!tentative || common < max(r.told, r.header.Bound, r.applied.offset))
 }
 
 // ask for all that this member lacks.
 func (s *session) ask() {
 	common, diverged := s.meet(s.hello)
 	repair := s.header.Repair
+	s.unusable = repair != nil
 	s.asked = &replicapb.Follow{From: -1, NeedsPass: true, Unkept: repair != nil && repair.Label == ""}
 	sameTerm := repair.GetTerm() == s.hello.Term && repair.GetPrimary() == s.hello.Primary
 	seed := memberIn(s.table.Config, s.table.Member).GetSeed()

@@ -140,3 +140,18 @@ func TestCircleGrows(t *testing.T) {
 		}
 	}
 }
+
+func TestChangedBytesOfAVolumeThatOutgrewTheMap(t *testing.T) {
+	for _, length := range []int64{512, 100 * page, entriesPerPage * page, 1300*page + 512} {
+		m, v := newChangeMap(1), &replicapb.Volume{Length: length, FirstEntry: 500, RegionShift: 12}
+		m.note(v, length/3, 1, 1)
+		m.note(v, length-1, 1, 1)
+		c, changed, want := &replicapb.Config{Volumes: []*replicapb.Volume{v}}, m.since(0), int64(0)
+		for s := range m.spans(c, func(*replicapb.Volume, int64) selection { return changed }) {
+			want += s.length
+		}
+		if got := m.bytesSince(c, 0); got != want {
+			t.Errorf("of %d bytes %d have changed, want %d", length, got, want)
+		}
+	}
+}

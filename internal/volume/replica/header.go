@@ -150,6 +150,10 @@ func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
 		r.truncate(r.applied.offset)
 		r.applied, r.head, r.told = m, m, m.offset
 		r.truncate(m.offset)
+		r.trouble = "" // no round would end it: the writes that failed are gone
+		for _, v := range r.bound {
+			v.trouble = nil
+		}
 	}
 	return saved
 }

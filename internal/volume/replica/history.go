@@ -69,7 +69,13 @@ type history struct {
 	end    int64
 }
 
-const maxOffset = 1<<63 - 1
+const (
+	maxOffset = 1<<63 - 1
+	// maxSane bounds the numbers of other members, so that adding to them can't overflow.
+	maxSane = 1 << 62
+)
+
+func saneOffset(offset int64) bool { return offset >= 0 && offset <= maxSane && offset%page == 0 }
 
 // historyOf another member. The last epoch of a Primary goes on after its hello, and has all that anybody has of it.
 func historyOf(hello *replicapb.Hello) history {

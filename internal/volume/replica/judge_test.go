@@ -24,6 +24,8 @@ type judge struct {
 	reigns []*reign
 	// Counts that show what a run has come to.
 	acknowledged, images int
+	// lenient: a member lies, so images may be anything.
+	lenient bool
 }
 
 // A reign lasts while one process of a Primary takes writes.
@@ -132,7 +134,7 @@ func (w *world) isPrefix(what string, image []byte) {
 			first = err
 		}
 	}
-	if first != nil {
+	if first != nil && !w.lenient {
 		w.t.Errorf("UNSAFE: %s is no state that a Primary had: %v", what, first)
 	}
 }
@@ -219,7 +221,8 @@ func (s *site) open() {
 // write a range, or zero it.
 func (s *site) write(volume int, q *block.Request, then func(error)) {
 	w := s.w
-	x := &write{reign: s.reign, zero: q.Op == block.Zero, fua: q.Flags&block.FUA != 0, submitted: w.tick(), acknowledged: pending}
+	x := &write{reign: s.reign, zero: q.Op == block.Zero, fua: q.Flags&block.FUA != 0}
+	x.submitted, x.acknowledged = w.tick(), pending
 	fill(q.Data, len(w.writes))
 	w.writes = append(w.writes, x)
 	first := (int64(volume-1)*diskSize + q.Offset) / sector

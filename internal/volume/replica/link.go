@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -28,9 +30,9 @@ type link struct {
 	// end of the connection; nil: there is none, and reason says why.
 	end    *end
 	reason string
-	// hello is what it has said last on this connection. greetings counts ours.
-	hello     *replicapb.Hello
-	greetings int
+	// hello is what it has said last on this connection, and heard the number of that. greetings counts ours.
+	hello            *replicapb.Hello
+	heard, greetings uint32
 	// known is its last hello on any connection.
 	known *replicapb.Hello
 	// service is its request for this member's log; nil: there is none.
@@ -164,13 +166,21 @@ func (l *link) greet() {
 	}
 	l.greetings++
 	l.service = nil
-	l.send(&replicapb.Frame{Kind: &replicapb.Frame_Hello{Hello: hello}}, nil)
+	l.send(&replicapb.Frame{Session: uint64(l.greetings), Kind: &replicapb.Frame_Hello{Hello: hello}}, nil)
 }
 
 func (r *replica) greetAll() {
 	for _, l := range r.links {
 		l.greet()
 	}
+}
+
+// checkHello refuses what the header could not keep.
+func checkHello(h *replicapb.Hello) error {
+	if proto.Size(h) > maxConfig || h.Term > maxSane || h.Horizon > maxSane {
+		return errors.New("a hello that no member could have")
+	}
+	return nil
 }
 
 // Receive implements [Receiver].
@@ -184,7 +194,9 @@ func (e *end) Receive(f *replicapb.Frame, data []byte) {
 	var err error
 	switch kind := f.Kind.(type) {
 	case *replicapb.Frame_Hello:
-		l.hello, l.known, l.service = kind.Hello, kind.Hello, nil
+		if err = checkHello(kind.Hello); err == nil {
+			l.hello, l.heard, l.known, l.service = kind.Hello, uint32(f.Session), kind.Hello, nil
+		}
 	case *replicapb.Frame_Probe:
 		l.greet()
 	case *replicapb.Frame_Follow:

@@ -98,6 +98,14 @@ func (r *replica) unsynchronised() error {
 	return nil
 }
 
+// unstartable returns why a Primary's start does not end by itself; nil: it will.
+func (r *replica) unstartable() error {
+	if !r.leading && r.trouble != "" && len(r.notes) > 0 { // its epoch finds no room
+		return throttle{byVolume, r.trouble, true}.err()
+	}
+	return r.unsynchronised()
+}
+
 // listStep returns the next change of the member's standing; nil: none is due.
 func (l *link) listStep() func(*link) {
 	r, wanted := l.replica, l.synchronous() != protectionOff
@@ -168,7 +176,9 @@ func (r *replica) keepList() {
 
 // started: the listed members have this epoch (L5), and all others had a moment to report a higher term.
 func (r *replica) started() bool {
-	unheard := func(l *link) bool { return l.hello == nil && l.activity() != stopped }
+	unheard := func(l *link) bool { // one that has not read its log knows no term
+		return l.hello.GetRole() == 0 && l.hello.GetTerm() == 0 && l.activity() != stopped
+	}
 	return r.safe() >= r.epochEnd && !r.outranked() &&
 		(r.Loop.Now() >= r.listenUntil || !slices.ContainsFunc(r.links, unheard))
 }

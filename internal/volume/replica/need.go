@@ -50,13 +50,13 @@ func (r *replica) kept() string {
 func (r *replica) awaitRoom(bytes int64, goesOn func() bool) bool {
 	cramped := func() bool {
 		for _, v := range r.bound {
-			if r.header.Repair.GetLabel() != "" && bytes > 0 && !r.Room(v.id, bytes) {
+			if r.header.Repair.GetLabel() != "" && bytes > 0 && v.closed == nil && !r.Room(v.id, bytes) {
 				return true
 			}
 		}
 		return false
 	}
-	for cramped() && goesOn() && !r.over() {
+	for !r.over() && goesOn() && cramped() {
 		r.cramped = bytes
 		r.waitFor(tick/5, func() bool { return !goesOn() })
 	}

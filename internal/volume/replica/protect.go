@@ -79,7 +79,7 @@ func (l *link) behind(low bool) bool {
 	}
 	writes, tenths := s.HighWrites, int64(10)
 	if low {
-		writes, tenths = s.LowWrites+1, 9
+		writes, tenths = min(s.LowWrites+1, s.HighWrites), 9
 	}
 	return s.HighWrites > 0 && r.head.writes-l.ackedWrites >= writes ||
 		s.HighBytes > 0 && r.head.offset-l.acked >= s.HighBytes*tenths/10 ||

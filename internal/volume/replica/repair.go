@@ -21,7 +21,7 @@ type repairing struct {
 // repair the volumes by a pass, which is next in the inbox.
 func (s *session) repair() error {
 	s.announced, s.last = s.inbox[0].frame.GetPass(), nil
-	if s.announced.GetMark() == nil || s.announced.Base < -1 || s.announced.Mark.Offset%page != 0 {
+	if s.announced.GetMark() == nil || s.announced.Base < -1 || !saneOffset(s.announced.Mark.Offset) {
 		return errors.New("it has sent a part of a pass that it has not announced")
 	}
 	if err := s.checkForeign(s.announced.Mark.Config); err != nil {
@@ -61,18 +61,15 @@ func (s *session) beginRepair() bool {
 	if p.Base == s.asked.From {
 		repair.Since, repair.Cursor = s.asked.Since, s.asked.Cursor
 	}
-	if was == nil || !s.asked.NeedsPass {
+	if was == nil || was.Until > 0 { // after this no checkpoint ends the earlier repair behind its back
 		s.draining++
 		s.told = s.head.offset
 		drained := s.secure(s.head.offset) && s.await(func() bool { return s.applied.offset == s.head.offset })
 		if s.draining--; !drained || !s.checkpoint(nil) {
 			return false
 		}
-		if s.usable() && was != nil { // the earlier repair has just ended, and its snapshots go
-			was, repair.Label, repair.Kept = nil, "", nil
-			if s.asked.Unkept { // it would zero the holes, for which the new snapshots may have no room
-				return false
-			}
+		if s.unusable && s.usable() { // its snapshots go, and what it has asked for no longer fits
+			return false
 		}
 	}
 	var branch *replicapb.Branch
@@ -172,7 +169,7 @@ func (s *session) takeChunks(all []delivery) error {
 func (s *session) locate(c *replicapb.Chunk, longest int64) (*Volume, *replicapb.Volume, error) {
 	v, config := s.volume(c.GetVolume()), volumeIn(s.applied.config, c.GetVolume())
 	if v == nil || config == nil || c.Offset < 0 || c.Offset%page != 0 || c.Length <= 0 || c.Length > longest ||
-		c.Length > config.Length-c.Offset {
+		c.Length > config.Length-c.Offset || !v.has(c.Offset, c.Length) {
 		return nil, nil, errors.New("it has named a range that no volume has")
 	}
 	return v, config, nil
@@ -209,7 +206,7 @@ func (s *session) patch(p *replicapb.Patch, data []byte) error {
 	t := transfer{host: s.Host}
 	for _, run := range p.Runs {
 		if run.Offset < 0 || run.Offset%page != 0 || run.Length <= 0 || run.Length > p.Chunk.Length-run.Offset ||
-			!run.Zero && run.Length > int64(len(data)) {
+			!run.Zero && run.Length > int64(len(data)) || !v.has(p.Chunk.Offset+run.Offset, run.Length) {
 			t.err = errors.New("a patch does not fit its chunk")
 			break
 		}

@@ -156,7 +156,12 @@ func (r *replica) endLife() {
 		}
 		r.down = failure
 	}
-	for _, o := range unanswered {
+	r.resubmit(unanswered)
+}
+
+// resubmit the requests of users, and fail the replica's own.
+func (r *replica) resubmit(ops []*op) {
+	for _, o := range ops {
 		if o.volume == nil {
 			r.Loop.Complete(o.user, errStopped)
 		} else {
@@ -169,6 +174,11 @@ func (r *replica) endLife() {
 func (r *replica) retable(t *replicapb.Table) {
 	r.table = t
 	r.relink()
+	for _, v := range r.bound {
+		if v.released && !t.Leaving && volumeIn(t.Config, v.number()) != nil { // another history has kept it
+			v.released, v.dirty = false, true
+		}
+	}
 	if t.Leaving {
 		t = nil
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -121,25 +122,25 @@ func (r *replica) nextTerm() uint64 {
 	return term + 1
 }
 
-// crown is the change of the header that makes this member Primary.
-func (r *replica) crown(h *replicapb.Header) {
-	h.Role, h.Term, h.Primary = primary, r.nextTerm(), r.table.Member
-	h.Offer, h.Repair, h.Links = nil, nil, nil
+// claim the next term in a header.
+func (r *replica) claim(h *replicapb.Header) {
+	h.Term, h.Primary, h.Offer, h.Links = r.nextTerm(), r.table.Member, nil, nil
 }
 
 // promote this member with its whole log (L6). The caller has r.changing.
 func (r *replica) promote(edit func(*replicapb.Header)) bool {
 	if !r.wait(func() bool { return r.session == nil }) || !r.rest() || !r.save(func(h *replicapb.Header) {
-		r.crown(h)
+		r.claim(h)
+		h.Role, h.Repair = primary, nil
 		edit(h)
 	}) {
 		return false
 	}
-	return r.crowned()
+	return r.crowned(0)
 }
 
-func (r *replica) crowned() bool {
-	r.lead(0)
+func (r *replica) crowned(listenUntil time.Duration) bool {
+	r.lead(listenUntil)
 	if r.beginEpoch(); r.leading {
 		r.announce("replica.primary", "this site is Primary, in term %d", r.header.Term)
 	}
@@ -169,6 +170,8 @@ func (r *replica) migrate(to string) (*replicapb.Answer, error) {
 	}
 	unfit := func() string {
 		switch {
+		case r.outranked():
+			return "another site has taken over"
 		case l.hindrance() != "":
 			return l.hindrance()
 		case !l.streaming():
@@ -182,8 +185,9 @@ func (r *replica) migrate(to string) (*replicapb.Answer, error) {
 		}
 		return ""
 	}
-	if !r.waitFor(catchUp, func() bool { return unfit() == "" || l.end == nil || l.activity() != 0 }) || unfit() != "" {
-		return nil, fmt.Errorf("%s can't take the role: %s", to, unfit())
+	hopeless := func() bool { return l.end == nil || l.activity() != 0 || r.outranked() }
+	if !r.waitFor(catchUp, func() bool { return unfit() == "" || hopeless() }) || unfit() != "" {
+		return nil, fmt.Errorf("%s can't take the role: %s", to, cmp.Or(unfit(), errStopped.Error()))
 	}
 	began := r.Loop.Now()
 	if !r.handOver(l) {

@@ -27,13 +27,14 @@ type service struct {
 
 func (l *link) serve(id uint64, f *replicapb.Follow, theirs []byte) error {
 	r := l.replica
-	if !r.open || r.over() || r.primary() && !r.leading {
+	// The answer to an earlier hello may name offsets of a tail that this log has lost since.
+	if !r.open || r.over() || r.primary() && !r.leading || uint32(id>>32) != l.greetings {
 		return nil // it asks again after the next hello
 	}
 	if len(theirs) != 0 && len(theirs) != (len(r.changes.entries)+7)/8 {
 		return errors.New("a change map of another size")
 	}
-	if f.From > r.head.offset || f.From < -1 || f.From < 0 && !f.NeedsPass {
+	if f.From > r.head.offset || !saneOffset(f.From) && (f.From != -1 || !f.NeedsPass) {
 		return errors.New("a request for what this log never had")
 	}
 	s := &service{link: l, id: id, asked: f, theirs: slices.Clone(theirs), next: f.From, said: &replicapb.Batches{}}
@@ -82,8 +83,10 @@ func (s *service) receive(f *replicapb.Frame, data []byte) error {
 	switch {
 	case ack == nil:
 		return s.takeSums(f.GetSums(), data)
+	case ack.Patches < 0 || ack.Patches > s.issued:
+		return errors.New("an acknowledgement of patches that were not sent")
 	case s.asked.NeedsPass || s.passing:
-	case ack.Durable > s.next || ack.Written > s.next:
+	case !saneOffset(ack.Durable) || ack.Durable > s.next || ack.Written > s.next:
 		return errors.New("an acknowledgement of what was not sent")
 	case r.primary():
 		if ack.Durable > s.acked || ack.Written > s.ack.GetWritten() {
@@ -159,7 +162,7 @@ func (s *service) fetch(buffer []byte) []byte {
 		}
 		return buffer[:n]
 	}
-	data, salt := buffer[:min(r.unit, r.written-s.next)], r.circle().Salt
+	data, salt := buffer[:min(r.unit, max(0, r.written-s.next))], r.circle().Salt
 	if r.readLog(s.next, data) != nil {
 		return nil
 	}

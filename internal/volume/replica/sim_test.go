@@ -56,7 +56,7 @@ func simulate(t *testing.T, seed uint64) *world {
 				s.use()
 			}
 		}
-		if leaders := slices.DeleteFunc(slices.Clone(w.sites), func(s *site) bool { return !s.leads() }); m.planned && len(leaders) > 1 {
+		if m.planned && len(m.leaders()) > 1 {
 			t.Errorf("UNSAFE: two Primaries, and nobody has taken over")
 		}
 	})
@@ -104,8 +104,12 @@ func (m *mischief) tell(s *site, o *replicapb.Order, then func(*replicapb.Answer
 	})
 }
 
+func (m *mischief) leaders() []*site {
+	return slices.DeleteFunc(slices.Clone(m.sites), func(s *site) bool { return !s.leads() })
+}
+
 func (m *mischief) primary() *site {
-	leaders := slices.DeleteFunc(slices.Clone(m.sites), func(s *site) bool { return !s.leads() })
+	leaders := m.leaders()
 	if len(leaders) == 0 {
 		return nil
 	}
@@ -117,7 +121,7 @@ func (m *mischief) strike(s *site) {
 	if s.host == nil {
 		return
 	}
-	switch m.rand.IntN(16) {
+	switch m.rand.IntN(18) {
 	case 0, 1, 2:
 		s.crash(m.rand.IntN(3) > 0)
 		m.after(duration, s.start)
@@ -160,9 +164,45 @@ func (m *mischief) strike(s *site) {
 			message := &replicapb.Message{Snapshot: fmt.Sprint("message-", m.tick()), SnapshotOnPrimary: true}
 			m.tell(p, &replicapb.Order{Kind: &replicapb.Order_Send{Send: message}}, nil)
 		}
+	case 14:
+		n := m.rand.IntN(3)
+		m.say("%s: disk %d hangs for %v", s.name, n, duration)
+		s.disks[n].Hung = true
+		m.after(duration, func() { s.disks[n].Hung = false; s.disks[n].Kick() })
+	case 15:
+		if s.whole() && !s.busy {
+			m.endVolumes(s, duration)
+			return
+		}
 	}
-	if s.host != nil && !s.busy {
+	if s.whole() && !s.busy {
 		s.snapshot("", func([]byte) {})
+	}
+}
+
+// endVolumes stops or just closes some volumes of a site, in any order, and serves them again later.
+func (m *mischief) endVolumes(s *site, duration time.Duration) {
+	host := s.host
+	for _, n := range m.rand.Perm(3)[:1+m.rand.IntN(3)] {
+		v, orderly := s.volumes[n], m.rand.IntN(2) == 0
+		m.say("%s: volume %d ends for %v; orderly: %v", s.name, n, duration, orderly)
+		var reopen func()
+		reopen = func() {
+			if s.host == host && s.disks[n].Hung { // a volume ends only when its own disks are quiet
+				m.after(10*ms, reopen)
+			} else if s.host == host {
+				s.reopen(n)
+			}
+		}
+		end := func(error) {
+			v.Close(block.ErrGone)
+			m.after(duration+m.between(ms, 20*ms), reopen)
+		}
+		if orderly {
+			v.Stop(end)
+		} else {
+			end(nil)
+		}
 	}
 }
 
@@ -181,12 +221,13 @@ func (m *mischief) reshape(c *replicapb.Config) {
 	}
 }
 
-// failDisk has writes fail for a while, and on data disks flushes, too.
+// failDisk has writes and flushes fail for a while. The judge would not forgive what a Primary's log loses in a flush.
 func (m *mischief) failDisk(s *site, duration time.Duration) {
 	n := m.rand.IntN(3)
 	m.say("%s: disk %d fails for %v", s.name, n, duration)
 	s.disks[n].Fault = func(r *block.Request) error {
-		if (r.Op == block.Write || r.Op == block.Flush && n > 0) && m.rand.IntN(3) == 0 {
+		forgiven := n > 0 || s.reign == nil && s.debt == nil && s.core().role == secondary
+		if (r.Op == block.Write || r.Op == block.Flush && forgiven) && m.rand.IntN(3) == 0 {
 			return block.ErrIO
 		}
 		return nil

@@ -28,7 +28,8 @@ func (v *Volume) State() *replicapb.State {
 	h := r.header
 	s.Role, s.Term, s.Primary, s.Starting, s.Offered = r.role, h.Term, h.Primary, r.starting, h.Offer.GetTo()
 	s.Usable, s.Kept, s.KeptTime, s.Damage = r.usable(), r.kept(), h.Repair.GetKept().GetTime(), h.Repair.GetDamage()
-	s.End, s.Durable, s.Applied, s.Time, s.Writes = r.head.position(), r.durable, r.applied.offset, r.head.time, r.head.writes
+	s.End, s.Time, s.Writes = r.head.position(), r.head.time, r.head.writes
+	s.Durable, s.Applied = r.durable, r.applied.offset
 	s.LogSize, s.WriteRate, s.Config, s.Branch = r.circle().Size, int64(r.rate.rate), r.head.config, h.Branch
 	s.Error, s.Need, s.Throttle = cmp.Or(s.Error, r.trouble), r.currentNeed(), r.throttling().String()
 	if r.frozen != nil {
@@ -74,7 +75,8 @@ func (l *link) state() *replicapb.LinkState {
 func (l *link) describeSecondary(s *replicapb.LinkState) {
 	r := l.replica
 	s.Listed, s.Overflowed = l.listed && l.hindrance() == "", !l.logged
-	s.LagBytes, s.LagWrites, s.LagMilliseconds = r.head.offset-l.acked, r.head.writes-l.ackedWrites, l.lag().Milliseconds()
+	s.LagBytes, s.LagWrites = r.head.offset-l.acked, r.head.writes-l.ackedWrites
+	s.LagMilliseconds = l.lag().Milliseconds()
 	if l.synchronous() != protectionOff && !s.Listed {
 		s.Unlisted = cmp.Or(l.hindrance(), fmt.Sprintf("it is catching up, and lacks %d KiB", s.LagBytes>>10))
 	}

@@ -46,11 +46,13 @@ func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
 		}
 	case repair.Label != "":
 		saved := r.save(func(h *replicapb.Header) {
-			if h.Repair != nil {
+			if h.Repair != nil { // the term is that of the order, however long going back takes
+				r.claim(h)
 				h.Repair.Reverting = true
 			}
 		})
 		if !saved || r.header.Repair != nil { // else the repair has just ended
+			r.greetAll()
 			return &replicapb.Answer{Reverting: true, Time: repair.Kept.Time}, r.failure
 		}
 	case !force:
@@ -131,8 +133,13 @@ func (r *replica) disown() bool {
 	r.draining++
 	defer func() { r.draining-- }()
 	// What the log has is still the newest that there is.
-	if !r.save(func(h *replicapb.Header) { h.Repair.Until, h.Repair.Term = maxOffset, 0 }) {
-		return false
+	saved := r.save(func(h *replicapb.Header) {
+		if h.Repair != nil {
+			h.Repair.Until, h.Repair.Term = maxOffset, 0
+		}
+	})
+	if !saved || r.header.Repair == nil { // the repair has just ended
+		return saved
 	}
 	if r.told = r.head.offset; !r.wait(func() bool { return r.applied.offset == r.head.offset || r.trouble != "" }) {
 		return false
@@ -156,14 +163,21 @@ func (r *replica) raiseTerm(force bool) (*replicapb.Answer, error) {
 }
 
 // revert ends a takeover in the middle of a resynchronisation: the volumes go back to the state that was kept.
+// If another site has taken over since the order, this one stays a Secondary.
 func (r *replica) revert() {
 	if !r.wait(func() bool { return r.session == nil && !r.applying }) {
 		return
 	}
 	repair := r.header.Repair
 	n := r.post(&replicapb.Need{Kind: &replicapb.Need_Restore{Restore: repair.Label}})
-	reverted := r.wait(func() bool { return n.met }) && r.restart(markOf(repair.Kept), r.crown)
-	if r.need = nil; reverted {
-		r.crowned()
+	reverted := r.wait(func() bool { return n.met }) && r.restart(markOf(repair.Kept), func(h *replicapb.Header) {
+		if h.Repair = nil; h.Primary == r.table.Member && !r.outranked() {
+			h.Role = primary
+		}
+	})
+	if r.need = nil; reverted && r.header.Role == primary {
+		r.crowned(r.began + listenFirst)
+	} else if reverted {
+		r.greetAll()
 	}
 }

@@ -35,6 +35,8 @@ type Volume struct {
 	table *tablepb.Table
 	// replica whose log it is, and owner whose log has its writes; nil: that one is not served.
 	replica, owner *replica
+	// former is an owner that has stopped. Until it has ended, its writes could overtake those of the next.
+	former *replica
 	// ready: what was written before it was bound is durable.
 	ready bool
 	// released: the log has nothing for it any more, and never will.
@@ -55,6 +57,11 @@ func (h *Host) Add(id ID, body Body) *Volume {
 
 func (v *Volume) length() int64  { return v.table.GetRoot().GetLength() }
 func (v *Volume) number() uint32 { return v.table.GetBinding().GetNumber() }
+
+// has reports whether a range that another member has named is whole blocks of the volume.
+func (v *Volume) has(offset, length int64) bool {
+	return offset+length <= v.length() && (offset|length)%int64(v.body.Info().BlockSize) == 0
+}
 
 // below passes a request to the body.
 func (v *Volume) below(r *block.Request) {
@@ -133,11 +140,22 @@ func (h *Host) bind() {
 		}
 	}
 	for _, v := range all {
+		if v.owner != nil && v.owner.stopped && v.isFree() {
+			v.former = v.owner
+		}
 		if v.owner = h.replica(v.table.GetBinding().GetLog()); v.owner != nil {
 			v.owner.bound = append(v.owner.bound, v)
 		}
 	}
 	h.wake()
+}
+
+// isFree reports whether no earlier owner writes to the volume any more.
+func (v *Volume) isFree() bool {
+	if v.former != nil && v.former.ended {
+		v.former = nil
+	}
+	return v.former == nil
 }
 
 // prepare a volume that has been bound. From then on a flush reaches only the log.
@@ -155,7 +173,7 @@ func (r *replica) volume(number uint32) *Volume {
 	i, found := slices.BinarySearchFunc(r.bound, number, func(v *Volume, n uint32) int {
 		return cmp.Compare(v.number(), n)
 	})
-	if !found || !r.bound[i].ready || r.bound[i].stopped {
+	if !found || !r.bound[i].ready || r.bound[i].stopped || !r.bound[i].isFree() {
 		return nil
 	}
 	return r.bound[i]
@@ -218,7 +236,7 @@ func (v *Volume) admits(q *block.Request) bool {
 	case !r.primary():
 		return true
 	case r.starting:
-		return r.unsynchronised() != nil
+		return r.unstartable() != nil
 	}
 	c := volumeIn(r.head.config, v.number())
 	return c != nil && (q.End() <= c.Length || q.Op == block.Read || q.Op == block.Status)
@@ -230,7 +248,7 @@ func (v *Volume) take(q *block.Request) {
 	case v.closed != nil || v.table.Binding == nil || v.released:
 		v.below(q)
 	case r.primary() && r.starting:
-		loop.Complete(q, r.unsynchronised())
+		loop.Complete(q, r.unstartable())
 	case reads && !r.usable():
 		loop.Complete(q, fmt.Errorf("%w: this copy is not complete yet", block.ErrIO))
 	case reads:
@@ -267,6 +285,9 @@ func (v *Volume) Stop(done func(error)) {
 			})
 		}
 		v.host.until(func() bool { return !busy })
+		if r.promised.written > r.promised.durable || r.failure != nil && r.primary() && r.acknowledged > r.durable {
+			lost = cmp.Or(lost, r.failure, r.down)
+		}
 		if v.stopped = true; v.replica != nil {
 			v.host.until(func() bool { return r.pauses == 0 || r.over() }) // the other volumes are stopping
 			r.stop()

@@ -71,8 +71,8 @@ type options struct {
 func newWorld(t testing.TB, seed uint64, o options) *world {
 	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 15)), loop: volsim.NewLoop(time.Second)}
 	c := &replicapb.Config{
-		Id: bytes.Repeat([]byte{7}, 16), Name: "db", Term: 1, Version: 1, MapPages: 1, LogSize: logStart + cmp.Or(o.log, 1<<20),
-		Volumes: []*replicapb.Volume{testVolume(1), testVolume(2)},
+		Id: bytes.Repeat([]byte{7}, 16), Name: "db", Term: 1, Version: 1, MapPages: 1,
+		LogSize: logStart + cmp.Or(o.log, 1<<20), Volumes: []*replicapb.Volume{testVolume(1), testVolume(2)},
 	}
 	for i := range cmp.Or(o.sites, 2) {
 		s := &site{w: w, name: string(rune('a' + i)), loop: volsim.NewLoop(time.Second), snapshots: map[string][]byte{}}
@@ -88,7 +88,8 @@ func newWorld(t testing.TB, seed uint64, o options) *world {
 				s.disks[n].Garbage()
 			}
 		}
-		c.Members = append(c.Members, &replicapb.Member{Name: s.name, Settings: cmp.Or(proto.CloneOf(o.settings), &replicapb.Settings{})})
+		settings := cmp.Or(proto.CloneOf(o.settings), &replicapb.Settings{})
+		c.Members = append(c.Members, &replicapb.Member{Name: s.name, Settings: settings})
 		for _, other := range w.sites {
 			w.wires = append(w.wires, &wire{w: w, sites: [2]*site{other, s}, latency: ms})
 		}
@@ -125,7 +126,8 @@ func newWorld(t testing.TB, seed uint64, o options) *world {
 // testVolume has regions that share entries with those of the others.
 func testVolume(number uint32) *replicapb.Volume {
 	return &replicapb.Volume{
-		Number: number, Name: fmt.Sprint("v", number), Length: volumeSize, FirstEntry: 430 + 40*number, RegionShift: 11 + number,
+		Number: number, Name: fmt.Sprint("v", number), Length: volumeSize,
+		FirstEntry: 430 + 40*number, RegionShift: 11 + number,
 	}
 }
 
@@ -183,7 +185,7 @@ func (w *world) await(what string, holds func() bool) {
 
 func (w *world) tend() {
 	for _, s := range w.sites {
-		if s.host != nil && !s.absent {
+		if s.whole() && !s.absent {
 			s.manage()
 		}
 	}
@@ -233,7 +235,12 @@ func (s *site) start() {
 	s.host = NewHost(Config{
 		Loop: s.memory, Random: w.rand.Uint64, Changed: func(ID, *replicapb.Table) {},
 		Date: func() time.Time { return time.Unix(w.rand.Int64N(1<<32), 0) }, // a clock that jumps all the time
-		Room: func(ID, int64) bool { return !s.cramped },
+		Room: func(id ID, _ int64) bool {
+			if s.volumes[id[0]].closed != nil {
+				w.t.Errorf("%s asks for room in a volume that has ended", s.name)
+			}
+			return !s.cramped
+		},
 		News: func(_ ID, n *replicapb.News) {
 			if n.Code != "" {
 				s.events = append(s.events, n.Code)
@@ -248,8 +255,22 @@ func (s *site) start() {
 	s.retable()
 }
 
+// reopen a volume that was closed.
+func (s *site) reopen(n int) {
+	s.volumes[n] = s.host.Add(ID{byte(n)}, body{s.disks[n]})
+	s.retable()
+}
+
+// whole: the site runs, and none of its volumes has ended.
+func (s *site) whole() bool {
+	return s.host != nil && !slices.ContainsFunc(s.volumes[:], func(v *Volume) bool { return v.closed != nil || v.stopped })
+}
+
 func (s *site) retable() {
 	for _, n := range s.w.rand.Perm(len(s.volumes)) {
+		if s.volumes[n].closed != nil {
+			continue
+		}
 		t := &tablepb.Table{Name: fmt.Sprint("v", n), Root: &tablepb.Target{Length: s.lengths[n]}}
 		if n == 0 {
 			t.Replica = proto.CloneOf(s.table)
@@ -361,7 +382,8 @@ func (s *site) manage() {
 		return
 	}
 	proceed := func() {
-		s.volumes[0].Order(&replicapb.Order{Kind: &replicapb.Order_Proceed{Proceed: state.Need.Id}}, func(*replicapb.Answer, error) {})
+		order := &replicapb.Order{Kind: &replicapb.Order_Proceed{Proceed: state.Need.Id}}
+		s.volumes[0].Order(order, func(*replicapb.Answer, error) {})
 	}
 	if s.table.Founding || len(state.Released) > 0 && !s.table.Leaving {
 		s.table.Founding = false
@@ -457,8 +479,8 @@ func (w *world) wire(a, b *site) *wire {
 }
 
 func (x *wire) dial() {
-	if x.cut || x.sites[0].host == nil || x.sites[1].host == nil || x.sites[0].table.Leaving || x.sites[1].table.Leaving ||
-		x.ends[0] != nil && !x.ends[0].closed && !x.ends[1].closed {
+	away := func(s *site) bool { return s.host == nil || s.table.Leaving || s.host.Endpoint(ID{}) == nil }
+	if x.cut || slices.ContainsFunc(x.sites[:], away) || x.ends[0] != nil && !x.ends[0].closed && !x.ends[1].closed {
 		return
 	}
 	x.ends = [2]*plug{{wire: x}, {wire: x}}
@@ -536,7 +558,7 @@ func (w *world) agreed() bool {
 		return false
 	}
 	for n, s := range w.sites {
-		if s.host == nil {
+		if !s.whole() {
 			return false
 		}
 		if r := s.core(); !r.usable() || n != i && r.primary() || r.applied.offset != p.head.offset ||

@@ -111,10 +111,10 @@ func (r *replica) answer() {
 	safe, refusal := r.safe(), r.unsynchronised()
 	r.flushing = slices.DeleteFunc(r.flushing, func(o *op) bool {
 		switch {
+		case refusal != nil: // even if the member's log has it: in a repair, a takeover would go back
+			r.finish(o, refusal)
 		case o.end <= safe:
 			r.finish(o, nil)
-		case refusal != nil:
-			r.finish(o, refusal)
 		default:
 			return false
 		}
@@ -133,13 +133,14 @@ func (r *replica) finish(o *op, err error) {
 // takeOps removes the requests of one volume, or of all, that have no answer.
 func (r *replica) takeOps(v *Volume) (taken []*op) {
 	for _, list := range []*[]*op{&r.flushing, &r.sealed, &r.queue} {
-		*list = slices.DeleteFunc(*list, func(o *op) bool {
-			if v == nil || o.volume == v {
-				taken = append(taken, o)
-			}
-			return v == nil || o.volume == v
-		})
+		taken = append(taken, take(list, func(o *op) bool { return v == nil || o.volume == v })...)
 	}
+	return taken
+}
+
+func take(list *[]*op, which func(*op) bool) []*op {
+	taken := slices.DeleteFunc(slices.Clone(*list), func(o *op) bool { return !which(o) })
+	*list = slices.DeleteFunc(*list, which)
 	return taken
 }
 
@@ -176,6 +177,8 @@ func (r *replica) keepSealing() {
 			r.queue = r.queue[:0]
 		case r.throttle == throttle{} && r.hasRoom():
 			r.sealWrites()
+		case r.throttle.cause == byLog: // nobody may flush now, and only a flush shows that a member is too slow
+			r.wantEverywhere(r.head.offset)
 		}
 	}
 }
@@ -205,6 +208,9 @@ func (r *replica) sealNote(n *noting) {
 	r.want(r.head.offset + int64(len(b.data)))
 	r.seal(b, r.head.era.after(n.note), 0)
 	n.end, r.notes = r.head.position(), r.notes[1:]
+	if c := n.note.GetConfig(); c != nil { // nothing applies a write behind the note that ends its volume
+		r.resubmit(take(&r.queue, func(o *op) bool { return volumeIn(c, o.number) == nil }))
+	}
 }
 
 // sealWrites makes one batch of the requests that wait. A long one takes several.

@@ -26,7 +26,7 @@ const (
 // Frame is one message. Batches, sums and patches have bytes beside it.
 type Frame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The Follow that it belongs to; 0 for hello and probe.
+	// The Follow that it belongs to. A hello has its own number, which is the upper half of a Follow that answers it.
 	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
 	// Types that are valid to be assigned to Kind:
 	//
