@@ -359,7 +359,7 @@ func TestTakeoverAndReturn(t *testing.T) {
 	foreseen := west.do(&v1.TakeoverReplicaRequest{DryRun: true}).(*v1.TakeoverReplicaResponse)
 	m := west.do(&v1.TakeoverReplicaRequest{}).(*v1.TakeoverReplicaResponse)
 	if foreseen.Replica.Role != "secondary" || m.Replica.Role != "primary" || !slices.Equal(foreseen.Notes, m.Notes) ||
-		!strings.Contains(m.Notes[0], "not synchronous") {
+		!strings.Contains(m.Notes[0], "not known to have been synchronous") {
 		t.Errorf("%v\n%v", foreseen, m)
 	}
 	west.put("db", 6, 1, 'n')
