@@ -33,7 +33,7 @@ func (e *era) epoch() *replicapb.Epoch {
 	return e.epochs[len(e.epochs)-1]
 }
 
-// outlived: the last of these epochs has ended here. Whoever still speaks for it is a node that has lost its disk group.
+// outlived: the last of these epochs has ended here. Who still speaks for it is a node that has lost its disk group.
 func (e *era) outlived(epochs []*replicapb.Epoch) bool {
 	if len(epochs) == 0 {
 		return true

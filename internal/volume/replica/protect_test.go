@@ -208,7 +208,9 @@ func TestLatencyOverrideThrottlesAfterReconnect(t *testing.T) {
 		t.Errorf("it has passed %d writes behind", lag)
 	}
 	w.runFor(3 * time.Second)
-	got := slices.DeleteFunc(a.events, func(e string) bool { return !strings.Contains(e, "throttled") && !strings.Contains(e, "latency") })
+	got := slices.DeleteFunc(a.events, func(e string) bool {
+		return !strings.Contains(e, "throttled") && !strings.Contains(e, "latency")
+	})
 	if fmt.Sprint(got) != "[replica.latency-overridden replica.throttled replica.unthrottled]" {
 		t.Errorf("events: %v", got)
 	}

@@ -200,7 +200,8 @@ func TestBeginFromBackup(t *testing.T) {
 		a.puts(1)
 	}
 	compared := int64(0)
-	w.wire(a, b).cut, w.wire(a, b).tamper = false, func(f *replicapb.Frame, _ []byte) { compared += f.GetPass().GetBytes() }
+	w.wire(a, b).cut = false
+	w.wire(a, b).tamper = func(f *replicapb.Frame, _ []byte) { compared += f.GetPass().GetBytes() }
 	if w.converge(); compared != 16<<10 {
 		t.Errorf("%d bytes were compared, and 16 KiB have changed", compared)
 	}

@@ -263,7 +263,8 @@ func (s *site) reopen(n int) {
 
 // whole: the site runs, and none of its volumes has ended.
 func (s *site) whole() bool {
-	return s.host != nil && !slices.ContainsFunc(s.volumes[:], func(v *Volume) bool { return v.closed != nil || v.stopped })
+	ended := func(v *Volume) bool { return v.closed != nil || v.stopped }
+	return s.host != nil && !slices.ContainsFunc(s.volumes[:], ended)
 }
 
 func (s *site) retable() {
