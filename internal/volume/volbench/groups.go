@@ -89,6 +89,7 @@ var jobs = []job{
 type result struct {
 	rate float64 // requests a second
 	cpu  float64 // of the server, microseconds a request
+	p50  float64 // microseconds, of writes that this program makes itself
 	p99  float64 // microseconds
 }
 

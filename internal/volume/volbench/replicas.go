@@ -50,6 +50,10 @@ func replicas(ctx context.Context, o options) error {
 
 func middle(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
 
+func rateOf(r result) float64 { return r.rate }
+func cpuPer(r result) float64 { return r.cpu }
+func p50Of(r result) float64  { return r.p50 }
+
 var replicaJobs = []job{
 	{"rw1", "--rw=randwrite --bs=4k --iodepth=1", "4 KiB random, depth 1"},
 	{"rw32", "--rw=randwrite --bs=4k --iodepth=32", "4 KiB random, depth 32"},
@@ -94,7 +98,6 @@ func asynchronousWrites(ctx context.Context, o options, out *tabwriter.Writer) e
 func compareWrites(
 	ctx context.Context, o options, out *tabwriter.Writer, secondary string, plain, primary *site, rest func() error,
 ) error {
-	rate, cpu := func(r result) float64 { return r.rate }, func(r result) float64 { return r.cpu }
 	for _, j := range replicaJobs {
 		results := map[*site][]result{}
 		for range o.repeats {
@@ -109,9 +112,9 @@ func compareWrites(
 				return err
 			}
 		}
-		a, b := median(results[plain], rate), median(results[primary], rate)
+		a, b := median(results[plain], rateOf), median(results[primary], rateOf)
 		fmt.Fprintf(out, "%s\t%s\t%.0f\t%.0f\t%.2f\t%.0f\t%.0f\t\n", j.what, secondary, a, b, b/a,
-			median(results[plain], cpu), median(results[primary], cpu))
+			median(results[plain], cpuPer), median(results[primary], cpuPer))
 	}
 	return nil
 }
@@ -160,9 +163,9 @@ func synchronousWrites(ctx context.Context, o options, out *tabwriter.Writer) er
 		return err
 	}
 	defer u.stop()
-	fmt.Fprintln(out, "synchronous, durable 4 KiB writes\tfloor/s\treplica/s\t× floor\tfloor µs\treplica µs\t× floor\t")
+	fmt.Fprintln(out, "synchronous, durable 4 KiB writes\tfloor/s\treplica/s\t× floor\tp50 µs\tp50 µs\t× floor\t")
 	for _, depth := range []int{1, 32} {
-		var floors, ours []float64
+		var floors, ours []result
 		for range o.repeats {
 			if err := p.listed(); err != nil {
 				return err
@@ -180,8 +183,8 @@ func synchronousWrites(ctx context.Context, o options, out *tabwriter.Writer) er
 				return err
 			}
 		}
-		a, b, us := middle(floors), middle(ours), float64(depth)*1e6
-		fmt.Fprintf(out, "depth %d\t%.0f\t%.0f\t%.2f\t%.0f\t%.0f\t%.2f\t\n", depth, a, b, b/a, us/a, us/b, a/b)
+		a, b, x, y := median(floors, rateOf), median(ours, rateOf), median(floors, p50Of), median(ours, p50Of)
+		fmt.Fprintf(out, "depth %d\t%.0f\t%.0f\t%.2f\t%.0f\t%.0f\t%.2f\t\n", depth, a, b, b/a, x, y, y/x)
 	}
 	return nil
 }
@@ -198,23 +201,23 @@ func distantWrites(ctx context.Context, o options, out *tabwriter.Writer) error 
 		return err
 	}
 	defer u.stop()
-	fmt.Fprintln(out, "synchronous, 5 ms of round trip\tµs a write\t")
+	fmt.Fprintln(out, "synchronous, 5 ms of round trip\tp50 µs\t")
 	for i, flags := range []block.Flags{0, block.FUA} {
-		var rates []float64
+		var results []result
 		for range o.repeats {
 			if err := p.listed(); err != nil {
 				return err
 			}
-			rate, err := writeVolume(u.loop, u, o, 1, flags)
+			r, err := writeVolume(u.loop, u, o, 1, flags)
 			if err != nil {
 				return err
 			}
-			rates = append(rates, rate)
+			results = append(results, r)
 			if err := p.settle(); err != nil {
 				return err
 			}
 		}
-		fmt.Fprintf(out, "%s\t%.0f\t\n", []string{"not flushed", "flushed"}[i], 1e6/middle(rates))
+		fmt.Fprintf(out, "%s\t%.0f\t\n", []string{"not flushed", "flushed"}[i], median(results, p50Of))
 	}
 	return nil
 }

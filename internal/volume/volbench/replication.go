@@ -97,11 +97,11 @@ func replication(ctx context.Context, o options) error {
 			if err != nil {
 				return err
 			}
-			floors = append(floors, n)
+			floors = append(floors, n.rate)
 			if n, err = writeVolume(loop, v, o, depth, block.FUA); err != nil {
 				return err
 			}
-			ours = append(ours, n)
+			ours = append(ours, n.rate)
 		}
 		slices.Sort(floors)
 		slices.Sort(ours)
@@ -118,26 +118,30 @@ type durable struct {
 	flags block.Flags
 	size  int64
 	end   time.Time
-	count int
+	// since is when this write began, and times what the earlier ones took.
+	since time.Time
+	times []float64
 	done  chan error
 }
 
 func (d *durable) next() {
 	d.Op, d.Flags, d.Offset, d.Length, d.Owner = block.Write, d.flags, mathrand.Int64N(d.size/replicaBlock)*replicaBlock, replicaBlock, d
+	d.since = time.Now()
 	d.v.Submit(&d.Request)
 }
 
 // Completed implements [block.Owner].
 func (d *durable) Completed(*block.Request) {
-	if d.count++; d.Err != nil || time.Now().After(d.end) {
+	d.times = append(d.times, time.Since(d.since).Seconds()*1e6)
+	if d.Err != nil || time.Now().After(d.end) {
 		d.done <- d.Err
 		return
 	}
 	d.next()
 }
 
-// writeVolume returns writes a second.
-func writeVolume(loop *ring.Loop, v block.Device, o options, depth int, flags block.Flags) (float64, error) {
+// writeVolume at random, so many blocks at a time.
+func writeVolume(loop *ring.Loop, v block.Device, o options, depth int, flags block.Flags) (result, error) {
 	began := time.Now()
 	all := make([]*durable, depth)
 	for i := range all {
@@ -150,16 +154,17 @@ func writeVolume(loop *ring.Loop, v block.Device, o options, depth int, flags bl
 			d.next()
 		}
 	}); err != nil {
-		return 0, err
+		return result{}, err
 	}
-	count := 0
+	var times []float64
 	var faults []error
 	for _, d := range all {
 		faults = append(faults, <-d.done)
-		count += d.count
+		times = append(times, d.times...)
 	}
 	took := time.Since(began)
-	return float64(count) / took.Seconds(), errors.Join(append(faults, loop.Call(func() {
+	r := result{rate: float64(len(times)) / took.Seconds(), p50: middle(times)}
+	return r, errors.Join(append(faults, loop.Call(func() {
 		for _, d := range all {
 			loop.Free(d.Data)
 		}
@@ -167,24 +172,25 @@ func writeVolume(loop *ring.Loop, v block.Device, o options, depth int, flags bl
 }
 
 // writeFloor does the same without a volume: whatever waits is written and synced together, here and there at once.
-func writeFloor(ctx context.Context, o options, path, peer string, depth int) (float64, error) {
+func writeFloor(ctx context.Context, o options, path, peer string, depth int) (result, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
-		return 0, err
+		return result{}, err
 	}
 	defer f.Close()
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", peer)
 	if err != nil {
-		return 0, err
+		return result{}, err
 	}
 	defer c.Close()
 	began := time.Now()
 	end := began.Add(time.Duration(o.seconds * float64(time.Second)))
-	count := 0
+	var times []float64
 	data := make([]byte, replicaBlock)
 	_, _ = rand.Read(data) // never fails
 	var frame []byte
 	for time.Now().Before(end) {
+		since := time.Now()
 		frame = binary.LittleEndian.AppendUint32(frame[:0], uint32(depth))
 		offsets := make([]int64, depth)
 		for i := range offsets {
@@ -193,15 +199,15 @@ func writeFloor(ctx context.Context, o options, path, peer string, depth int) (f
 		}
 		there := make(chan error, 1)
 		if _, err := c.Write(frame); err != nil {
-			return 0, err
+			return result{}, err
 		}
 		go func() { _, err := io.ReadFull(c, make([]byte, 1)); there <- err }()
 		if err := errors.Join(writeAll(f, offsets, func(int) []byte { return data }), <-there); err != nil {
-			return 0, err
+			return result{}, err
 		}
-		count += depth
+		times = append(times, time.Since(since).Seconds()*1e6)
 	}
-	return float64(count) / time.Since(began).Seconds(), nil
+	return result{rate: float64(len(times)*depth) / time.Since(began).Seconds(), p50: middle(times)}, nil
 }
 
 func writeAll(f *os.File, offsets []int64, data func(i int) []byte) error {
