@@ -278,6 +278,20 @@ func TestBandwidth(t *testing.T) {
 	b.until("the window has closed", func() bool { return len(b.got) == 3 })
 }
 
+// TestAutomaticBeginsAtTheBack: the packers get the pieces that wait longest, and nothing waits for them: K6.
+func TestAutomaticBeginsAtTheBack(t *testing.T) {
+	a, b, _ := pairOf(t, nil)
+	a.do(func() {
+		l := a.link()
+		l.Send(batch(0), prose(8*maxPiece))
+		l.pack()
+		if first, last := l.queue[0], l.queue[7]; first.packing || !last.packing || l.awaitsPacker(last) {
+			t.Errorf("the first piece is packed: %v; the last: %v", first.packing, last.packing)
+		}
+	})
+	b.until("it has arrived", func() bool { return len(b.got) == 1 })
+}
+
 func TestWindows(t *testing.T) {
 	s := &replicapb.Settings{Bandwidth: 5, Windows: []*replicapb.Window{
 		{From: 22 * 60, To: 6 * 60}, {From: 5 * 60, To: 7 * 60, Bandwidth: 7},

@@ -16,7 +16,7 @@ const (
 	// leastPacked: a smaller piece is not worth a packer.
 	leastPacked = 1 << 10
 	// ahead is how many pieces at the head of a queue are compressed.
-	ahead = 16
+	ahead = 32
 	// proof is how many pieces in a row must be ready in time before a link tries the slower method.
 	proof = 8
 )
@@ -86,13 +86,21 @@ func (l *link) awaitsPacker(p *piece) bool {
 	return (p.packing || p.packable()) && l.forced() > kindPlain
 }
 
-// pack hands pieces that wait to the packers.
+// pack hands pieces that wait to the packers. Automatic compression begins with the one that has most time: a packer
+// that is short of processors would be too late for the first, every time.
 func (l *link) pack() {
-	for i, p := range l.queue[:min(len(l.queue), ahead)] {
+	if len(l.queue) == 0 {
+		return
+	}
+	forced, order := l.forced(), slices.All[[]*piece]
+	if forced == 0 {
+		order = slices.Backward
+	}
+	for i, p := range order(l.queue[:min(len(l.queue), ahead)]) {
 		if !p.packable() || i > 0 && !p.full() {
 			continue
 		}
-		method := l.forced()
+		method := forced
 		if method == kindPlain || !l.packers.await(l) {
 			return
 		}

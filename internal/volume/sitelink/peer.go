@@ -18,8 +18,8 @@ import (
 const (
 	// dialPatience lets the kernel ask twice. Its later attempts are too far apart to notice soon that a path is back.
 	dialPatience = 2 * time.Second
-	// greetPatience is for TLS and the greetings together.
-	greetPatience = 5 * time.Second
+	// greetPatience is for TLS and the greetings together. A machine that is overloaded must still get a link.
+	greetPatience = 15 * time.Second
 )
 
 // peer is another member of the replica, with or without a link.
