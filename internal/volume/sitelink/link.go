@@ -50,7 +50,6 @@ func newLink(p *peer, m meeting) *link {
 		began: p.Loop.Now(), decoder: decoder{memory: p.Loop},
 	}
 	l.reading.Fire, l.writing.Fire, l.beat.Fire = l.read, l.write, l.heartbeat
-	l.tune()
 	return l
 }
 

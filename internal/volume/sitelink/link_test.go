@@ -36,6 +36,13 @@ func TestOneLink(t *testing.T) {
 			if x, y := a.figures().Connects, b.figures().Connects; x != 1 || y != 1 {
 				t.Errorf("%d and %d links", x, y)
 			}
+			for _, e := range []*end{a, b} {
+				e.do(func() {
+					if l := e.link(); len(l.lanes) != 1 || l.widening {
+						t.Errorf("%s has %d connections, and dials another: %v", e.name, len(l.lanes), l.widening)
+					}
+				})
+			}
 			b.do(func() { b.conn.Close(errors.New("its log\x1b is damaged")); b.conn = nil })
 			a.linked(2)
 			a.do(func() {

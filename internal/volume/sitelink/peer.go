@@ -206,6 +206,7 @@ func (p *peer) adopt(m meeting, fd int) error {
 	l = newLink(p, m)
 	p.link = l
 	l.add(m, fd).chosen = p.chooses()
+	l.tune()
 	l.receiver = endpoint.Connect(p.other.Name, l)
 	return nil
 }
