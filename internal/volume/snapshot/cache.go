@@ -32,6 +32,8 @@ type cache struct {
 	swept, kept key
 	cramped     int   // fibers that wait for room
 	level       int64 // twentieths that are used
+	// loose are the groups in which deleted snapshots have freed pages that the disks still hold.
+	loose []int64
 }
 
 func newCache(v *Volume) *cache {
@@ -44,7 +46,9 @@ func newCache(v *Volume) *cache {
 // tend loads the cache, and frees what nobody needs.
 func (c *cache) tend() {
 	for {
-		c.until(func() bool { return c.volume.closed != nil || !c.loaded || c.review || c.header.Sweeping })
+		c.until(func() bool {
+			return c.volume.closed != nil || !c.loaded || c.review || c.header.Sweeping || len(c.loose) > 0
+		})
 		var err error
 		switch {
 		case c.volume.closed != nil:
@@ -53,8 +57,10 @@ func (c *cache) tend() {
 			err = c.load()
 		case c.review:
 			err = c.commit(c.dropUnwanted)
-		default:
+		case c.header.Sweeping:
 			err = c.sweep()
+		default:
+			err = c.commit(c.giveBack)
 		}
 		if (err == nil) != (c.trouble == nil) {
 			c.Changed(c.volume.id)

@@ -64,6 +64,7 @@ func (c *cache) commit(edit func(*commit) error) error {
 
 func (t *commit) write() error {
 	c := t.cache
+	t.noteLoose()
 	if c.space.release(t.freed); len(t.rows) == 0 { // nothing is left to sweep for, or to be damaged
 		t.header, c.space, c.nodes.young, c.nodes.old = cacheHeader{}, space{}, nil, nil
 	}

@@ -21,6 +21,8 @@ type image struct {
 	// unflushed values may come back after a power cut, unanswered ones after any crash.
 	unflushed, unanswered map[int][]uint64
 	busy                  map[int]bool
+	// streak is how many more requests write in order, from the cursor on.
+	streak, cursor int
 
 	parent *image
 	moment uint64   // of the parent
@@ -40,6 +42,7 @@ type model struct {
 
 func newModel(t *testing.T, seed uint64, length, cache int64) *model {
 	m := &model{world: newWorld(t, seed, length, cache)}
+	m.bulk, m.set.bulk = 2*page, 2*page
 	m.add("v", m.numbers(m.disks["v"].Bytes()))
 	return m
 }
@@ -73,6 +76,11 @@ func (m *model) request(im *image) {
 	if m.rand.IntN(3) > 0 {
 		first, n = first&^7, (n+7)&^7
 	}
+	dice := m.rand.IntN(10)
+	if im.streak > 0 && m.rand.IntN(4) > 0 {
+		first, n, dice = im.cursor%len(im.now), 16+8*m.rand.IntN(2), 4+m.rand.IntN(6)
+		im.streak, im.cursor = im.streak-1, first+n
+	}
 	n = min(n, len(im.now)-first)
 	for i := range n {
 		if im.busy[first+i] {
@@ -82,7 +90,7 @@ func (m *model) request(im *image) {
 	r := &block.Request{Op: block.Write, Offset: int64(first) * sector, Length: int64(n) * sector}
 	r.Data = m.pattern(r.Length)
 	values := m.numbers(r.Data)
-	switch dice := m.rand.IntN(10); {
+	switch {
 	case dice < 3 || im == m.restoring:
 		r.Op = block.Read
 	case dice == 3:
@@ -325,6 +333,9 @@ func (m *model) step() {
 		m.flush(im)
 	case dice == 7:
 		m.trouble()
+	}
+	if m.rand.IntN(3) == 0 {
+		m.images[0].streak, m.images[0].cursor = 30, 0
 	}
 	m.load(m.rand.IntN(50))
 }

@@ -143,15 +143,19 @@ func lastRecords(batches []*batch) (last []*record) {
 	return last
 }
 
-// save what records will overwrite, or break the moments. Only the source's own disks make it fail.
-func (s *source) save(records []*record) error {
-	var length int64
+// savedLength is how many bytes of the source some moment needs.
+func (s *source) savedLength() (length int64) {
 	for _, m := range s.moments {
 		if m.whole() {
 			length = max(length, m.Length)
 		}
 	}
-	items := make([]item, 0, len(records))
+	return length
+}
+
+// save what records will overwrite, or break the moments. Only the source's own disks make it fail.
+func (s *source) save(records []*record) error {
+	length, items := s.savedLength(), make([]item, 0, len(records))
 	for _, r := range records {
 		if r.block*page < length && !s.saved.has(r.block) {
 			items = append(items, item{block: r.block})
@@ -217,13 +221,18 @@ func (s *source) readOld(items []item, b []byte) error {
 	return s.readEach(items, b)
 }
 
-func (s *source) readEach(items []item, b []byte) error {
+func (s *source) readItems(items []item, b []byte) error {
 	var t transfer
 	for i := range items {
 		items[i].data = pageOf(b, i)
 		t.read(items[i].data, items[i].block*page)
 	}
-	err := s.run(s.volume.home, &t)
+	return s.run(s.volume.home, &t)
+}
+
+// readEach leaves the items without data whose blocks are bad.
+func (s *source) readEach(items []item, b []byte) error {
+	err := s.readItems(items, b)
 	switch half := len(items) / 2; {
 	case !errors.Is(err, block.ErrIO):
 		return err

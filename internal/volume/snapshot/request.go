@@ -6,15 +6,13 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// bulk is the length from which a write rather waits for the change map than being written twice.
-const bulk = 256 << 10
-
 // op is a request to a source.
 type op struct {
 	block.Request // as it goes home
 	source        *source
 	user          *block.Request
 	own           bool  // of the layer, not of a user
+	awaited       bool  // it has waited for its blocks to be saved
 	logged        int64 // offset up to which the log has taken it
 	next          *op
 }
@@ -56,12 +54,15 @@ func (s *source) newOp(r *block.Request, own bool) *op {
 	if o == nil {
 		o = &op{source: s}
 	}
-	s.ops, o.user, o.own = o.next, r, own
+	s.ops, o.user, o.own, o.awaited = o.next, r, own, false
 	return o
 }
 
 func (o *op) begin() {
 	s, r := o.source, o.user
+	if r.Op == block.Write && r.Length >= s.bulk && s.saving && !o.own {
+		s.ahead.follow(r)
+	}
 	switch {
 	case r.Op == block.Write || r.Op == block.Zero:
 		o.write()
@@ -96,7 +97,7 @@ func (o *op) write() {
 	switch {
 	case direct && marked:
 		o.goHome()
-	case direct && (r.Op == block.Zero || r.Length >= bulk):
+	case direct && (r.Op == block.Zero || r.Length >= s.bulk):
 		s.spawn(func() {
 			if err := s.changes.write(); err != nil {
 				o.end(err)
@@ -104,6 +105,8 @@ func (o *op) write() {
 				o.write()
 			}
 		})
+	case !direct && !o.awaited && r.Length >= s.bulk && s.ahead.coming(r):
+		s.ahead.await(o)
 	default:
 		o.logged = r.Offset
 		s.log.waiting = append(s.log.waiting, o)

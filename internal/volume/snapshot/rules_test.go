@@ -361,12 +361,28 @@ func TestDeletingFreesSpace(t *testing.T) {
 	if a, d := w.state("v", ids[0]).Saved, w.state("v", ids[3]).Saved; a != 100*page || d != 100*page {
 		t.Errorf("the others cost %d and %d bytes", a, d)
 	}
+	w.expectReleased()
 	w.expect("a", then[0])
 	w.expect("d", then[1])
 	w.delete("a", "v", ids[0])
 	w.delete("d", "v", ids[3])
 	if w.audit(); w.volume("cache").cache.space.used != 0 || !w.volume("v").State().Idle {
 		t.Error("deleted snapshots still cost something")
+	}
+	w.expectReleased()
+}
+
+// expectReleased: the cache's disk holds zeroes in most pages that are free. Short gaps are not worth a discard.
+func (w *world) expectReleased() {
+	w.Helper()
+	held := int64(0)
+	for p := range slices.Chunk(w.disks["cache"].Bytes(), page) {
+		if !isZero(p) {
+			held += page
+		}
+	}
+	if used := w.volume("cache").cache.space.used * page; held > 2*used+16*page {
+		w.Errorf("the cache's disk holds %d bytes for %d", held, used)
 	}
 }
 

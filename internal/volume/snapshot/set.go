@@ -44,13 +44,14 @@ type Set struct {
 	nodes   nodeCache
 	moving  int   // movers that have buffers
 	finest  uint8 // shift of the smallest region
+	bulk    int64 // length from which a write rather waits a little than being written twice
 }
 
 // NewSet without volumes.
 func NewSet(c Config) *Set {
 	c.Memory = cmp.Or(c.Memory, 32<<20)
-	s := &Set{Config: c, volumes: map[ID]*Volume{}, finest: 16, nodes: nodeCache{most: c.Memory / 8 / page}}
-	s.fibers.Now = c.Loop.Now
+	s := &Set{Config: c, volumes: map[ID]*Volume{}, finest: 16, bulk: 256 << 10}
+	s.nodes.most, s.fibers.Now = c.Memory/8/page, c.Loop.Now
 	s.timer.Fire = func() {
 		s.woken = true // Run looks again by itself
 		next := s.fibers.Run()

@@ -38,6 +38,7 @@ type source struct {
 	log     log
 	changes regions // the number of the last moment before each region's last write
 	saved   savedBits
+	ahead   ahead
 	fill    fill
 
 	holds   int
@@ -52,7 +53,7 @@ type source struct {
 
 func newSource(v *Volume) *source {
 	s := &source{Set: v.set, volume: v}
-	s.log.source, s.fill.source = s, s
+	s.log.source, s.ahead.source, s.fill.source = s, s, s
 	s.log.timer.Fire = s.log.append
 	s.sources = append(s.sources, s)
 	s.spawn(func() {

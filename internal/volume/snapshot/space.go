@@ -54,6 +54,10 @@ func (s *space) take(slots int64) uint32 {
 	}
 }
 
+func (s *space) has(slot int64) bool {
+	return slot/groupSlots < int64(len(s.groups)) && s.group(slot).bits[slot%groupSlots/8]>>(slot%8)&1 != 0
+}
+
 func (s *space) use(slot uint32) {
 	g := s.group(int64(slot))
 	g.bits[slot%groupSlots/8] |= 1 << (slot % 8)

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -22,6 +23,7 @@ type world struct {
 	loop   *volsim.Loop
 	set    *Set
 	memory int
+	bulk   int64 // 0: as usual
 	length int64
 	names  []string
 	disks  map[string]*volsim.Disk
@@ -86,7 +88,7 @@ func (diskBody) Bypassed() bool                 { return false }
 
 func (w *world) start() {
 	w.set = NewSet(Config{Loop: w.loop, Memory: w.memory, Changed: func(id ID) { w.told[id]++ }})
-	w.set.finest = 13
+	w.set.finest, w.set.bulk = 13, cmp.Or(w.bulk, w.set.bulk)
 	w.apply()
 }
 
@@ -140,7 +142,7 @@ func (w *world) run(what string, so func() bool) {
 func (w *world) settle() {
 	w.run("rest", func() bool {
 		c := w.volume("cache").cache
-		return c.loaded && !c.review && !c.header.Sweeping && !c.committing.Held() &&
+		return c.loaded && !c.review && !c.header.Sweeping && len(c.loose) == 0 && !c.committing.Held() &&
 			!slices.ContainsFunc(w.set.sources, func(s *source) bool {
 				return !s.loaded || s.review || s.edits != s.durable || !s.log.empty() ||
 					!s.fill.planned() || s.fill.active()

@@ -1,0 +1,124 @@
+package snapshot
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+// aheadPatience is how long a write waits for blocks that are being saved, before it takes the log (S5).
+const aheadPatience = 250 * time.Millisecond
+
+// ahead saves the blocks in front of a user who writes long requests in order. Those then go straight home, which
+// spares the disks a write to the log and a read from it. Whenever that fails, the writes take the log as usual.
+type ahead struct {
+	source *source
+	// The run of writes, and how many of its bytes they have.
+	start, end, written int64
+	next                int64 // where saving goes on
+	from, to            int64 // what is being saved
+	// late: a write has given up waiting for that, so no other waits.
+	busy, late bool
+}
+
+// least is the bytes that are worth a commit of the cache, most the longest lead.
+func (a *ahead) least() int64 { return int64(a.source.Memory) / 32 }
+func (a *ahead) most() int64  { return int64(a.source.Memory) / 4 }
+
+// goal is the offset up to which blocks are to be saved; 0: the run is too short. Nobody may ever write what lies
+// beyond the run, so that is at most a quarter of it.
+func (a *ahead) goal() int64 {
+	if a.written/4 < a.least() {
+		return 0
+	}
+	return min(a.start+a.written+a.written/4, a.end+a.most(), a.source.volume.length()) / page * page
+}
+
+// follow a long write of a user.
+func (a *ahead) follow(r *block.Request) {
+	if disorder := 4 * r.Length; r.Offset < max(a.start, a.end-disorder) || r.Offset > a.end+disorder {
+		a.start, a.end, a.written, a.next = r.Offset, r.Offset, 0, 0
+	}
+	first := a.written == 0
+	a.end, a.written = max(a.end, r.End()), a.written+r.Length
+	if first || a.late || a.goal() < r.End() || !a.possible() {
+		a.next = max(a.next, pages(r.End())*page)
+	}
+	if !first && !a.busy && a.due() {
+		a.busy, a.from, a.to = true, a.next, a.next
+		a.source.spawn(a.work)
+	}
+}
+
+// possible: no moment is being taken, and the cache has plenty of room. So blocks that nobody writes break nothing,
+// and take no room from a restore.
+func (a *ahead) possible() bool {
+	s := a.source
+	c := s.cache()
+	return c != nil && s.keeps() && s.holds == 0 && !s.over() && s.wanted.Fill == nil &&
+		c.usedBytes()+a.most() <= c.volume.length()/4*3
+}
+
+func (a *ahead) due() bool {
+	return a.goal() > a.next && (a.goal()-a.next >= a.least() || a.next < a.end) && a.possible()
+}
+
+// coming: the blocks of a write are about to be saved.
+func (a *ahead) coming(r *block.Request) bool {
+	return a.busy && !a.late && r.End() > a.from && (r.Offset < a.to || r.Offset >= a.start && r.End() <= a.goal())
+}
+
+// await the blocks of a write for a short time, and try it again.
+func (a *ahead) await(o *op) {
+	o.awaited = true
+	a.source.spawn(func() {
+		_ = a.source.changes.write() // the next try meets an error again
+		if !a.source.within(aheadPatience, func() bool { return !a.coming(o.user) }) {
+			a.late = true
+		}
+		o.write()
+	})
+}
+
+func (a *ahead) work() {
+	for a.due() {
+		a.from, a.to = a.next, min(a.goal(), a.next+a.most())
+		if a.next = a.to; a.save() != nil {
+			a.start, a.written = a.end, 0 // the mover meets the error again, and knows what to do
+		}
+		a.late = false
+	}
+	a.busy = false
+}
+
+// save the blocks between from and to. No hold waits for this, so it serves only the moments that it began with. If a
+// home is overwritten meanwhile, the cache has the old block already and ignores this one.
+func (a *ahead) save() error {
+	s := a.source
+	c, moments, current := s.cache(), slices.Clone(s.moments), s.header.Current
+	var items []item
+	for b, end := a.from/page, min(a.to, s.savedLength())/page; b < end; b++ {
+		if !s.saved.has(b) {
+			items = append(items, item{block: b})
+		}
+	}
+	if len(items) == 0 {
+		return nil
+	}
+	b := s.Loop.Alloc(len(items) * page)
+	defer s.Loop.Free(b)
+	if err := s.readItems(items, b); err != nil {
+		return err
+	}
+	if err := c.save(s, moments, items); err != nil { // S3
+		return err
+	}
+	if err := s.note(); err != nil { // S5
+		return err
+	}
+	for i := 0; s.saving && s.header.Current == current && i < len(items); i++ {
+		s.saved.add(items[i].block)
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package snapshot
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+// leastDiscard is the fewest pages that are worth a request.
+const leastDiscard = 16
+
+// noteLoose remembers where a commit frees the pages of deleted snapshots. A crash forgets that, and loses only a hint.
+func (t *commit) noteLoose() {
+	c := t.cache
+	note := func(group int64) {
+		if i, known := slices.BinarySearch(c.loose, group); !known {
+			c.loose = slices.Insert(c.loose, i, group)
+		}
+	}
+	for i := 0; c.header.Sweeping && i < len(t.freed); i++ {
+		note(int64(t.freed[i]) / groupSlots)
+	}
+	for i := 0; len(t.rows) == 0 && i < len(c.space.groups); i++ {
+		note(int64(i))
+	}
+}
+
+// giveBack discards the free pages of one group. It runs as a commit, so nobody reads or takes them meanwhile (S8).
+func (c *cache) giveBack(*commit) error {
+	first := c.loose[0] * groupSlots
+	c.loose = c.loose[1:]
+	var t transfer
+	from, end := max(first+2, 2+2*cacheHeaderPages), min(first+groupSlots, c.volume.length()/page)
+	for slot := from; slot <= end; slot++ {
+		if slot < end && !c.space.has(slot) {
+			continue
+		}
+		if slot-from >= leastDiscard {
+			t.add(part{block.Zero, block.Unmap | block.Fast | block.Hint, from * page, (slot - from) * page, nil})
+		}
+		from = slot + 1
+	}
+	if errors.Is(c.run(c.volume.home, &t), block.ErrNotFast) { // the next commit meets any other error again
+		c.loose = nil
+	}
+	return nil
+}
