@@ -47,7 +47,7 @@ func (c *checker) say(err error) {
 }
 
 func (c *checker) errorf(format string, args ...any) {
-	c.say(fmt.Errorf("%w: "+format, append([]any{ErrInvalid}, args...)...))
+	c.say(invalid(fmt.Errorf(format, args...)))
 }
 
 func (c *checker) volume(whole, v *recordpb.Volume, depth int) {
