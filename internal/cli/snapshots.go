@@ -301,7 +301,7 @@ func (a *app) snapshotReattach() *cobra.Command {
 }
 
 func (a *app) snapshotDissociate() *cobra.Command {
-	c := a.onSnapshots("dissociate", "Make ordinary volumes of full-sized snapshots")
+	c := a.onSnapshots("dissociate", "Make ordinary volumes of full-sized snapshots and broken-off mirrors")
 	c.RunE = a.onNames(func(ctx context.Context, v *volumes, group string, names []string) error {
 		q := &v1.DissociateSnapshotsRequest{Group: group, Snapshots: names}
 		if _, err := call(ctx, v.client, v.snapshots.Dissociate, q); err != nil {

@@ -78,7 +78,7 @@ type SnapshotServiceClient interface {
 	Restore(context.Context, *connect.Request[RestoreSnapshotsRequest]) (*connect.Response[RestoreSnapshotsResponse], error)
 	// Reattach makes mirrors that were broken off copies of their sources again.
 	Reattach(context.Context, *connect.Request[ReattachSnapshotsRequest]) (*connect.Response[ReattachSnapshotsResponse], error)
-	// Dissociate makes ordinary volumes of full-sized snapshots that are complete.
+	// Dissociate makes ordinary volumes of broken-off mirrors, and of full-sized snapshots that are complete.
 	Dissociate(context.Context, *connect.Request[DissociateSnapshotsRequest]) (*connect.Response[DissociateSnapshotsResponse], error)
 	// Diff returns ranges outside of which two states of a volume are equal.
 	Diff(context.Context, *connect.Request[DiffSnapshotsRequest]) (*connect.Response[DiffSnapshotsResponse], error)
@@ -268,7 +268,7 @@ type SnapshotServiceHandler interface {
 	Restore(context.Context, *connect.Request[RestoreSnapshotsRequest]) (*connect.Response[RestoreSnapshotsResponse], error)
 	// Reattach makes mirrors that were broken off copies of their sources again.
 	Reattach(context.Context, *connect.Request[ReattachSnapshotsRequest]) (*connect.Response[ReattachSnapshotsResponse], error)
-	// Dissociate makes ordinary volumes of full-sized snapshots that are complete.
+	// Dissociate makes ordinary volumes of broken-off mirrors, and of full-sized snapshots that are complete.
 	Dissociate(context.Context, *connect.Request[DissociateSnapshotsRequest]) (*connect.Response[DissociateSnapshotsResponse], error)
 	// Diff returns ranges outside of which two states of a volume are equal.
 	Diff(context.Context, *connect.Request[DiffSnapshotsRequest]) (*connect.Response[DiffSnapshotsResponse], error)

@@ -65,6 +65,28 @@ func TestSpaceGoesBack(t *testing.T) {
 	h.io("kept", "read -P 7 0 8M")
 }
 
+// TestSnapshotsGiveSpaceBack: those with disks of their own, a cache that goes, and one that stays.
+func TestSnapshotsGiveSpaceBack(t *testing.T) {
+	h := newHost(t)
+	files := h.files("a", "b", "c")
+	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "g", Disks: files})
+	s := withSnapshots(h)
+	s.source("v", 3)
+	cycle := func(kind string, mib int64) {
+		do(h, s.Create, snapshotOf(kind, "a", "v"))
+		s.reaches("v.a", "ready")
+		s.expect("v", "write -P 2 0 8M")
+		h.until("the blocks are saved", func() bool { return s.all().Snapshots[0].Used >= 8<<20 })
+		h.frees(mib, files, func() { do(h, s.Delete, deletion("v.a")) })
+	}
+	cycle("", 3*8+3*3) // three copies of the blocks, and of most of the log
+	cycle("full", 3*8)
+	cycle("mirror", 8+3*3)
+	do(h, s.CreateCache, &v1.CreateCacheRequest{Group: "g", Name: "cache", Size: 32 << 20})
+	cycle("", 8+2*3)
+	s.expect("v", "read -P 2 0 8M")
+}
+
 // TestTrimAcrossNodes: from a file system on one node, through the master, to the disks of both.
 func TestTrimAcrossNodes(t *testing.T) {
 	if os.Geteuid() != 0 {

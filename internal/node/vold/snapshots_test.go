@@ -3,6 +3,7 @@
 package vold
 
 import (
+	"bytes"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -245,13 +246,48 @@ func TestSnapshotReattach(t *testing.T) {
 	s.expect("v", "write -P 2 0 1M")
 	s.expect("v.a", "read -P 1 0 7M", "read -P 9 7M 4k", "write -P 3 4M 1M")
 	refuses(h, "is broken off", h.volumes.SetPlex, &v1.SetPlexRequest{Volume: "v", Plex: 1, Online: true})
-	refuses(h, "is broken off", h.volumes.RemoveMirror, &v1.RemoveMirrorRequest{Volume: "v", Plex: 1})
+	refuses(h, "snapshot reattach g/v.a first", h.volumes.RemoveMirror, &v1.RemoveMirrorRequest{Volume: "v", Plex: 1})
 	s.crash()
 	s.reaches("v.a", "ready")
 	do(h, s.Reattach, &v1.ReattachSnapshotsRequest{Group: "g", Snapshots: []string{"v.a"}})
 	h.until("the mirror is back", func() bool { return h.volume("v").Plexes[1].State == "active" })
 	do(h, h.volumes.SetPlex, &v1.SetPlexRequest{Volume: "v"})
 	s.expect("v", "read -P 2 0 1M", "read -P 1 1M 6M", "read -P 9 7M 4k")
+}
+
+// A mirror that was broken off becomes a volume like any other, while it is open and its log has writes.
+func TestSnapshotDissociateMirror(t *testing.T) {
+	h := newHost(t)
+	h.groupOf("g", false, "a", "b", "c", "d")
+	s := withSnapshots(h)
+	for i, rules := range []*v1.VolumeRules{
+		{Mirrors: 2}, {Mirrors: 2, Columns: 2}, {Mirrors: 2, Columns: 2, Layout: "mirror-stripe"},
+	} {
+		source, name := fmt.Sprint("v", i), fmt.Sprint("v", i, ".a")
+		do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "g", Name: source, Size: 4 << 20, Rules: rules})
+		s.expect(source, "write -P 1 0 4M")
+		q := snapshotOf("mirror", "a", source)
+		q.Force = true
+		do(h, s.Create, q)
+		s.expect(source, "write -P 2 0 1M")
+		user := s.open(name)
+		write := func(at int64) {
+			if _, err := user.WriteAt(bytes.Repeat([]byte{3}, 4096), at); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(1 << 20)
+		do(h, s.Dissociate, &v1.DissociateSnapshotsRequest{Group: "g", Snapshots: []string{name}})
+		write(1<<20 + 4096)
+		user.Close()
+		s.leaves(int32(2 * (i + 1)))
+		s.expect(source, "read -P 2 0 1M", "read -P 1 1M 3M")
+		do(h, h.volumes.Resize, &v1.ResizeVolumeRequest{Volume: name, Size: 6 << 20})
+		do(h, h.volumes.AddMirror, &v1.AddMirrorRequest{Volume: name})
+		h.becomes(name, v1.VolumeState_VOLUME_STATE_HEALTHY)
+		do(h, h.volumes.RemoveMirror, &v1.RemoveMirrorRequest{Volume: name, Plex: 0})
+		s.expect(name, "read -P 1 0 1M", "read -P 3 1M 8k", "read -P 1 1032k 3064k")
+	}
 }
 
 // R 5.10: a cache grows to its limit, is reported, and then breaks the snapshot. The source goes on.
@@ -373,7 +409,8 @@ func TestSnapshotRefusals(t *testing.T) {
 		refuses(h, want, s.Create, q)
 	}
 	for name, want := range map[string]string{
-		"v": "needs its source", "v.snaplog": "needs its log", "g.cache": "need their cache", "v.a": "is in use",
+		"v": "holdfast snapshot delete g/v.a first", "v.a": "is in use",
+		"v.snaplog": "needs its log", "g.cache": "need their cache",
 	} {
 		refuses(h, want, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: name})
 	}

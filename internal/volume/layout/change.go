@@ -315,16 +315,18 @@ func RemoveMirror(g *recordpb.Group, name string, number uint32) (*recordpb.Volu
 	if moving { // there are as many mirrors as before, once the other of the two is complete
 		return v, nil
 	}
-	v.Rules.Mirrors--
-	if v.Rules.Mirrors == 1 {
-		switch v.Rules.Layout {
-		case Mirror:
-			v.Rules.Layout = Concat
-		case MirrorStripe:
-			v.Rules.Layout = Stripe
-		}
-	}
+	setMirrors(v.Rules, v.Rules.Mirrors-1)
 	return v, nil
+}
+
+// setMirrors of rules to fewer than they had.
+func setMirrors(r *recordpb.Rules, n uint32) {
+	switch r.Mirrors = n; {
+	case n == 1 && r.Layout == Mirror:
+		r.Layout = Concat
+	case n == 1 && r.Layout == MirrorStripe:
+		r.Layout = Stripe
+	}
 }
 
 // ReplaceDisk returns the group with another device in the place of a disk, under its name. What was on the

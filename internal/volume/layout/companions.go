@@ -85,7 +85,7 @@ func (s selection) widenBySnapshots() string {
 				continue
 			}
 			s.volumes[x.Name], s.volumes[v.Name] = true, true
-			if v.Snapshot.GetKind() == FullSized && bytes.Equal(id, v.Snapshot.Source) {
+			if v.Snapshot.GetKind() != SpaceOptimised && bytes.Equal(id, v.Snapshot.GetSource()) {
 				return fmt.Sprintf("snapshot %s belongs with volume %s until holdfast snapshot dissociate frees it",
 					v.Name, x.Name)
 			}

@@ -16,13 +16,18 @@ func borrowedTarget(g *recordpb.Group, s *recordpb.Volume) (*tablepb.Target, err
 		view := &tablepb.Point{Volume: s.Snapshot.Source, Moment: s.Snapshot.Moment}
 		return &tablepb.Target{Length: s.Length, Kind: &tablepb.Target_View{View: view}}, nil
 	}
-	// Only the plex's data: its map and checksums wait for its return to the source's mirror.
+	alone := lentPart(g, s)
+	return volumeTarget(alone, alone)
+}
+
+// lentPart is a source with only the data of a broken-off mirror. Its map and checksums wait for its return.
+func lentPart(g *recordpb.Group, s *recordpb.Volume) *recordpb.Volume {
 	alone := proto.CloneOf(SourceOf(g, s))
 	for _, part := range below(alone) {
 		part.Region = 0
 		part.Plexes = slices.DeleteFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.Number != s.Snapshot.Plex })
 	}
-	return volumeTarget(alone, alone)
+	return alone
 }
 
 func snapshotsTable(g *recordpb.Group, v *recordpb.Volume) *tablepb.Snapshots {

@@ -33,6 +33,7 @@ func (s snapshotService) Delete(
 	ctx context.Context, q *v1.DeleteSnapshotsRequest,
 ) (*v1.DeleteSnapshotsResponse, error) {
 	err := s.withSnapshots(ctx, q, "delete", func(g *group, list []*recordpb.Volume, why cause) error {
+		defer g.reclaimSnapshots(ctx, g.Config())
 		state := s.look(ctx, g).state
 		apply := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
 			source := layout.SourceOf(next, v)
@@ -189,11 +190,18 @@ func (s snapshotService) Dissociate(
 ) (*v1.DissociateSnapshotsResponse, error) {
 	err := s.withSnapshots(ctx, q, "dissociate", func(g *group, list []*recordpb.Volume, why cause) error {
 		return g.edit(ctx, why, false, eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
-			if v.Snapshot.Kind != layout.FullSized {
+			if v.Snapshot.Kind == layout.SpaceOptimised {
 				return refused("snapshot %s has no disks of its own: take a snapshot of it with --kind full", v.Name)
 			}
-			err := steady(next, v)
-			v.Snapshot = nil
+			if err := steady(next, v); err != nil || v.Snapshot.Kind == layout.FullSized {
+				v.Snapshot = nil
+				return err
+			}
+			own, source, err := layout.Dissociate(next, v, s.newID)
+			if err == nil {
+				overwrite(layout.SourceOf(next, v), source)
+				overwrite(v, own)
+			}
 			return err
 		}))
 	})

@@ -153,12 +153,12 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	defer g.reclaimDeleted(ctx, v)
 	if v.Snapshot != nil {
 		_, err := snapshotService(s).Delete(ctx,
 			&v1.DeleteSnapshotsRequest{Group: g.Config().Name, Snapshots: []string{v.Name}, Force: q.Force})
 		return &v1.DeleteVolumeResponse{}, err
 	}
+	defer g.reclaimDeleted(ctx, v)
 	_, err = s.change(ctx, q.Volume, "delete", q.Force,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			if err := inNoSet(next, v); err != nil {

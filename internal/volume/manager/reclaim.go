@@ -42,9 +42,13 @@ func (s groupService) Reclaim(ctx context.Context, q *v1.ReclaimSpaceRequest) (*
 
 // reclaimDeleted gives the space of a volume back to what is below its disks, if it is deleted.
 func (g *group) reclaimDeleted(ctx context.Context, v *recordpb.Volume) {
-	if volumeByID(g.Config(), v.Id) != nil {
-		return
+	if volumeByID(g.Config(), v.Id) == nil {
+		g.reclaimFreed(ctx, v)
 	}
+}
+
+// reclaimFreed gives back what an earlier record of a volume names, and the group does not use any more.
+func (g *group) reclaimFreed(ctx context.Context, v *recordpb.Volume) {
 	done := false
 	g.m.Go(func() {
 		r, err := g.reclaim(g.life, layout.Used(v))
@@ -54,6 +58,19 @@ func (g *group) reclaimDeleted(ctx context.Context, v *recordpb.Volume) {
 		}
 	})
 	g.m.Within(ctx, deletePatience, func() bool { return done })
+}
+
+// reclaimSnapshots gives back the space of snapshots, logs and caches that have gone since an earlier configuration.
+func (g *group) reclaimSnapshots(ctx context.Context, before *recordpb.Group) {
+	for _, v := range before.Volumes {
+		switch {
+		case roleOf(v) == "" || volumeByID(g.Config(), v.Id) != nil:
+		case v.Snapshot.GetKind() == layout.BrokenOff:
+			g.reclaimFreed(ctx, layout.SourceOf(before, v))
+		case len(v.Plexes) > 0:
+			g.reclaimFreed(ctx, v)
+		}
+	}
 }
 
 // reclaim what is free of these places.

@@ -75,7 +75,11 @@ func (g *group) tidySnapshots(ctx context.Context) error {
 				g.m.announce("snapshot.broken", "snapshot %s/%s is broken: %s", before.Name, v.Name, why)
 			}
 		}
-		if err := errors.Join(faults...); err != nil || g.Config().Generation == before.Generation {
+		changed := g.Config().Generation != before.Generation
+		if changed {
+			g.reclaimSnapshots(ctx, before)
+		}
+		if err := errors.Join(faults...); err != nil || !changed {
 			return err
 		}
 	}
