@@ -212,7 +212,7 @@ func TestListInParts(t *testing.T) {
 	}
 }
 
-// A follower whom the state has outrun gets the rest from the disk, and is told what is nowhere.
+// A follower whom the state has outrun gets the rest from the disk, and is told what is nowhere: R 7.05.
 func TestSlowFollower(t *testing.T) {
 	n, client, url := serve(t)
 	remembers(n, past(1, 10), nil)

@@ -49,17 +49,21 @@ func (a *app) diskGroupCommand() *cobra.Command {
 }
 
 func (a *app) dgSet() *cobra.Command {
-	var auto, evacuate bool
+	var auto, evacuate, sites bool
 	c := a.withOutput(&cobra.Command{
 		Use: "set GROUP", Short: "Change how this machine treats a disk group", Args: args(1, 1), ValidArgsFunction: a.completeVolumes(diskGroupNames),
 		Example: "  holdfast dg set data --autoimport=false",
 	})
 	c.Flags().BoolVar(&auto, "autoimport", true, "import it automatically after a reboot")
 	c.Flags().BoolVar(&evacuate, "evacuate-failing", false, "move data off failing disks automatically")
+	c.Flags().BoolVar(&sites, "site-consistent", false, "take the copies at a site out of service only together")
 	c.RunE = a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {
 		q := &v1.SetDiskGroupRequest{Name: args[0]}
 		if c.Flags().Changed("evacuate-failing") {
 			q.EvacuateFailing = &evacuate
+		}
+		if c.Flags().Changed("site-consistent") {
+			q.SiteConsistent = &sites
 		}
 		if c.Flags().Changed("autoimport") {
 			no := !auto

@@ -801,8 +801,10 @@ type DiskGroupInfo struct {
 	Level uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
 	// Data leaves failing disks without a command.
 	EvacuateFailing bool `protobuf:"varint,60,opt,name=evacuate_failing,json=evacuateFailing,proto3" json:"evacuate_failing,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The copies at a site leave service together, and return together.
+	SiteConsistent bool `protobuf:"varint,62,opt,name=site_consistent,json=siteConsistent,proto3" json:"site_consistent,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DiskGroupInfo) Reset() {
@@ -943,6 +945,13 @@ func (x *DiskGroupInfo) GetLevel() uint32 {
 func (x *DiskGroupInfo) GetEvacuateFailing() bool {
 	if x != nil {
 		return x.EvacuateFailing
+	}
+	return false
+}
+
+func (x *DiskGroupInfo) GetSiteConsistent() bool {
+	if x != nil {
+		return x.SiteConsistent
 	}
 	return false
 }
@@ -2630,8 +2639,10 @@ type SetDiskGroupRequest struct {
 	Level uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
 	// Copy data away from failing disks without a command.
 	EvacuateFailing *bool `protobuf:"varint,60,opt,name=evacuate_failing,json=evacuateFailing,proto3,oneof" json:"evacuate_failing,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Take the copies at a site out of service together, and bring them back together.
+	SiteConsistent *bool `protobuf:"varint,62,opt,name=site_consistent,json=siteConsistent,proto3,oneof" json:"site_consistent,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SetDiskGroupRequest) Reset() {
@@ -2688,6 +2699,13 @@ func (x *SetDiskGroupRequest) GetLevel() uint32 {
 func (x *SetDiskGroupRequest) GetEvacuateFailing() bool {
 	if x != nil && x.EvacuateFailing != nil {
 		return *x.EvacuateFailing
+	}
+	return false
+}
+
+func (x *SetDiskGroupRequest) GetSiteConsistent() bool {
+	if x != nil && x.SiteConsistent != nil {
+		return *x.SiteConsistent
 	}
 	return false
 }
@@ -6600,7 +6618,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x13IdentifyDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\"A\n" +
 	"\x14IdentifyDiskResponse\x12)\n" +
-	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\xc3\x03\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\xec\x03\n" +
 	"\rDiskGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -6623,7 +6641,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06shared\x18\r \x01(\bR\x06shared\x12\x16\n" +
 	"\x06outage\x18\x0e \x01(\tR\x06outage\x12\x14\n" +
 	"\x05level\x182 \x01(\rR\x05level\x12)\n" +
-	"\x10evacuate_failing\x18< \x01(\bR\x0fevacuateFailing\"3\n" +
+	"\x10evacuate_failing\x18< \x01(\bR\x0fevacuateFailing\x12'\n" +
+	"\x0fsite_consistent\x18> \x01(\bR\x0esiteConsistent\"3\n" +
 	"\x15ListDiskGroupsRequest\x12\x1a\n" +
 	"\bimported\x18\x01 \x01(\bR\bimported\"i\n" +
 	"\x16ListDiskGroupsResponse\x122\n" +
@@ -6744,14 +6763,16 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\b_failingB\v\n" +
 	"\t_new_name\"<\n" +
 	"\x0fSetDiskResponse\x12)\n" +
-	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\xc0\x01\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\x82\x02\n" +
 	"\x13SetDiskGroupRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\rno_autoimport\x18\x02 \x01(\bH\x00R\fnoAutoimport\x88\x01\x01\x12\x14\n" +
 	"\x05level\x182 \x01(\rR\x05level\x12.\n" +
-	"\x10evacuate_failing\x18< \x01(\bH\x01R\x0fevacuateFailing\x88\x01\x01B\x10\n" +
+	"\x10evacuate_failing\x18< \x01(\bH\x01R\x0fevacuateFailing\x88\x01\x01\x12,\n" +
+	"\x0fsite_consistent\x18> \x01(\bH\x02R\x0esiteConsistent\x88\x01\x01B\x10\n" +
 	"\x0e_no_autoimportB\x13\n" +
-	"\x11_evacuate_failing\"H\n" +
+	"\x11_evacuate_failingB\x12\n" +
+	"\x10_site_consistent\"H\n" +
 	"\x14SetDiskGroupResponse\x120\n" +
 	"\x05group\x18\x01 \x01(\v2\x1a.holdfast.v1.DiskGroupInfoR\x05group\"<\n" +
 	"\x10SetMasterRequest\x12\x14\n" +

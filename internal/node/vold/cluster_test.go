@@ -304,7 +304,7 @@ func TestFailover(t *testing.T) {
 }
 
 // TestPausedNode: the node that has the group stands still while another takes it, and then goes on as if nothing had been. None of its
-// writes is acknowledged, and none reaches the group.
+// writes is acknowledged, and none reaches the group. R 11.04: the other node's copy refuses the old epoch.
 func TestPausedNode(t *testing.T) {
 	m, all := nodes(t, "n1", "n2")
 	n1, n2 := all["n1"], all["n2"]
@@ -337,7 +337,7 @@ func TestPausedNode(t *testing.T) {
 }
 
 // TestCutOff: the node that has the group can neither write its other copy nor tell the cluster. What waits for that ends when the node is told to
-// stop everything.
+// stop everything. R 11.04: the side without quorum does not go on with its own copy.
 func TestCutOff(t *testing.T) {
 	m, all := nodes(t, "n1", "n2")
 	n1, n2 := all["n1"], all["n2"]

@@ -59,6 +59,7 @@ func UnloadAll(g *recordpb.Group) (cargo *recordpb.Group) {
 func emptyCargo(g *recordpb.Group) *recordpb.Group {
 	return &recordpb.Group{
 		Level: g.Level, Generation: g.Generation, NoAutoimport: g.NoAutoimport, EvacuateFailing: g.EvacuateFailing,
+		SiteConsistent: g.SiteConsistent,
 	}
 }
 

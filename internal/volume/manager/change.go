@@ -82,7 +82,7 @@ func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
 // amend the states of copies, by the manager's own decision. It starts no volume that iod does not serve. The caller
 // has g.change.
 func (g *group) amend(ctx context.Context, why cause, state *iodpb.StateResponse, f func(next *recordpb.Group)) error {
-	c, err := g.draft(func(next *recordpb.Group) error { f(next); return nil })
+	c, err := g.draft(func(next *recordpb.Group) error { f(next); g.leaveSites(next, state); return nil })
 	if c == nil {
 		return err
 	}

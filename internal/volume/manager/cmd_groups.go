@@ -192,7 +192,13 @@ func (s groupService) Set(ctx context.Context, q *v1.SetDiskGroupRequest) (*v1.S
 			next.NoAutoimport = *q.NoAutoimport
 		}
 		if q.Level != 0 {
-			return s.setLevel(next, q.Level)
+			if err := s.setLevel(next, q.Level); err != nil {
+				return err
+			}
+		}
+		if q.SiteConsistent != nil {
+			g.stirred++
+			return setSiteConsistent(next, *q.SiteConsistent)
 		}
 		return nil
 	})

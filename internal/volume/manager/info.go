@@ -247,6 +247,9 @@ func remedy(g *recordpb.Group, v *recordpb.Volume, p *recordpb.Plex) string {
 			return fmt.Sprintf("replace its disk: holdfast dg replace-disk %s %s PATH", g.Name, d.Name)
 		}
 	}
+	if p.State == plexStale && g.SiteConsistent {
+		return "it returns by itself when all copies at its site can"
+	}
 	if p.State == plexStale {
 		return "it returns by itself when its disk does"
 	}
@@ -272,7 +275,7 @@ func groupInfo(g *recordpb.Group) *v1.DiskGroupInfo {
 	m := &v1.DiskGroupInfo{
 		Name: g.Name, Id: ondisk.IDOf(g.Id).String(), Disks: int32(len(g.Disks)), Volumes: int32(len(g.Volumes)),
 		Generation: g.Generation, NoAutoimport: g.NoAutoimport, Level: g.Level,
-		EvacuateFailing: g.EvacuateFailing,
+		EvacuateFailing: g.EvacuateFailing, SiteConsistent: g.SiteConsistent,
 	}
 	if err := noTransfer(g); err != nil {
 		m.Conditions = append(m.Conditions, err.Error())

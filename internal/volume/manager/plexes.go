@@ -260,7 +260,7 @@ func (g *group) comeBack(ctx context.Context, proven map[string]bool) (more bool
 		return false, err
 	}
 	unproven := func(d *recordpb.Disk) bool { return !proven[string(d.Id)] || !g.sound(d) }
-	back := 0
+	back, waits := 0, waitsForSite(g.Config(), state, unproven)
 	err = g.amend(ctx, cause{"vold", "disks are back"}, state, func(next *recordpb.Group) {
 		for v, part := range partsOf(next) {
 			for _, x := range mirrorState(volumeState(state, v.Id), part.Id).GetPlexes() {
@@ -268,7 +268,7 @@ func (g *group) comeBack(ctx context.Context, proven map[string]bool) (more bool
 					continue
 				}
 				if _, p := findPlex(next, part.Id, x.Number); p.GetState() == plexStale &&
-					diskOf(next, p, unproven) == nil {
+					diskOf(next, p, unproven) == nil && !waits(p) {
 					comesBack(p)
 					back++
 				}

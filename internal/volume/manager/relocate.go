@@ -59,7 +59,10 @@ func (g *group) settle(ctx context.Context) error {
 
 // relieve copies that are due by spare disks.
 func (g *group) relieve(ctx context.Context) error {
-	due := g.absences.look(g.m.Now(), g.Config())
+	absent := g.absences.look(g.m.Now(), g.Config())
+	due := func(part *recordpb.Volume, p *recordpb.Plex) bool {
+		return absent(part, p) && !g.onlyWaits(g.Config(), p)
+	}
 	if len(g.absences) == 0 {
 		return nil
 	}

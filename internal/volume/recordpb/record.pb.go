@@ -311,6 +311,8 @@ type Group struct {
 	EvacuateFailing bool `protobuf:"varint,60,opt,name=evacuate_failing,json=evacuateFailing,proto3" json:"evacuate_failing,omitempty"`
 	// Level 2.
 	Transfer *Transfer `protobuf:"bytes,61,opt,name=transfer,proto3" json:"transfer,omitempty"`
+	// Level 2. The copies at a site leave service together, and return together.
+	SiteConsistent bool `protobuf:"varint,62,opt,name=site_consistent,json=siteConsistent,proto3" json:"site_consistent,omitempty"`
 	// Level 2.
 	Site          *Site `protobuf:"bytes,90,opt,name=site,proto3" json:"site,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -499,6 +501,13 @@ func (x *Group) GetTransfer() *Transfer {
 		return x.Transfer
 	}
 	return nil
+}
+
+func (x *Group) GetSiteConsistent() bool {
+	if x != nil {
+		return x.SiteConsistent
+	}
+	return false
 }
 
 func (x *Group) GetSite() *Site {
@@ -3229,7 +3238,7 @@ var File_internal_volume_recordpb_record_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
-	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a&internal/volume/replicapb/config.proto\"\xb7\a\n" +
+	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a&internal/volume/replicapb/config.proto\"\xe0\a\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -3257,7 +3266,8 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06import\x18\x13 \x01(\fR\x06import\x122\n" +
 	"\ahistory\x18\x14 \x03(\v2\x18.holdfast.record.v1.PastR\ahistory\x12)\n" +
 	"\x10evacuate_failing\x18< \x01(\bR\x0fevacuateFailing\x128\n" +
-	"\btransfer\x18= \x01(\v2\x1c.holdfast.record.v1.TransferR\btransfer\x12,\n" +
+	"\btransfer\x18= \x01(\v2\x1c.holdfast.record.v1.TransferR\btransfer\x12'\n" +
+	"\x0fsite_consistent\x18> \x01(\bR\x0esiteConsistent\x12,\n" +
 	"\x04site\x18Z \x01(\v2\x18.holdfast.record.v1.SiteR\x04siteJ\x04\b\x0e\x10\x0f\"\xd9\x01\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +

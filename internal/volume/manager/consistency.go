@@ -1,0 +1,109 @@
+package manager
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// In a site-consistent group, the copies at a site leave service in one transaction, and return together. So those
+// that are out of service show all volumes as one power cut would have left them: R 11.06.
+
+// withSite begins the reason of a plex that has left service only because another at its site has.
+const withSite = "it left service with "
+
+// consistentSites are the domains whose copies stay together.
+func consistentSites(c *recordpb.Group) (sites []string) {
+	for i := 0; c.SiteConsistent && i < len(c.Disks); i++ {
+		for _, domain := range c.Disks[i].Domains {
+			if strings.HasPrefix(domain, "site=") && !slices.Contains(sites, domain) {
+				sites = append(sites, domain)
+			}
+		}
+	}
+	return sites
+}
+
+// setSiteConsistent turns the policy on or off.
+func setSiteConsistent(next *recordpb.Group, on bool) error {
+	if next.SiteConsistent = on; !on {
+		return nil
+	}
+	if len(consistentSites(next)) < 2 {
+		return refused("the disks of group %s are not at two sites: name each one's with "+
+			"holdfast dg set-disk %[1]s DISK --domain site=NAME", next.Name)
+	}
+	return needLevel(next, 2, "site consistency")
+}
+
+func liesAt(c *recordpb.Group, p *recordpb.Plex, site string) bool {
+	return diskOf(c, p, func(d *recordpb.Disk) bool { return slices.Contains(d.Domains, site) }) != nil
+}
+
+// hasAt: a part has such a plex at a site.
+func hasAt(c *recordpb.Group, part *recordpb.Volume, site string, such func(*recordpb.Plex) bool) bool {
+	return slices.ContainsFunc(part.GetPlexes(), func(p *recordpb.Plex) bool { return such(p) && liesAt(c, p, site) })
+}
+
+// leaveSites at which a change takes the last copy of some volume out of service.
+func (g *group) leaveSites(next *recordpb.Group, state *iodpb.StateResponse) {
+	old, serves := g.Config(), func(p *recordpb.Plex) bool { return inUse(p.State) }
+	for _, site := range consistentSites(next) {
+		before := map[string]bool{}
+		for _, part := range partsOf(old) {
+			before[string(part.Id)] = hasAt(old, part, site, serves)
+		}
+		for v, part := range partsOf(next) {
+			if before[string(part.Id)] && !hasAt(next, part, site, serves) {
+				g.leaveSite(next, state, site, withSite+site+", where volume "+v.Name+" has lost its copy")
+				break
+			}
+		}
+	}
+}
+
+// leaveSite spares each part's last complete copy: no volume stops for the sake of a site.
+func (g *group) leaveSite(c *recordpb.Group, state *iodpb.StateResponse, site, reason string) {
+	for v, part := range partsOf(c) {
+		live := mirrorState(volumeState(state, v.Id), part.Id)
+		stays := func(p *recordpb.Plex) bool {
+			lacks := func(x *iodpb.PlexProgress) bool { return x.Number == p.Number && !whole(x) }
+			return p.State == plexActive && !liesAt(c, p, site) && g.away(c, p) == "" && g.gone(c, p) == "" &&
+				!slices.ContainsFunc(live.GetPlexes(), lacks)
+		}
+		for i := 0; slices.ContainsFunc(part.Plexes, stays) && i < len(part.Plexes); i++ {
+			if liesAt(c, part.Plexes[i], site) {
+				fail(part.Plexes[i], plexStale, reason)
+			}
+		}
+	}
+}
+
+// waitsForSite returns a test for plexes that may not return yet, because a volume that is served would still lack its
+// copy at their site.
+func waitsForSite(
+	c *recordpb.Group, state *iodpb.StateResponse, unproven func(*recordpb.Disk) bool,
+) func(*recordpb.Plex) bool {
+	failed := func(p *recordpb.Plex) bool { return p.State == plexStale || p.State == plexIOFail }
+	fit := func(p *recordpb.Plex) bool {
+		return inUse(p.State) || p.State == plexStale && diskOf(c, p, unproven) == nil
+	}
+	lacking := slices.DeleteFunc(consistentSites(c), func(site string) bool {
+		for v, part := range partsOf(c) {
+			if volumeState(state, v.Id) != nil && hasAt(c, part, site, failed) && !hasAt(c, part, site, fit) {
+				return false
+			}
+		}
+		return true
+	})
+	return func(p *recordpb.Plex) bool {
+		return slices.ContainsFunc(lacking, func(site string) bool { return liesAt(c, p, site) })
+	}
+}
+
+// onlyWaits: nothing is wrong with a plex but its site, so it needs no spare.
+func (g *group) onlyWaits(c *recordpb.Group, p *recordpb.Plex) bool {
+	return p.State == plexStale && strings.HasPrefix(p.Reason, withSite) && g.gone(c, p) == ""
+}
