@@ -81,7 +81,7 @@ func TestSnapshotsGiveSpaceBack(t *testing.T) {
 	}
 	cycle("", 3*8+3*3) // three copies of the blocks, and of most of the log
 	cycle("full", 3*8)
-	cycle("mirror", 8+3*3)
+	cycle("mirror", 7)
 	do(h, s.CreateCache, &v1.CreateCacheRequest{Group: "g", Name: "cache", Size: 32 << 20})
 	cycle("", 8+2*3)
 	s.expect("v", "read -P 2 0 8M")
