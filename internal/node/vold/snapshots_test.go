@@ -220,6 +220,21 @@ func TestSnapshotRestore(t *testing.T) {
 	}
 }
 
+// The default limit of a cache does not stand in the way of a restore, but one that was set does.
+func TestSnapshotRestoreOfEveryBlock(t *testing.T) {
+	h, s := newSnapshotHost(t, 1)
+	do(h, s.Create, snapshotOf("", "a", "v"))
+	s.expect("v", "write -P 2 0 8M")
+	h.until("the blocks are saved", func() bool { return s.all().Snapshots[0].Used == 8<<20 })
+	do(h, s.SetCache, &v1.SetCacheRequest{Group: "g", Name: "g.cache", Limit: 16 << 20})
+	refuses(h, "raise its limit", s.Restore, restoration("v.a"))
+	do(h, s.SetCache, &v1.SetCacheRequest{Group: "g", Name: "g.cache"})
+	undo := do(h, s.Restore, restoration("v.a")).Undo[0]
+	s.reaches("v.a", "ready")
+	s.expect("v", "read -P 1 0 8M")
+	s.expect(undo, "read -P 2 0 8M")
+}
+
 func TestSnapshotFullSized(t *testing.T) {
 	h, s := newSnapshotHost(t, 1)
 	do(h, s.Create, snapshotOf("full", "a", "v"))

@@ -111,7 +111,9 @@ func (r *restoration) equip(next *recordpb.Group) error {
 		}
 		need := needs[string(cache.Id)] + volumeState(r.state, cache.Id).GetCache().GetUsed()
 		need += need/8 + layout.Unit // the cache's own records
-		if need > layout.CacheLimit(next, cache) || need > cache.Length && r.g.resizeCache(next, cache, need) != nil {
+		// Only a limit that somebody has set counts. The default is too small if a whole volume was overwritten.
+		limited := cache.Cache.Limit != 0 && need > layout.CacheLimit(next, cache)
+		if limited || need > cache.Length && r.g.resizeCache(next, cache, need) != nil {
 			return refused("cache %s needs %s to keep what the restore overwrites, and can't grow so far: raise its "+
 				"limit (holdfast snapshot cache set), add a disk, or delete the other snapshots and use --no-undo",
 				cache.Name, layout.Bytes(need))
