@@ -110,8 +110,21 @@ func (c *country) recovers() {
 		return layout.MemberNamed(p.replica().config(), s.name) == nil
 	})
 	for _, s := range members {
+		for _, v := range p.replica().config().Volumes { // it may have grown in a branch that was lost
+			if got, want := s.content(v.Name), p.content(v.Name); !strings.HasPrefix(got, want) {
+				c.t.Errorf("UNSAFE: %s has %q in %s, and the Primary %q", s.name, got, v.Name, want)
+			}
+		}
+		if s != p { // as the Primary it gives the others its lengths
+			p.do(&v1.MigrateReplicaRequest{Site: s.name})
+			c.runFor(2*lookEvery, nil)
+			p = s
+			p.settles()
+		}
+	}
+	for _, s := range members {
 		for _, v := range p.replica().config().Volumes {
-			s.has(v.Name, p.content(v.Name)[:v.Length/mib])
+			s.has(v.Name, p.content(v.Name))
 		}
 		c.eventually(s.name+" keeps no snapshot for itself", func() bool {
 			return s.marked(layout.ForResync)+s.marked(layout.ForVerify)+s.marked(layout.ForBranch) == ""
