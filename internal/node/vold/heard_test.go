@@ -13,7 +13,8 @@ import (
 )
 
 // TestHeardBeforeImport is V5: a copy fails while vold is dead, and the next vold hears of it before it has the group. The write that waits for a
-// decision gets it when the group is here, though the disk is fine again by then. R 7.05: who connects reads the state anew.
+// decision gets it when the group is here, though the disk is fine again by then.
+// R 7.05: who connects reads the state anew.
 func TestHeardBeforeImport(t *testing.T) {
 	m, all := nodes(t, "n1")
 	h := all["n1"]
