@@ -31,6 +31,11 @@ func InForce(started, configured map[string]string, t *v1.ResourceType) map[stri
 	if !slices.ContainsFunc(Differ(started, configured), func(name string) bool { return !looks(t, name) }) {
 		return nil
 	}
+	return asStarted(started, configured, t)
+}
+
+// asStarted is InForce without the exception for how a resource is looked at.
+func asStarted(started, configured map[string]string, t *v1.ResourceType) map[string]string {
 	out := maps.Clone(started)
 	for _, a := range t.GetAttributes() {
 		v, set := configured[a.GetName()]
@@ -67,6 +72,10 @@ type Started struct {
 
 // StartedOtherwise returns those of which that would be so, or would be so no more, if types and groups were configured, in order.
 func StartedOtherwise(s *pb.State, types map[string]*v1.ResourceType, groups map[string]*v1.Group) (out []Started) {
+	mixed, inForce := Mixed(s), InForce
+	if mixed {
+		inForce = asStarted
+	}
 	for _, name := range SortedKeys(groups) {
 		resources := map[string]*v1.Resource{}
 		for _, r := range groups[name].GetResources() {
@@ -75,7 +84,8 @@ func StartedOtherwise(s *pb.State, types map[string]*v1.ResourceType, groups map
 		for _, node := range SortedKeys(s.GetGroupStatus()[name].GetNodes()) {
 			for _, old := range s.GetGroups()[name].GetResources() {
 				r, st := resources[old.GetName()], s.GroupStatus[name].Nodes[node].GetResources()[old.GetName()]
-				if r.GetType() != old.GetType() || !stoppable(r, types[r.GetType()]) || st == nil || st.GetUntouched() || quiet(st) && !st.GetUnableToOffline() &&
+				if r.GetType() != old.GetType() || !stoppable(r, types[r.GetType()]) || st == nil ||
+					st.GetUntouched() && !mixed || quiet(st) && !st.GetUnableToOffline() &&
 					(st.GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE || st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED) {
 					continue
 				}
@@ -83,7 +93,7 @@ func StartedOtherwise(s *pb.State, types map[string]*v1.ResourceType, groups map
 				if len(started) == 0 {
 					started = Attributes(old, s.GetTypes()[old.GetType()], node)
 				}
-				kept := InForce(started, configured, types[r.GetType()])
+				kept := inForce(started, configured, types[r.GetType()])
 				if maps.Equal(kept, st.GetAttributes()) {
 					continue
 				}
@@ -127,6 +137,9 @@ func (a *applier) keepAttributes(types map[string]*v1.ResourceType, groups map[s
 
 // corrected names faulted resources that will not be the ones that have faulted: they are tried anew.
 func (a *applier) corrected(types map[string]*v1.ResourceType, groups map[string]*v1.Group) (out []*pb.Clear) {
+	if Mixed(a.s) {
+		return nil
+	}
 	for _, name := range SortedKeys(groups) {
 		for _, old := range a.s.Groups[name].GetResources() {
 			for _, node := range SortedKeys(a.s.GroupStatus[name].GetNodes()) {

@@ -273,7 +273,7 @@ func (a *applier) fenceDone(c *pb.FenceDone) *Refused {
 	op.Result, op.Level, op.EndedMs = c.GetResult(), c.GetLevel(), a.c.GetTimeMs()
 	op.Message = strings.ToValidUTF8(c.GetMessage()[:min(len(c.GetMessage()), maxFenceMessage)], "")
 	a.planChanged()
-	if c.GetStorage() && op.Result != v1.FenceResult_FENCE_RESULT_OFF {
+	if c.GetStorage() && op.Result != v1.FenceResult_FENCE_RESULT_OFF && !Mixed(a.s) {
 		a.cutOff(op)
 	}
 	switch op.Result {

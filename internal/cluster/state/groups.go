@@ -44,9 +44,11 @@ func (a *applier) clear(c *pb.Clear) *Refused {
 	if _, err := a.places(c.GetGroup(), c.GetResource(), c.GetNode()); err != nil {
 		return err
 	}
-	a.release(c)
+	if !Mixed(a.s) {
+		a.release(c)
+		a.forgive(c)
+	}
 	a.cleared(c)
-	a.forgive(c)
 	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "group.cleared", Group: c.GetGroup(), Resource: c.GetResource(), Node: c.GetNode(),
 		Message: "faults of group " + c.GetGroup() + " were cleared"})
 	return nil

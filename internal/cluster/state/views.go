@@ -198,7 +198,7 @@ func (a *applier) evict(c *pb.Evict) *Refused {
 		st := a.status(v.Node)
 		st.Phase = pb.NodePhase_NODE_PHASE_FAULTED
 		st.Evictions++
-		if st.GetDetach() {
+		if st.GetDetach() && !Mixed(a.s) {
 			a.endNodeStops(v.Node, v1.OperationState_OPERATION_STATE_FAILED,
 				v.Node+" was lost before it was detached: its groups stop there and fail over")
 		}
@@ -330,7 +330,7 @@ func Settled(s *pb.State, g *v1.Group, on *pb.GroupOnNode) bool {
 			continue
 		}
 		off := st.GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE || st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED ||
-			on.GetVouched() && st.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE
+			on.GetVouched() && st.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE && !Mixed(s)
 		if !off || !quiet(st) || st.GetUnableToOffline() {
 			return false
 		}

@@ -85,10 +85,11 @@ func (n *node) unfence(s *statepb.State) {
 		return
 	}
 	u.running = true
+	mixed := state.Mixed(s)
 	n.background(func() {
 		ctx, cancel := n.whileRunning()
 		defer cancel()
-		err := n.giveAccess(ctx, own, devices)
+		err := n.giveAccess(ctx, own, devices, mixed)
 		n.post(func() { n.unfenced(a, err) })
 	})
 }
@@ -109,8 +110,9 @@ func (n *node) unfenced(a *access, err error) {
 	n.fencingOn() // the devices may have changed meanwhile
 }
 
-// giveAccess calls the action on of all devices that ask for it.
-func (n *node) giveAccess(ctx context.Context, own uint64, devices []*v1.FenceDevice) error {
+// giveAccess calls the action on of all devices that ask for it. In a mixed cluster it tells the log nothing: older
+// programs refuse that command, and cut storage counts as no proof there.
+func (n *node) giveAccess(ctx context.Context, own uint64, devices []*v1.FenceDevice, mixed bool) error {
 	runner := &fence.Runner{}
 	var ask []*v1.FenceDevice
 	for _, d := range devices {
@@ -125,6 +127,9 @@ func (n *node) giveAccess(ctx context.Context, own uint64, devices []*v1.FenceDe
 		return nil
 	}
 	say := func(done bool) error {
+		if mixed {
+			return nil
+		}
 		_, err := (&backend{n}).Submit(ctx,
 			&statepb.Command{Change: &statepb.Command_Unfence{Unfence: &statepb.Unfence{Node: n.id.Node, RaftId: own,
 				Done: done}}})

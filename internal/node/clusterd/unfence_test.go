@@ -142,6 +142,16 @@ func TestUnfencing(t *testing.T) {
 	}
 }
 
+// Older programs refuse the command that tells of the action on. The node must get its access nevertheless.
+func TestUnfencingInAMixedCluster(t *testing.T) {
+	n, calls := member(t, fabricOn, t.TempDir())
+	n.engine.State().Standings = map[string]*statepb.Standing{"n2": {ProtocolMax: 1}}
+	defer loop(n)()
+	if err := asked(t, n); err != nil || calls() != "on key1" {
+		t.Errorf("%v, %q", err, calls())
+	}
+}
+
 // A machine that is switched off needs no such thing.
 func TestNoUnfencingOfPower(t *testing.T) {
 	n, calls := member(t, powerOn, t.TempDir())
