@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -29,10 +31,23 @@ func (a *applier) endOperation(op *v1.Operation, st v1.OperationState, message s
 	if st != v1.OperationState_OPERATION_STATE_RUNNING {
 		op.EndedMs = a.c.GetTimeMs()
 	}
+	if st == v1.OperationState_OPERATION_STATE_FAILED && !Mixed(a.s) {
+		a.event(failureOf(op))
+	}
 	if node := a.s.NodeStatus[op.GetNode()]; st == v1.OperationState_OPERATION_STATE_FAILED && op.GetKind() == v1.OperationKind_OPERATION_KIND_NODE_STOP &&
 		node.GetPhase() == pb.NodePhase_NODE_PHASE_LEAVING {
 		node.Phase, node.Evacuate, node.Detach = pb.NodePhase_NODE_PHASE_RUNNING, false, false // it stays
 	}
+}
+
+// failureOf an operation is its second audit event: the first one, at its start, could not know the outcome.
+func failureOf(op *v1.Operation) *v1.Event {
+	kind := strings.ReplaceAll(strings.TrimPrefix(op.GetKind().String(), "OPERATION_KIND_"), "_", " ")
+	why, _, _ := strings.Cut(op.GetMessage(), "\n") // an action's whole output is in the operation
+	return &v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "audit.failed",
+		Group: op.GetGroup(), Resource: op.GetResource(), Node: op.GetNode(),
+		Message: fmt.Sprintf("operation %d (%s %s) failed: %s", op.GetId(), strings.ToLower(kind),
+			cmp.Or(op.GetResource(), op.GetGroup(), op.GetNode()), why)}
 }
 
 func (a *applier) operate(c *pb.Operate) *Refused {

@@ -4,8 +4,8 @@ package eventcode
 var Table = []Code{
 	{"audit.done", one(information),
 		"A user changed the cluster or a volume: who, from where, by which procedure, and what.", ""},
-	{"audit.failed", one(information), "Somebody was allowed to ask for a change, and it failed: who, what, and why.",
-		""},
+	{"audit.failed", one(information), "Somebody was allowed to ask for a change, and it failed: who, what, and why. " +
+		"An operation that fails later has `audit.done` at its start, and this at its end.", ""},
 	{"audit.refused", one(warning), "Somebody was refused a call. A node records 20 refusals and failures " +
 		"of one caller a minute; the next event counts the others.",
 		"If it should be allowed: `holdfast user add`. If not, find out who tries."},
