@@ -149,7 +149,7 @@ func (w *work) summary() string {
 		return w.notClear(h) + ", and " + g + " ran there"
 	case h != nil && w.complete(h):
 		return g + " is online on " + h.node
-	case h != nil && w.frozen() != "":
+	case h != nil && w.leftAlone(h):
 		return fmt.Sprintf("%s is not whole on %s%s", g, h.node, w.missing(h))
 	case h != nil:
 		return g + " is being brought online on " + h.node + w.missing(h)
@@ -159,10 +159,20 @@ func (w *work) summary() string {
 			return fmt.Sprintf("%s running on %s, where %s is not wanted online", w.areNames(sp.online), sp.node, g)
 		}
 	}
+	for _, sp := range w.spots {
+		if w.untold(sp) != "" {
+			return fmt.Sprintf("nobody can tell whether %s runs on %s", g, sp.node)
+		}
+	}
 	if w.book.IntentOnline {
 		return g + " shall be online and is offline everywhere"
 	}
 	return g + " is offline"
+}
+
+// leftAlone: nothing is going to start what is missing there.
+func (w *work) leftAlone(h *spot) bool {
+	return w.frozen() != "" || len(h.waiting) > 0 || w.inMaintenance(h)
 }
 
 func (w *work) missing(h *spot) string {
@@ -174,6 +184,9 @@ func (w *work) missing(h *spot) string {
 	}
 	if len(at) == 0 {
 		return ""
+	}
+	if w.leftAlone(h) {
+		return ": " + w.areNames(at) + " not online"
 	}
 	return ": " + w.areNames(at) + " not online yet"
 }

@@ -180,6 +180,16 @@ func (w *work) untold(sp *spot) string {
 	return state.Untold(w.g, sp.on, sp.node)
 }
 
+// untoldAnywhere is untold of the first such node. The instance can start nowhere then, so nothing may move it.
+func (w *work) untoldAnywhere() string {
+	for _, sp := range w.spots {
+		if why := w.untold(sp); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
 // notProven says what is missing of the proof that a lost node runs nothing of the group.
 func (w *work) notProven(sp *spot) string {
 	node, f := sp.node, sp.fence

@@ -56,7 +56,7 @@ func (w *work) evacuate(h *spot) {
 		stays("it has come back, since no other node could start it")
 		return
 	}
-	if why := w.ends(h, c.to); why != "" {
+	if why := or(w.untoldAnywhere(), w.ends(h, c.to)); why != "" {
 		stays(why)
 		return
 	}

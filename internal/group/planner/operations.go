@@ -133,7 +133,7 @@ func (w *work) refuseSwitch(op *v1.Operation) string {
 	if why := w.refuseForDependents(op); why != "" {
 		return why
 	}
-	return w.refuseTarget(op, h.node)
+	return or(w.refuseTarget(op, h.node), w.untoldAnywhere())
 }
 
 // refuseTarget: no node, or not the one that was asked for, can take the group.
@@ -208,9 +208,11 @@ func (w *work) stalled(sp *spot) bool {
 		}
 		repeated = repeated || again
 	}
-	if !repeated {
-		return true
-	}
+	return !repeated || w.outOfPatience()
+}
+
+// outOfPatience begins the operation's wait for something that may never end, and says when that is over.
+func (w *work) outOfPatience() bool {
 	if w.book.WaitsSinceMs == 0 {
 		w.book.WaitsSinceMs = max(w.nowMs, 1)
 	}
@@ -361,6 +363,8 @@ func (w *work) operateOffline() bool {
 		case why == "":
 		case w.mustWait(sp) != "" && sp.confirmed():
 			stuck = why
+		case w.untold(sp) != "" && w.book.HeldOffline:
+			stuck = or(stuck, g+state.HeldBut+why)
 		case w.stalled(sp), w.untold(sp) != "":
 			stuck = or(stuck, why)
 		case wait == "":
@@ -476,6 +480,10 @@ func (w *work) operateOnline() bool {
 		except = found
 	}
 	if why := w.blocked(except); why != "" {
+		if untold := w.untoldAnywhere(); untold != "" && w.outOfPatience() { // a monitor may fail only once
+			w.giveUp(untold)
+			return true
+		}
 		b.Waiting = ""
 		w.progress(why)
 		return false
