@@ -170,6 +170,24 @@ func TestVerdicts(t *testing.T) {
 			on.Want = v1.Want_WANT_NOTHING
 			on.Resources["app"].State = v1.ResourceState_RESOURCE_STATE_OFFLINE
 		}, "failed: group web is partial on n1; quorum survives the loss of any one node"},
+		"a part started by hand": {func(s *statepb.State, _ *api.Local) {
+			second(s)
+			on, b := s.GroupStatus["web"].Nodes["n1"], s.GroupStatus["web"].Instances[""]
+			on.Want, b.HeldOffline, b.IntentOnline = v1.Want_WANT_NOTHING, true, false
+			on.Resources["app"].State = v1.ResourceState_RESOURCE_STATE_OFFLINE
+		}, "degraded: group web is partial on n1; quorum survives the loss of any one node"},
+		"last words": {func(s *statepb.State, _ *api.Local) {
+			apifake.Runs(s, "web", "")
+			s.GroupStatus["web"].Instances[""].NoTarget = true
+			for i, node := range []string{"n1", "n2"} {
+				on := s.GroupStatus["web"].Nodes[node]
+				on.Faulted = true
+				on.Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED,
+					Message: fmt.Sprintf("online had no effect: process %d exited with status 3; "+
+						"its last output: starting; bind: port in use; log: /var/app.log", 40+i)}
+			}
+		}, `failed: group web is faulted: app on n1, n2: ended after "bind: port in use"; ` +
+			"quorum survives the loss of any one node"},
 		"its node was stopped": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			b := s.GroupStatus["web"].Instances[""]

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -52,6 +53,10 @@ func (l *look) brief(g *v1.Group, i *v1.InstanceInfo) string {
 	return shorten(text)
 }
 
+// endedAfter matches a process that has ended by itself. Its last line usually names the cause, and would be the
+// first thing that a narrow terminal cuts off.
+var endedAfter = regexp.MustCompile(`^process \d+ (?:exited with status \d+|has ended); its last output: (.+)`)
+
 // briefProblem of a resource that has one: what its agent has found, without what was being done.
 func briefProblem(st *v1.ResourceStatus) string {
 	switch {
@@ -66,6 +71,11 @@ func briefProblem(st *v1.ResourceStatus) string {
 	}
 	if text == "" {
 		return problemOf(st)
+	}
+	if m := endedAfter.FindStringSubmatch(text); m != nil {
+		said, _, _ := strings.Cut(m[1], "; log: ")
+		lines := strings.Split(said, "; ")
+		return shorten(`ended after "` + lines[len(lines)-1] + `"`)
 	}
 	// An error, and what the monitor said of the same thing a moment later.
 	if parts := strings.SplitN(text, ": ", 2); len(parts) == 2 && parts[0] == parts[1] {

@@ -75,6 +75,10 @@ func Survives(s *statepb.State, reachable, live []string) []string {
 	if len(silent) > 0 {
 		all := tolerates(len(v.members)+len(silent), v.points(), len(v.here))
 		left := all.atOnce - len(silent)
+		if len(v.members) == 0 {
+			return []string{fmt.Sprintf("Nothing can be decided here: this node is no member, and does not hear %s.",
+				list(silent))}
+		}
 		if left < 0 {
 			return []string{fmt.Sprintf("Nothing can be decided at present: of %s %s %s silent, and %s not enough. What runs here stops, or has stopped.",
 				count(len(v.members)+len(silent), "member"), list(silent), plural(silent, "is", "are"), v.rest(all))}
@@ -109,9 +113,6 @@ func (v *outlook) tolerance() tolerance { return tolerates(len(v.members), v.poi
 // rest of a cluster without a quorum.
 func (v *outlook) rest(t tolerance) string {
 	what := list(v.members)
-	if len(v.members) == 0 {
-		what = "nobody"
-	}
 	switch {
 	case t.votes && t.usable:
 		return what + " with the coordination points " + plural(v.members, "is", "are")

@@ -74,6 +74,7 @@ func TestSurvives(t *testing.T) {
 	tell("5 nodes, no point, one silent", clusterOf(5), nil, "n3")
 	tell("5 nodes, no point, three silent", clusterOf(5), nil, "n3", "n4", "n5")
 	tell("4 nodes, an arbiter, two silent", clusterOf(4, one...), one, "n3", "n4")
+	tell("2 nodes, as a third one sees them that hears neither", clusterOf(2), nil, "n1", "n2")
 	tell("64 nodes, three points", clusterOf(64, three...), three)
 	tell("no view", clusterOf(0), nil)
 

@@ -192,7 +192,8 @@ func (l *look) judgeInstance(g *v1.GroupInfo, i *v1.InstanceInfo) finding {
 		if i.GetMessage() != "" {
 			return finding{text: name + why}
 		}
-	case s == v1.GroupState_GROUP_STATE_PARTIAL && l.held(g.GetName(), i.GetNode()) != "":
+	case s == v1.GroupState_GROUP_STATE_PARTIAL && (i.GetHeldOffline() || l.held(g.GetName(), i.GetNode()) != ""):
+		// Somebody works on it by hand, and nobody needs to be woken for that.
 		return finding{text: fmt.Sprintf("%s is partial on %s%s", name, i.GetNode(), why)}
 	case !active(s) && (i.GetHeldOffline() || b.GetWaitsForNode() != ""):
 		// As an administrator wanted it, whatever went wrong before.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -382,11 +383,23 @@ func placeNote(n *v1.GroupOnNodeInfo) string {
 // writeHolds lists what holds something: why, since when, by whom, and what ends it.
 func writeHolds(w io.Writer, holds []*v1.Hold) {
 	rows := [][]string{{"WHAT", "WHERE", "SINCE", "UNTIL", "BY", "WHY", "ENDS WITH"}}
+	const longest = 40 // a longer reason would push the command off the screen, so it stands below the table
+	var notes []string
 	for _, h := range holds {
-		what := holdWord(&v1.Hold{Kind: h.GetKind(), Resource: h.GetResource()}, false)
-		rows = append(rows, []string{what, h.GetNode(), clock(h.GetSinceMs()), clock(h.GetUntilMs()), h.GetBy(), h.GetReason(), h.GetLift()})
+		what, why := holdWord(&v1.Hold{Kind: h.GetKind(), Resource: h.GetResource()}, false), h.GetReason()
+		if len(why) > longest {
+			if !slices.Contains(notes, why) {
+				notes = append(notes, why)
+			}
+			why = fmt.Sprintf("(%d)", slices.Index(notes, why)+1)
+		}
+		rows = append(rows,
+			[]string{what, h.GetNode(), clock(h.GetSinceMs()), clock(h.GetUntilMs()), h.GetBy(), why, h.GetLift()})
 	}
 	section(w, "Held", rows...)
+	for i, why := range notes {
+		fmt.Fprintf(w, "  (%d) %s\n", i+1, why)
+	}
 }
 
 func wanted(want v1.Want) string {

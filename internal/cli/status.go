@@ -117,6 +117,7 @@ func writeStatus(w io.Writer, m *v1.StatusResponse, all bool, width int) {
 	for _, o := range m.GetOperations() {
 		rows = append(rows, []string{fmt.Sprint(o.GetId()), operationName(o), clock(o.GetStartedMs()), o.GetMessage()})
 	}
+	fit(rows, width)
 	section(w, "Operations under way", rows...)
 
 	if len(m.GetConditions()) > 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
@@ -87,15 +88,7 @@ func (a *app) finish(ctx context.Context, c *client, op *v1.Operation, w *waitin
 			message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
 	}
 	if end.GetState() == v1.OperationState_OPERATION_STATE_FAILED {
-		f := &failure{code: errcode.Failed, message: fmt.Sprintf("%s failed: %s", operationName(end), end.GetMessage())}
-		if p.last == "" { // nothing was ever begun: the planner refused it
-			f = &failure{code: errcode.Conflict,
-				message: fmt.Sprintf("%s was refused: %s", operationName(end), end.GetMessage())}
-		}
-		if end.GetGroup() != "" {
-			f.next = "holdfast explain group " + end.GetGroup() + " says more"
-		}
-		return f
+		return operationFailure(end, p.last != "")
 	}
 	return a.show("operation/1", end, func(out io.Writer) {
 		took := ""
@@ -110,6 +103,19 @@ func (a *app) finish(ctx context.Context, c *client, op *v1.Operation, w *waitin
 		}
 		fmt.Fprintln(out, message+took)
 	})
+}
+
+// operationFailure tells a refusal, which has changed nothing, from a failure. An offline that has set its hold has
+// changed something, even if it never showed progress.
+func operationFailure(op *v1.Operation, progressed bool) *failure {
+	f := &failure{code: errcode.Conflict, message: operationName(op) + " was refused: " + op.GetMessage()}
+	if progressed || strings.Contains(op.GetMessage(), op.GetGroup()+state.HeldBut) {
+		f = &failure{code: errcode.Failed, message: operationName(op) + " failed: " + op.GetMessage()}
+	}
+	if op.GetGroup() != "" {
+		f.next = "holdfast explain group " + op.GetGroup() + " says more"
+	}
+	return f
 }
 
 const (
