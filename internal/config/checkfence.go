@@ -44,7 +44,7 @@ var (
 	fenceParameter = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 	// secretParameters of agents, with the one that takes the same from a file.
 	secretParameters = map[string]string{
-		"passwd": "passwd_file", "password": "passwd_file", "snmp_priv_passwd": "snmp_priv_passwd_script",
+		"passwd": "passwd_file", "password": "passwd_file", "snmp_priv_passwd": "snmp_priv_passwd_file",
 	}
 	// setParameters are those that Holdfast itself gives to an agent.
 	setParameters = map[string]string{
