@@ -62,6 +62,16 @@ func sameVersion(a, b *replicapb.Config) bool {
 	return a.GetTerm() == b.GetTerm() && a.GetVersion() == b.GetVersion()
 }
 
+// hasTwin: a member has followed another Primary of the term that made this configuration. So it may have another one
+// with the same term and version, and would not take this one.
+func (r *replica) hasTwin(hello *replicapb.Hello) bool {
+	term := r.head.config.GetTerm()
+	return term < r.header.Term && slices.ContainsFunc(hello.GetEpochs(), func(theirs *replicapb.Epoch) bool {
+		same := func(ours *replicapb.Epoch) bool { return ours.Term == term && ours.Primary == theirs.Primary }
+		return theirs.Term == term && !slices.ContainsFunc(r.head.epochs, same)
+	})
+}
+
 // edited: this Primary's manager has made a configuration that the log does not have yet.
 func (r *replica) edited() bool {
 	c := r.table.Config

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
@@ -70,8 +72,15 @@ func (s *service) takeSums(c *replicapb.Chunk, sums []byte) error {
 
 func (s *service) sendPass() {
 	r := s.replica
-	if !s.wait(func() bool { return true }) {
+	if !s.wait(func() bool { return !r.hasTwin(s.hello) || len(r.notes) == 0 && !r.edited() }) {
 		return
+	}
+	if r.hasTwin(s.hello) {
+		next := proto.CloneOf(r.head.config)
+		next.Term = r.header.Term
+		if r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}}); !s.alive() {
+			return
+		}
 	}
 	s.passing, s.ack = true, nil
 	from, base := r.head, s.next

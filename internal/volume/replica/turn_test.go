@@ -337,3 +337,18 @@ func TestAbandonedVolumesGetNothingMore(t *testing.T) {
 		t.Error("UNSAFE: the replica writes to a volume that it has released")
 	}
 }
+
+func TestRivalsMakeConfigurationsOfOneVersion(t *testing.T) {
+	w, a, b := synchronised(t, options{})
+	w.disconnect(a, b)
+	b.must(takeover(false))
+	a.must(takeover(true))
+	a.edit(func(c *replicapb.Config) { c.Volumes = append(c.Volumes, testVolume(3)) })
+	b.edit(func(c *replicapb.Config) { c.Members[0].Settings.Timeout = 400 })
+	w.runFor(time.Second)
+	a.must(takeover(true))
+	w.wire(a, b).cut = false
+	if w.converge(); b.table.Config.Members[0].Settings.Timeout != 0 {
+		t.Errorf("b keeps its own configuration: %v", b.table.Config)
+	}
+}
