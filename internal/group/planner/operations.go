@@ -575,6 +575,9 @@ func (w *work) operateArrival() {
 		w.end(failed, fmt.Sprintf("%s was lost while %s was being brought online there", h.node, g))
 	case w.complete(h):
 		w.end(done, g+" is online on "+h.node)
+	case h.confirmed() && state.Untold(w.g, h.on, h.node) != "" && w.outOfPatience():
+		w.end(failed, fmt.Sprintf("%s can't tell whether %s has started: correct the monitor of %s",
+			h.node, g, w.names(h.unknown)))
 	case w.book.Waiting != "":
 		w.progress(w.book.Waiting)
 	default:
