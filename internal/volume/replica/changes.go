@@ -166,5 +166,5 @@ func (r *replica) writeChanges() error {
 			return err
 		}
 	}
-	return r.do(r.log.below, &block.Request{Op: block.Flush})
+	return r.flushLog()
 }

@@ -179,3 +179,20 @@ func TestMemoryIsBounded(t *testing.T) {
 		}
 	}
 }
+
+// B4: a disk reports a loss to one flush only.
+func TestOneFlushOfTheLogAtATime(t *testing.T) {
+	w, a, _ := synchronised(t, options{log: 128 << 10})
+	flushes, most := 0, 0
+	a.disks[0].Latency = 3 * ms
+	a.disks[0].Log = func(q *block.Request) {
+		if next := q.Owner; q.Op == block.Flush {
+			flushes++
+			most, q.Owner = max(most, flushes), owner(func(q *block.Request) { flushes--; q.Owner = next; next.Completed(q) })
+		}
+	}
+	w.every(ms, a.use)
+	if w.runFor(2 * time.Second); most != 1 {
+		t.Errorf("%d flushes at a time", most)
+	}
+}

@@ -189,18 +189,25 @@ func (r *replica) want(offset int64) { r.wanted = max(r.wanted, offset) }
 
 // keepFlushing the log for whoever wants that. All who ask during one flush share the next.
 func (r *replica) keepFlushing() {
-	flush := &block.Request{Op: block.Flush}
-	for due := func() bool { return r.wanted > r.durable && r.written > r.durable }; r.wait(due); {
-		upTo := r.written
-		r.flushes = true
-		err := r.do(r.log.below, flush)
-		if r.flushes = false; err != nil {
+	for r.wait(func() bool { return r.wanted > r.durable && r.written > r.durable }) {
+		_ = r.flushLog() // a failure ends this life
+	}
+}
+
+// flushLog, one flush at a time: a disk reports a loss to one flush only, and another one beside it would succeed.
+func (r *replica) flushLog() error {
+	defer r.fibers.Lock(&r.flushes)()
+	upTo := r.written
+	if r.failure == nil {
+		if err := r.do(r.log.below, &block.Request{Op: block.Flush}); err != nil {
 			r.fail(fmt.Errorf("the log can't be flushed: %w", err))
-			return
 		}
+	}
+	if r.failure == nil {
 		r.durable = max(r.durable, upTo)
 		r.answer()
 	}
+	return r.failure
 }
 
 // secure the log up to an offset.
@@ -211,7 +218,7 @@ func (r *replica) secure(offset int64) bool {
 
 // rest waits until the whole log is durable and its disk has nothing to do. The caller has stopped all appending.
 func (r *replica) rest() bool {
-	return r.secure(r.head.offset) && r.wait(func() bool { return !r.flushes })
+	return r.secure(r.head.offset) && r.wait(func() bool { return !r.flushes.Held() })
 }
 
 // truncate drops a tail that no volume has. The next batch overwrites it.

@@ -72,7 +72,7 @@ func (r *replica) hindered() string {
 	case r.frozen != nil:
 		return "it is frozen at a message"
 	case r.cramped > 0:
-		return "the snapshots that keep its old state need more room: add a disk to its disk group"
+		return "the cache that keeps its old state has yet to grow; if that lasts, add a disk to its disk group"
 	case r.need != nil:
 		return "its volume manager has yet to take or restore snapshots"
 	case r.wantedConfig() != nil:

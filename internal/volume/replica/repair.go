@@ -31,6 +31,7 @@ func (s *session) repair() error {
 	if s.inbox = s.inbox[1:]; !s.beginRepair() {
 		return nil
 	}
+	s.link.rate = meter{} // the time before says nothing about this pass
 	for s.ready = true; s.await(func() bool { return len(s.inbox) > 0 && s.pauses == 0 }); {
 		if end := s.inbox[0].frame.GetPassEnd(); end != nil {
 			s.endRepair(end.Until)

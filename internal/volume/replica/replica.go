@@ -58,7 +58,7 @@ type life struct {
 	// applied ≤ durable ≤ written ≤ head. Somebody waits for durable to reach wanted.
 	applied, head            mark
 	durable, written, wanted int64
-	flushes                  bool
+	flushes                  fiber.Lock
 	// batches after applied. cache and writing are its ends that are in memory, and on their way to the disk.
 	batches, cache, writing []*batch
 	configs                 []*replicapb.Config // in batches

@@ -277,3 +277,15 @@ func TestFormerMasterIsNotFollowed(t *testing.T) {
 		t.Error("UNSAFE: the Secondary asks for an older history")
 	}
 }
+
+func TestFirstEstimateOfAPass(t *testing.T) {
+	w, a, b := synchronised(t, options{log: 128 << 10})
+	w.disconnect(a, b)
+	a.puts(16)
+	w.runFor(time.Minute)
+	w.wire(a, b).cut, w.wire(a, b).perKiB = false, 10*ms
+	w.await("half is copied", func() bool { return b.linkTo(a).PassCopied > 128<<10 })
+	if rate := b.linkTo(a).Rate >> 10; rate < 80 || rate > 120 {
+		t.Errorf("%d KiB/s on a link of 100", rate)
+	}
+}

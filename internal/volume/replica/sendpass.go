@@ -99,6 +99,7 @@ func (s *service) sendPass() {
 	if !s.wait(func() bool { return s.ack.GetReady() }) {
 		return
 	}
+	s.rate = meter{} // the time before says nothing about this pass
 	r.announce("replica.resync-started", "%d MiB are compared with %s", (s.total+1<<20-1)>>20, s.name)
 	err := s.sendSpans(from.config, pick)
 	if until := r.written; err == nil && r.secure(until) {

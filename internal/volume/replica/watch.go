@@ -102,16 +102,17 @@ func (l *link) watch() {
 // A meter knows by how much a count has lately risen in a second.
 type meter struct {
 	count int64
-	at    time.Duration
-	rate  float64
+	// at is when it has counted last, and began when first.
+	at, began time.Duration
+	rate      float64
 }
 
 func (m *meter) note(count int64, now time.Duration) {
 	const memory = 5 * time.Second
 	if took := now - m.at; m.at == 0 || count < m.count {
-		*m = meter{count: count, at: now}
+		*m = meter{count: count, at: now, began: now}
 	} else if took >= tick {
-		weight := min(1, float64(took)/float64(memory))
+		weight := min(1, float64(took)/float64(min(memory, now-m.began)))
 		m.rate += weight * (float64(count-m.count)/took.Seconds() - m.rate)
 		m.count, m.at = count, now
 	}
