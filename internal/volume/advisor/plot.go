@@ -109,8 +109,9 @@ func SVG(title string, lines []string, plots ...Plot) []byte {
 		columns := p.Curve.columns(width)
 		top, ground := p.top(columns), y+between-20+height
 		text(left, ground-height-10, `font-weight="bold"`, p.Title)
-		fmt.Fprintf(&b, `<rect x="%d" y="%.0f" width="%d" height="%d" fill="#f4f4f4"/>`+"\n"+`<path fill="#77AADD" `+
-			`d="M%[1]d %[5].0f`, left, ground-height, width, height, ground)
+		fmt.Fprintf(&b, `<rect x="%d" y="%.0f" width="%d" height="%d" fill="#f4f4f4"/>`+"\n",
+			left, ground-height, width, height)
+		fmt.Fprintf(&b, `<path fill="#77AADD" d="M%d %.0f`, left, ground)
 		for _, v := range columns {
 			fmt.Fprintf(&b, "V%.1fh1", ground-max(v, 0)/top*height)
 		}
