@@ -423,7 +423,8 @@ func (s volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.S
 					if err := setPlex(part, p, q.Online); err != nil {
 						return nil, err
 					}
-					if name := g.away(next, p); name != "" {
+					// The last complete copy stays that while its disk is away, or the volume would need force.
+					if name := g.away(next, p); name != "" && otherActive(part, p) {
 						fail(p, plexStale, missingDisk(name))
 					}
 				}
