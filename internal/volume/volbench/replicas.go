@@ -279,7 +279,7 @@ func (p *pair) drain(written int64) (wire, data float64, used replicapb.Compress
 		if began.IsZero() && at > from {
 			began, first, carried = time.Now(), at, p.wire.carried.Load()
 		}
-		if at < to {
+		if at < (from+to)/2 { // the end of a backlog waits for nothing
 			used = a.Links[0].Traffic.GetCompression()
 		}
 		return at >= to
