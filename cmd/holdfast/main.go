@@ -17,7 +17,8 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGINT, unix.SIGTERM)
-	streams := cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Terminal: cli.IsTerminal(os.Stderr), Width: cli.Columns(os.Stdout)}
+	streams := cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Terminal: cli.IsTerminal(os.Stderr),
+		Width: cli.Columns(os.Stdout)}
 	status := cli.Main(ctx, streams, cli.Arguments(os.Args), commands()...)
 	stop()
 	os.Exit(status)

@@ -205,28 +205,35 @@ func TestVerdicts(t *testing.T) {
 			s.GroupStatus["web"].Instances[""].HeldOffline = true
 			s.GroupStatus["web"].Nodes["n2"].Faulted = true
 			s.GroupStatus["web"].Nodes["n2"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}
-		}, "degraded: group web, which an administrator took offline, is faulted: app on n2: it crashed; quorum survives the loss of any one node"},
+		}, "degraded: group web, which an administrator took offline, is faulted: app on n2: it crashed; " +
+			"quorum survives the loss of any one node"},
 		"nowhere else to go": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n2"] = &statepb.GroupOnNode{Probed: true, Faulted: true}
 		}, "degraded: group web: a fault is not cleared yet: holdfast group clear web --node n2 (on n2); quorum survives the loss of any one node"},
 		"a disk is missing": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE, Confidence: 50, Message: "online with a confidence of 50%: disk n2 is missing"}
-		}, "degraded: group web: app on n1: online with a confidence of 50%: disk n2 is missing; quorum survives the loss of any one node"},
+		}, "degraded: group web: app on n1: online with a confidence of 50%: disk n2 is missing; " +
+			"quorum survives the loss of any one node"},
 		"nobody can tell": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE, MonitorUnsure: true, Message: "monitor failed"}
-		}, "degraded: group web: app on n1: may be online or not: monitor failed; quorum survives the loss of any one node"},
+		}, "degraded: group web: app on n1: may be online or not: monitor failed; " +
+			"quorum survives the loss of any one node"},
 		"dead while it is frozen": {func(s *statepb.State, _ *api.Local) {
 			s.Groups["web"].Frozen = true
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Activity: v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE, Message: "it crashed"}
 		}, "failed: group web is faulted: app on n1: it crashed; quorum survives the loss of any one node"},
 		"dead, and a person is waited for": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE, AdminWait: v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE, Message: "it crashed"}
-		}, "failed: group web is faulted: app on n1: went offline by itself: it crashed; quorum survives the loss of any one node"},
+		}, "failed: group web is faulted: app on n1: went offline by itself: it crashed; " +
+			"quorum survives the loss of any one node"},
 		"several faulted": {func(s *statepb.State, _ *api.Local) {
 			for _, name := range []string{"web", "mail", "shop"} {
-				s.Groups[name] = &v1.Group{Name: name, SystemList: []string{"n1", "n2"}, Resources: []*v1.Resource{{Name: name + "-app", Type: "FileOnOff"}}}
-				s.GroupStatus[name] = &statepb.GroupStatus{Instances: map[string]*statepb.Instance{"": {NoTarget: true, Waiting: "no node can run it"}}, Nodes: map[string]*statepb.GroupOnNode{
-					"n1": {Probed: true, Faulted: true, Resources: map[string]*v1.ResourceStatus{name + "-app": {State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}}}}}
+				s.Groups[name] = &v1.Group{Name: name, SystemList: []string{"n1", "n2"},
+					Resources: []*v1.Resource{{Name: name + "-app", Type: "FileOnOff"}}}
+				s.GroupStatus[name] = &statepb.GroupStatus{Instances: map[string]*statepb.Instance{"": {NoTarget: true,
+					Waiting: "no node can run it"}}, Nodes: map[string]*statepb.GroupOnNode{
+					"n1": {Probed: true, Faulted: true,
+						Resources: map[string]*v1.ResourceStatus{name + "-app": {State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}}}}}
 			}
 		}, "failed: 3 groups are faulted: mail, shop, web; quorum survives the loss of any one node"},
 		"held offline": {func(s *statepb.State, _ *api.Local) {
@@ -373,12 +380,14 @@ func TestAutomaticPeerinact(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := show.Msg
-	if m.GetEffectiveTimers().GetPeerinact().AsDuration() != time.Second || m.GetEffectiveTimers().GetHeartbeat().AsDuration() != timers.AutoHeartbeat ||
+	if m.GetEffectiveTimers().GetPeerinact().AsDuration() != time.Second ||
+		m.GetEffectiveTimers().GetHeartbeat().AsDuration() != timers.AutoHeartbeat ||
 		len(m.GetPaces()) != 3 || m.GetPaces()[0].GetWhy() == "" {
 		t.Errorf("shown: %v", m)
 	}
 	s, _ := n.State(t.Context())
-	if changes := config.Diff(state.Configuration(s), state.Configuration(s)); len(changes) > 0 || state.Configuration(s).GetCluster().GetTimers().GetPeerinact() != nil {
+	if changes := config.Diff(state.Configuration(s), state.Configuration(s)); len(changes) > 0 ||
+		state.Configuration(s).GetCluster().GetTimers().GetPeerinact() != nil {
 		t.Errorf("what the cluster has chosen counts as configured: %v", state.Configuration(s).GetCluster())
 	}
 	if err := set(&v1.SetClusterRequest{Peerinact: durationpb.New(time.Second)}); err != nil {

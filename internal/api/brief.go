@@ -14,7 +14,8 @@ import (
 // briefMost is how many characters a brief cause has at most.
 const briefMost = 90
 
-// brief is the nearest cause of an instance's state: the first resource that has a problem, and where. "": nothing is wrong.
+// brief is the nearest cause of an instance's state: the first resource that has a problem, and where. "": nothing is
+// wrong.
 func (l *look) brief(g *v1.Group, i *v1.InstanceInfo) string {
 	if i.GetMessage() == "" {
 		return ""

@@ -62,7 +62,8 @@ func (s *clusterServer) Show(ctx context.Context, _ *connect.Request[v1.ShowClus
 func (s *clusterServer) Set(ctx context.Context, req *connect.Request[v1.SetClusterRequest]) (*connect.Response[v1.SetClusterResponse], error) {
 	m := req.Msg
 	preferred := m.GetPreferredFencing() != v1.PreferredFencing_PREFERRED_FENCING_UNSPECIFIED || m.PreferredSite != nil || m.PreferredFencingDelay != nil
-	if m.Heartbeat == nil && m.Peertrouble == nil && m.Peerinact == nil && !m.PeerinactAuto && m.SeedNodes == nil && m.EngineDownLimit == nil && !preferred {
+	if m.Heartbeat == nil && m.Peertrouble == nil && m.Peerinact == nil && !m.PeerinactAuto && m.SeedNodes == nil &&
+		m.EngineDownLimit == nil && !preferred {
 		return nil, fail(CodeBadRequest, "", "nothing to set: name heartbeat, peertrouble, peerinact, seed nodes, the engine-down limit, or what preferred fencing shall be")
 	}
 	out, err := s.change(ctx, m.GetBaseRevision(), commit, func(l *look) (*v1.Configuration, []config.Fault) {
@@ -106,7 +107,8 @@ func (l *look) paces() (all []*v1.PaceInfo) {
 		all = append(all, &v1.PaceInfo{Node: m.GetNode(), Peerinact: p.GetPeerinact(), Why: p.GetWhy()})
 	}
 	slices.SortStableFunc(all, func(a, b *v1.PaceInfo) int {
-		return cmp.Or(cmp.Compare(b.GetPeerinact().AsDuration(), a.GetPeerinact().AsDuration()), cmp.Compare(a.GetNode(), b.GetNode()))
+		return cmp.Or(cmp.Compare(b.GetPeerinact().AsDuration(), a.GetPeerinact().AsDuration()),
+			cmp.Compare(a.GetNode(), b.GetNode()))
 	})
 	return all
 }

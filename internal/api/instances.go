@@ -104,7 +104,8 @@ func (l *look) groupInfo(g *v1.Group) *v1.GroupInfo {
 func (l *look) overall(g *v1.Group, info *v1.GroupInfo) {
 	if !several(g) {
 		i := info.GetInstances()[0]
-		info.State, info.Node, info.LastOnline, info.Operation, info.Message, info.Brief = i.GetState(), i.GetNode(), i.GetLastOnline(), i.GetOperation(), i.GetMessage(), i.GetBrief()
+		info.State, info.Node, info.LastOnline, info.Operation, info.Message, info.Brief = i.GetState(), i.GetNode(),
+			i.GetLastOnline(), i.GetOperation(), i.GetMessage(), i.GetBrief()
 		return
 	}
 	count := map[v1.GroupState]int{}

@@ -207,5 +207,6 @@ func (l *look) judgePoints() []finding {
 	if len(away) == 0 {
 		return nil
 	}
-	return []finding{{text: fmt.Sprintf("the coordination %s %s can't be used", plural(away, "point", "points"), list(away))}}
+	return []finding{{text: fmt.Sprintf("the coordination %s %s can't be used", plural(away, "point", "points"),
+		list(away))}}
 }

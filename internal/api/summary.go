@@ -114,10 +114,11 @@ func online(st *v1.ResourceStatus) bool {
 	return seen(st).GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE
 }
 
-// seen is the status of a resource as its monitors see it. One whose faults nobody manages keeps the state in which it died, so that
-// nothing is done about it; whoever looks is told that it is offline.
+// seen is the status of a resource as its monitors see it. One whose faults nobody manages keeps the state in which it
+// died, so that nothing is done about it; whoever looks is told that it is offline.
 func seen(st *v1.ResourceStatus) *v1.ResourceStatus {
-	if st.GetAdminWait() != v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE || st.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE {
+	if st.GetAdminWait() != v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE ||
+		st.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE {
 		return st
 	}
 	st = proto.CloneOf(st)
@@ -293,7 +294,8 @@ func (l *look) resourceInfo(g *v1.Group, r *v1.Resource) *v1.ResourceInfo {
 	info := &v1.ResourceInfo{Group: g.GetName(), Resource: r, Operations: l.operations(r)}
 	for _, n := range l.placesOf(g) {
 		on := l.GetGroupStatus()[g.GetName()].GetNodes()[n]
-		info.Nodes = append(info.Nodes, &v1.ResourceOnNode{Node: n, Status: seen(on.GetResources()[r.GetName()]), Want: wantOf(on, r.GetName())})
+		info.Nodes = append(info.Nodes,
+			&v1.ResourceOnNode{Node: n, Status: seen(on.GetResources()[r.GetName()]), Want: wantOf(on, r.GetName())})
 	}
 	return info
 }
@@ -305,7 +307,8 @@ func (l *look) failed() (out []*v1.FailedResource) {
 			for _, n := range l.placesOf(g) {
 				st := l.GetGroupStatus()[g.GetName()].GetNodes()[n].GetResources()[r.GetName()]
 				if problemOf(st) != "" && state.Enabled(r) {
-					out = append(out, &v1.FailedResource{Group: g.GetName(), Resource: r.GetName(), Type: r.GetType(), Node: n, Status: seen(st)})
+					out = append(out, &v1.FailedResource{Group: g.GetName(), Resource: r.GetName(), Type: r.GetType(),
+						Node: n, Status: seen(st)})
 				}
 			}
 		}

@@ -159,7 +159,8 @@ func together(found []finding) (out []finding) {
 		case f.how == "" || len(names) == 1:
 			out = append(out, f)
 		case len(names) > 1:
-			out = append(out, finding{failed: f.failed, text: fmt.Sprintf("%s are %s: %s", count(len(names), "group"), f.how, atMost(names, 8))})
+			out = append(out, finding{failed: f.failed,
+				text: fmt.Sprintf("%s are %s: %s", count(len(names), "group"), f.how, atMost(names, 8))})
 		}
 	}
 	return out
@@ -252,7 +253,8 @@ func judgeLinks(nodes []*v1.NodeInfo) (found []finding) {
 		for i, s := range n.GetLinkStates() {
 			if s == v1.LinkState_LINK_STATE_DOWN || s == v1.LinkState_LINK_STATE_TROUBLE {
 				how := map[v1.LinkState]string{v1.LinkState_LINK_STATE_DOWN: "down", v1.LinkState_LINK_STATE_TROUBLE: "in trouble"}[s]
-				found = append(found, finding{text: fmt.Sprintf("link %s to %s is %s", n.GetLinks()[i].GetName(), n.GetName(), how)})
+				found = append(found,
+					finding{text: fmt.Sprintf("link %s to %s is %s", n.GetLinks()[i].GetName(), n.GetName(), how)})
 			}
 		}
 	}
@@ -405,5 +407,6 @@ func (l *look) versionConditions() []*v1.Condition {
 		slices.Sort(nodes[v])
 		parts = append(parts, v+" on "+strings.Join(nodes[v], ", "))
 	}
-	return []*v1.Condition{{Code: "versions", Severity: v1.Severity_SEVERITY_INFORMATION, Message: "nodes run different versions: " + strings.Join(parts, "; ")}}
+	return []*v1.Condition{{Code: "versions", Severity: v1.Severity_SEVERITY_INFORMATION,
+		Message: "nodes run different versions: " + strings.Join(parts, "; ")}}
 }

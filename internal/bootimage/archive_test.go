@@ -39,7 +39,8 @@ func TestArchive(t *testing.T) {
 		names = append(names, entry)
 		at = (at+110+length+3)&^3 + (size+3)&^3
 	}
-	if got, want := strings.Join(names, " "), "init modules modules/deep modules/deep/x.ko usr usr/bin usr/bin/env"; got != want {
+	if got, want := strings.Join(names,
+		" "), "init modules modules/deep modules/deep/x.ko usr usr/bin usr/bin/env"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	a, err = NewArchive(filepath.Join(dir, "b"))
@@ -61,7 +62,8 @@ func hex(t *testing.T, b []byte) (n int) {
 }
 
 func TestModuleName(t *testing.T) {
-	for path, want := range map[string]string{"a/crc-t10dif.ko": "crc_t10dif", "sd_mod.ko.xz": "sd_mod", "kernel/x/y-z.ko.zst": "y_z"} {
+	for path, want := range map[string]string{"a/crc-t10dif.ko": "crc_t10dif", "sd_mod.ko.xz": "sd_mod",
+		"kernel/x/y-z.ko.zst": "y_z"} {
 		if got := ModuleName(path); got != want {
 			t.Errorf("%s: %s, want %s", path, got, want)
 		}

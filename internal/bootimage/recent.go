@@ -32,7 +32,8 @@ func fetchRecent(ctx context.Context, cache, root string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	mirror, err := exec.CommandContext(ctx, "apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Label: Debian").Output()
+	mirror, err := exec.CommandContext(ctx, "apt-get", "indextargets", "--format", "$(REPO_URI)",
+		"Created-By: Packages", "Label: Debian").Output()
 	if err != nil || len(strings.Fields(string(mirror))) == 0 {
 		return fmt.Errorf("apt knows no mirror of Debian (%w)", err)
 	}
@@ -41,18 +42,21 @@ func fetchRecent(ctx context.Context, cache, root string) error {
 			return err
 		}
 	}
-	source := fmt.Sprintf("deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] %s stable-backports main\n", strings.Fields(string(mirror))[0])
+	source := fmt.Sprintf("deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] %s stable-backports main\n",
+		strings.Fields(string(mirror))[0])
 	if err := os.WriteFile(filepath.Join(dir, "sources.list"), []byte(source), 0o600); err != nil {
 		return err
 	}
 	apt := []string{
-		"-o", "Dir::Etc::sourcelist=" + dir + "/sources.list", "-o", "Dir::Etc::sourceparts=/dev/null", "-o", "Dir::State::lists=" + dir + "/lists",
+		"-o", "Dir::Etc::sourcelist=" + dir + "/sources.list", "-o", "Dir::Etc::sourceparts=/dev/null", "-o",
+		"Dir::State::lists=" + dir + "/lists",
 		"-o", "Dir::Cache=" + dir + "/cache", "-o", "APT::Sandbox::User=root",
 	}
 	if _, err := run(ctx, "", "apt-get", append(slices.Clone(apt), "update", "-q", retries)...); err != nil {
 		return err
 	}
-	out, err := exec.CommandContext(ctx, "apt-cache", append(slices.Clone(apt), "depends", "--important", FullKernel)...).Output()
+	out, err := exec.CommandContext(ctx, "apt-cache",
+		append(slices.Clone(apt), "depends", "--important", FullKernel)...).Output()
 	if err != nil {
 		return fmt.Errorf("apt-cache depends %s: %w", FullKernel, err)
 	}

@@ -255,14 +255,20 @@ func TestLargeStatusFitsAScreen(t *testing.T) {
 
 // Five groups that can run nowhere, each for another cause, on a terminal of 100 columns.
 func TestTroubleFitsAScreen(t *testing.T) {
-	m := &v1.StatusResponse{Source: &v1.Source{Node: "n1", Leader: "n1"}, Verdict: "failed: 5 groups are faulted: " + strings.Repeat("a name of some length, ", 5)}
+	m := &v1.StatusResponse{Source: &v1.Source{Node: "n1", Leader: "n1"},
+		Verdict: "failed: 5 groups are faulted: " + strings.Repeat("a name of some length, ", 5)}
 	for i := range 5 {
 		group, resource := fmt.Sprint("g", i), fmt.Sprint("r", i)
-		m.Groups = append(m.Groups, &v1.GroupInfo{Name: group, State: v1.GroupState_GROUP_STATE_FAULTED, Message: strings.Repeat("a chain of causes; ", 20), Brief: resource + " on n1, n2, n3: " + strings.Repeat("x", 80),
-			Instances: []*v1.InstanceInfo{{Brief: resource + " on n1, n2, n3: why"}}})
+		m.Groups = append(m.Groups,
+			&v1.GroupInfo{Name: group, State: v1.GroupState_GROUP_STATE_FAULTED,
+				Message:   strings.Repeat("a chain of causes; ", 20),
+				Brief:     resource + " on n1, n2, n3: " + strings.Repeat("x", 80),
+				Instances: []*v1.InstanceInfo{{Brief: resource + " on n1, n2, n3: why"}}})
 		for _, n := range []string{"n1", "n2", "n3"} {
-			m.Failed = append(m.Failed, &v1.FailedResource{Group: group, Resource: resource, Node: n, Status: &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "why"}})
-			m.Conditions = append(m.Conditions, &v1.Condition{Code: "no-fence-levels", Node: n, Message: "nothing can switch it off"})
+			m.Failed = append(m.Failed, &v1.FailedResource{Group: group, Resource: resource, Node: n,
+				Status: &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "why"}})
+			m.Conditions = append(m.Conditions,
+				&v1.Condition{Code: "no-fence-levels", Node: n, Message: "nothing can switch it off"})
 		}
 	}
 	show := func(all bool) (lines []string) {
@@ -286,7 +292,8 @@ func TestTroubleFitsAScreen(t *testing.T) {
 
 // status --check ends as monitoring plugins do, whatever the other commands' exit statuses mean.
 func TestStatusCheck(t *testing.T) {
-	for health, want := range map[v1.Health]int{v1.Health_HEALTH_HEALTHY: 0, v1.Health_HEALTH_DEGRADED: 1, v1.Health_HEALTH_FAILED: 2} {
+	for health, want := range map[v1.Health]int{v1.Health_HEALTH_HEALTHY: 0, v1.Health_HEALTH_DEGRADED: 1,
+		v1.Health_HEALTH_FAILED: 2} {
 		var out strings.Builder
 		a := &app{Streams: Streams{Out: &out}}
 		err := a.checked(&v1.StatusResponse{Health: health, Verdict: "as it is"}, nil)
@@ -299,7 +306,8 @@ func TestStatusCheck(t *testing.T) {
 		}
 	}
 	var out, errs strings.Builder
-	status := Main(t.Context(), Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, []string{"status", "--check", "--api", filepath.Join(t.TempDir(), "nobody.sock")})
+	status := Main(t.Context(), Streams{In: strings.NewReader(""), Out: &out, Err: &errs},
+		[]string{"status", "--check", "--api", filepath.Join(t.TempDir(), "nobody.sock")})
 	if status != 3 || !strings.HasPrefix(out.String(), "unknown: ") || errs.String() != "" {
 		t.Errorf("without a daemon: %d, %q, %q", status, out.String(), errs.String())
 	}
@@ -372,12 +380,14 @@ func quiet() *log.Logger { return log.New(io.Discard, "", 0) }
 // The time of an event can be given back to --since, and so can what people type.
 func TestTimesOfEventsAreTaken(t *testing.T) {
 	now := time.UnixMilli(1798018226480)
-	for _, text := range []string{now.Format(eventTime), now.UTC().Format(eventTime), now.Format("2006-01-02 15:04:05.000"), now.Format(time.RFC3339Nano)} {
+	for _, text := range []string{now.Format(eventTime), now.UTC().Format(eventTime),
+		now.Format("2006-01-02 15:04:05.000"), now.Format(time.RFC3339Nano)} {
 		if ms, number, err := pointInLog("--since", text, now); err != nil || ms != now.UnixMilli() || number != 0 {
 			t.Errorf("%s: %d, %d, %v", text, ms, number, err)
 		}
 	}
-	if ms, _, err := pointInLog("--since", "2026-12-23", now); err != nil || ms != time.Date(2026, 12, 23, 0, 0, 0, 0, time.Local).UnixMilli() {
+	if ms, _, err := pointInLog("--since", "2026-12-23", now); err != nil ||
+		ms != time.Date(2026, 12, 23, 0, 0, 0, 0, time.Local).UnixMilli() {
 		t.Errorf("a day: %d, %v", ms, err)
 	}
 }

@@ -199,7 +199,8 @@ func (a *app) clusterSetCommand() *cobra.Command {
 		Use: "set", Short: "Change settings of the cluster, at run time and on all nodes", Args: args(0, 0),
 		Example: "  holdfast cluster set --peerinact auto\n  holdfast cluster set --heartbeat default",
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
-			q := &v1.SetClusterRequest{Heartbeat: heartbeat.d, Peertrouble: trouble.d, Peerinact: inact.d, PeerinactAuto: auto && inact.d == nil, EngineDownLimit: engine.d, BaseRevision: base}
+			q := &v1.SetClusterRequest{Heartbeat: heartbeat.d, Peertrouble: trouble.d, Peerinact: inact.d,
+				PeerinactAuto: auto && inact.d == nil, EngineDownLimit: engine.d, BaseRevision: base}
 			if seed != "" {
 				var n uint32
 				if _, err := fmt.Sscanf(seed+"\n", "%d\n", &n); err != nil && seed != "default" {

@@ -112,8 +112,9 @@ func (a *app) transport(address string) (*http.Client, string, error) {
 	}
 	dir := cmp.Or(a.client, os.Getenv("HOLDFAST_CLIENT_DIR"))
 	if dir == "" {
-		return nil, "", &failure{code: errcode.Usage, message: "https needs a client certificate of the cluster: name its directory with --client-dir",
-			next: "holdfast cluster client NAME --authority DIR --out DIR makes one"}
+		return nil, "", &failure{code: errcode.Usage,
+			message: "https needs a client certificate of the cluster: name its directory with --client-dir",
+			next:    "holdfast cluster client NAME --authority DIR --out DIR makes one"}
 	}
 	cfg, err := identity.LoadClient(dir)
 	if err != nil {
@@ -128,7 +129,9 @@ func call[Q, R any](ctx context.Context, c *client, f func(context.Context, *con
 	defer cancel()
 	r, err := f(ctx, connect.NewRequest(q))
 	if connect.CodeOf(err) == connect.CodeCanceled && ctx.Err() == nil || c.hungUp(err) { // not by us
-		return nil, &failure{code: errcode.NotAllowed, message: fmt.Sprintf("the daemon at %s has closed the connection", c.address), next: "its log says why; it may refuse this certificate"}
+		return nil, &failure{code: errcode.NotAllowed,
+			message: fmt.Sprintf("the daemon at %s has closed the connection", c.address),
+			next:    "its log says why; it may refuse this certificate"}
 	}
 	if err != nil {
 		return nil, c.failed(err)
@@ -138,7 +141,8 @@ func call[Q, R any](ctx context.Context, c *client, f func(context.Context, *con
 
 // notThere is the failure for a name of which this program has found out that it does not exist.
 func notThere(what, name string, names []string) *failure {
-	return &failure{code: errcode.NotFound, message: fmt.Sprintf("there is no %s %q", what, name), next: protoyaml.DidYouMean(name, names, what+"s")}
+	return &failure{code: errcode.NotFound, message: fmt.Sprintf("there is no %s %q", what, name),
+		next: protoyaml.DidYouMean(name, names, what+"s")}
 }
 
 // run makes what a command does from what it does with a client.
@@ -177,20 +181,25 @@ func (c *client) failed(err error) error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return &failure{code: errcode.NotAllowed, message: fmt.Sprintf("the daemon at %s does not talk to this user", c.address), next: "run the command as root, or have an administrator add this user: holdfast user add"}
+		return &failure{code: errcode.NotAllowed, message: fmt.Sprintf("the daemon at %s does not talk to this user",
+			c.address), next: "run the command as root, or have an administrator add this user: holdfast user add"}
 	case e.Code() == connect.CodeResourceExhausted:
 		return &failure{code: errcode.BadRequest, message: "the request is too large: " + e.Message(),
 			next: "send fewer documents at once"}
 	case e.Code() == connect.CodeCanceled:
 		return context.Canceled
 	case e.Code() == connect.CodeDeadlineExceeded:
-		return &failure{code: errcode.Unknown, message: fmt.Sprintf("the daemon at %s did not answer in %s", c.address, callLimit), next: "try again, or ask another node"}
+		return &failure{code: errcode.Unknown, message: fmt.Sprintf("the daemon at %s did not answer in %s", c.address,
+			callLimit), next: "try again, or ask another node"}
 	case e.Code() == connect.CodeUnavailable && c.address == defaultAPI && !isNode():
-		return &failure{code: errcode.Unreachable, message: "no daemon answers at " + c.address + ": this machine is in no cluster",
-			next: withoutNode() + ", or name a node's API with --api or HOLDFAST_API"}
+		return &failure{code: errcode.Unreachable,
+			message: "no daemon answers at " + c.address + ": this machine is in no cluster",
+			next:    withoutNode() + ", or name a node's API with --api or HOLDFAST_API"}
 	case e.Code() == connect.CodeUnavailable || e.Code() == connect.CodeUnknown:
-		return &failure{code: errcode.Unreachable, message: fmt.Sprintf("no daemon answers at %s: %s", c.address, e.Message()),
-			next: cmp.Or(c.start, "start it with systemctl start holdfast, or name another node's API with --api or HOLDFAST_API")}
+		return &failure{code: errcode.Unreachable,
+			message: fmt.Sprintf("no daemon answers at %s: %s", c.address, e.Message()),
+			next: cmp.Or(c.start,
+				"start it with systemctl start holdfast, or name another node's API with --api or HOLDFAST_API")}
 	}
 	return &failure{code: errcode.Internal, message: e.Message()}
 }

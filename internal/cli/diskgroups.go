@@ -206,7 +206,8 @@ func (a *app) dgCreate() *cobra.Command {
 		}),
 	})
 	c.Flags().BoolVar(&init, "init", false, "initialize new disks first; refuses a disk that holds data")
-	c.Flags().Uint32Var(&level, "level", 0, "1 lets older releases import it (default: the highest that all nodes know)")
+	c.Flags().Uint32Var(&level, "level", 0,
+		"1 lets older releases import it (default: the highest that all nodes know)")
 	c.Flags().BoolVar(&shared, "shared", false,
 		"let any node import it; NODE:PATH names another node's disk (holdfast disk share)")
 	return c
@@ -347,7 +348,8 @@ it is removed now, and the group remembers its name and layout for
 				return err
 			}
 			if q.Evacuate {
-				return a.did(args[1], "disk "+args[1]+" leaves "+args[0]+" as soon as nothing lies there; holdfast task watch shows how the copies go on")
+				return a.did(args[1], "disk "+args[1]+" leaves "+args[0]+" as soon as nothing lies there; "+
+					"holdfast task watch shows how the copies go on")
 			}
 			return a.did(args[1], "disk "+args[1]+" is out of "+args[0])
 		}),
@@ -379,7 +381,8 @@ func (a *app) dgReplaceDisk() *cobra.Command {
 				message += "\nno copy is left of: " + strings.Join(lost, ", ")
 			}
 			if m.GetFormer() != "" {
-				message += "\nthe old disk is " + m.GetFormer() + " until all of it is copied: leave it connected until holdfast dg show " + args[0] + " no longer lists it"
+				message += "\nthe old disk is " + m.GetFormer() + " until all of it is copied: " +
+					"leave it connected until holdfast dg show " + args[0] + " no longer lists it"
 			}
 			return a.did(args[1], message)
 		}),

@@ -138,19 +138,22 @@ func pointInLog(flag, text string, now time.Time) (ms int64, number uint64, err 
 	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
 		return now.Add(-d).UnixMilli(), 0, nil
 	}
-	for _, layout := range []string{eventTime, time.RFC3339, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
+	for _, layout := range []string{eventTime, time.RFC3339, "2006-01-02 15:04:05", "2006-01-02T15:04:05",
+		"2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, strings.TrimSpace(text), time.Local); err == nil {
 			return t.UnixMilli(), 0, nil
 		}
 	}
-	return 0, 0, usage("%s %s: write how long ago (10m), a time (2026-01-31T12:00:00Z, or 2026-01-31 12:00 of here), or the number of an event (120)", flag, text)
+	return 0, 0, usage("%s %s: write how long ago (10m), a time (2026-01-31T12:00:00Z, "+
+		"or 2026-01-31 12:00 of here), or the number of an event (120)", flag, text)
 }
 
 // eventTime is how the time of an event is printed; --since and --until take it back.
 const eventTime = "2006-01-02 15:04:05.000Z07:00"
 
 func eventLine(e *v1.Event) string {
-	return fmt.Sprintf("#%d  %s  %-11s  %s  %s", e.GetNumber(), time.UnixMilli(e.GetTimeMs()).Format(eventTime), word(e.GetSeverity()), e.GetCode(), e.GetMessage())
+	return fmt.Sprintf("#%d  %s  %-11s  %s  %s", e.GetNumber(), time.UnixMilli(e.GetTimeMs()).Format(eventTime),
+		word(e.GetSeverity()), e.GetCode(), e.GetMessage())
 }
 
 // followEvents prints events as they come, for programs one JSON object per

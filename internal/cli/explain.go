@@ -85,7 +85,8 @@ func writePeerinact(w io.Writer, m *v1.ShowClusterResponse) {
 	heading(w, m.GetSource())
 	now := span(m.GetEffectiveTimers().GetPeerinact())
 	if !m.GetCluster().GetTimers().GetPeerinactAuto() {
-		fmt.Fprintf(w, "peerinact is %s, as it is configured. With holdfast cluster set --peerinact auto the cluster chooses it.\n", now)
+		fmt.Fprintf(w, "peerinact is %s, as it is configured. "+
+			"With holdfast cluster set --peerinact auto the cluster chooses it.\n", now)
 		return
 	}
 	fmt.Fprintf(w, "peerinact is %s, chosen by the cluster (auto).\n", now)
@@ -94,7 +95,8 @@ func writePeerinact(w io.Writer, m *v1.ShowClusterResponse) {
 		rows = append(rows, []string{p.GetNode(), span(p.GetPeerinact()), p.GetWhy()})
 	}
 	section(w, "What the members need, by the worst of the last 24 hours", rows...)
-	if longest := m.GetPaces(); len(longest) > 0 && longest[0].GetPeerinact().AsDuration() < m.GetEffectiveTimers().GetPeerinact().AsDuration() {
+	if longest := m.GetPaces(); len(longest) > 0 &&
+		longest[0].GetPeerinact().AsDuration() < m.GetEffectiveTimers().GetPeerinact().AsDuration() {
 		fmt.Fprintln(w, "\nIt becomes shorter by one step an hour, while all members are heard.")
 	}
 }

@@ -62,7 +62,8 @@ func (a *app) fenceCommand() *cobra.Command {
 				heading(w, m.GetSource())
 				rows := [][]string{{"LEVEL", "DEVICE", "AGENT", "POWER", "PROVES", "FAULT"}}
 				for _, t := range m.GetTests() {
-					rows = append(rows, []string{strconv.Itoa(int(t.GetLevel())), t.GetDevice(), t.GetAgent(), t.GetPower(), t.GetProves(), t.GetFault()})
+					rows = append(rows, []string{strconv.Itoa(int(t.GetLevel())), t.GetDevice(), t.GetAgent(),
+						t.GetPower(), t.GetProves(), t.GetFault()})
 				}
 				table(w, rows...)
 			})

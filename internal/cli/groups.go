@@ -72,7 +72,8 @@ trigger, and overrides an aborted halt.`, true,
 		})
 	flush.Flags().BoolVar(&force, "force", false, "also while a resource is being cleaned, can't be taken offline, or waits for an administrator")
 	return grouped(&cobra.Command{Use: "group", Short: "Start, stop, move and freeze service groups"},
-		append([]*cobra.Command{list, a.groupShowCommand(), online, offline, sw, a.migrateCommand(), a.clearCommand(), flush}, a.groupFlagCommands()...)...)
+		append([]*cobra.Command{list, a.groupShowCommand(), online, offline, sw, a.migrateCommand(), a.clearCommand(),
+			flush}, a.groupFlagCommands()...)...)
 }
 
 func (a *app) clearCommand() *cobra.Command {
@@ -243,7 +244,8 @@ func several(g *v1.GroupInfo) bool {
 // groupRows are a line per instance: group, state, node, note.
 func groupRows(g *v1.GroupInfo) (rows [][]string) {
 	if !several(g) {
-		return [][]string{{g.GetName(), word(g.GetState()), g.GetNode(), groupNote(g, brief(g.GetMessage(), g.GetBrief()))}}
+		return [][]string{{g.GetName(), word(g.GetState()), g.GetNode(),
+			groupNote(g, brief(g.GetMessage(), g.GetBrief()))}}
 	}
 	for _, i := range g.GetInstances() {
 		rows = append(rows, []string{g.GetName(), word(i.GetState()), instancePlace(g, i), instanceNote(g, i)})
@@ -348,7 +350,8 @@ func writeGroup(w io.Writer, m *v1.ShowGroupResponse) {
 	for _, d := range cfg.GetDependsOn() {
 		needs = append(needs, d.GetGroup())
 	}
-	pairs(w, [2]string{"Group", g.GetName()}, [2]string{"State", state}, [2]string{"Kind", kind}, [2]string{"Note", groupNote(g, g.GetMessage())},
+	pairs(w, [2]string{"Group", g.GetName()}, [2]string{"State", state}, [2]string{"Kind", kind},
+		[2]string{"Note", groupNote(g, g.GetMessage())},
 		[2]string{"May run on", strings.Join(cfg.GetSystemList(), ", ")}, [2]string{"Starts itself on", strings.Join(cfg.GetAutoStartList(), ", ")},
 		[2]string{"Depends on", strings.Join(needs, ", ")}, [2]string{"Moves", failOver}, [2]string{"Last online on", g.GetLastOnline()}, [2]string{"Owner", cfg.GetOwner()})
 	writeHolds(w, g.GetHolds())

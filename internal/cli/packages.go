@@ -139,7 +139,8 @@ func autoRun(g *v1.GroupInfo) string {
 func packageRows(g *v1.GroupInfo) (rows [][]string) {
 	if !several(g) {
 		s := g.GetPackageState()
-		return [][]string{{g.GetName(), packageStatus(s), packageState(s), autoRun(g), g.GetNode(), groupNote(g, brief(g.GetMessage(), g.GetBrief()))}}
+		return [][]string{{g.GetName(), packageStatus(s), packageState(s), autoRun(g), g.GetNode(),
+			groupNote(g, brief(g.GetMessage(), g.GetBrief()))}}
 	}
 	for _, i := range g.GetInstances() {
 		s := i.GetPackageState()

@@ -59,7 +59,8 @@ Several replicas, volumes or files are added up, as if they shared a link.`,
 		string(advisor.Interval), string(advisor.Total))
 	f.Var(parsed("duration", parseSpan, into(&o.last)), "last", "use only the record of this time before now")
 	f.Var(parsed("duration", parseSpan, into(&o.Outage)), "outage", "outage that the log must bridge (default 4h)")
-	f.Var(parsed("duration", parseSpan, into(&o.Lag)), "lag", "time that a Secondary may be behind; 0: any (default 30s)")
+	f.Var(parsed("duration", parseSpan, into(&o.Lag)), "lag",
+		"time that a Secondary may be behind; 0: any (default 30s)")
 	f.Var((*sizeValue)(&o.Loss), "loss", "bytes that a Secondary may be behind")
 	f.Var(parsed("rate", parseBandwidth, into(&o.Bandwidth)), "bandwidth",
 		"what if the link had this rate, such as 200Mbit")
@@ -241,7 +242,8 @@ func (a *app) advise(subject string, r advisor.Record, o *adviceFlags) error {
 	if o.svg == "" {
 		return nil
 	}
-	return os.WriteFile(o.svg, advisor.SVG("Replication of "+subject, strings.Split(text.String(), "\n"), plots...), 0o644)
+	return os.WriteFile(o.svg, advisor.SVG("Replication of "+subject, strings.Split(text.String(), "\n"), plots...),
+		0o644)
 }
 
 func estimate(d time.Duration) string {
@@ -259,14 +261,16 @@ func writeAdvice(w io.Writer, r advisor.Record, q advisor.Question, a advisor.Ad
 	within := listed(onlyIf(q.Lag > 0, roughly(q.Lag)), onlyIf(q.Loss > 0, size(q.Loss)))
 	behind := "never behind"
 	if a.Loss > 0 {
-		behind = fmt.Sprintf("behind by up to %s and %s, at %s", estimate(a.Lag), size(a.Loss), a.Worst.Format(time.DateTime))
+		behind = fmt.Sprintf("behind by up to %s and %s, at %s", estimate(a.Lag), size(a.Loss),
+			a.Worst.Format(time.DateTime))
 	}
 	if a.Bandwidth < a.Least {
 		behind = "too slow: the backlog grows without end, and no log holds it"
 		a.Drain, q.Size, q.LogSize = 0, 0, 0
 	}
 	pairs(w,
-		[2]string{"Measured", fmt.Sprintf("%s up to %s: %s%s", roughly(r.Length()), r[len(r)-1].End().Format(time.DateTime),
+		[2]string{"Measured", fmt.Sprintf("%s up to %s: %s%s", roughly(r.Length()),
+			r[len(r)-1].End().Format(time.DateTime),
 			size(bytes), onlyIf(writes > 0, " in "+count(int(writes), "write")))},
 		[2]string{"The log takes", fmt.Sprintf("%s/s on average, %s/s at the 99th percentile, %s/s at the peak",
 			size(a.Average), size(a.P99), size(a.Peak))},

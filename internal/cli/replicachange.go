@@ -92,7 +92,8 @@ and volumes and a log at each site. Name all volumes whose writes must keep one 
 		case (*set == "") == (len(args) == 0):
 			return usage("name either volumes, or a volume set with --set").hint(c)
 		case len(*sites) == 0 && (proto.Size(secondary("")) > proto.Size(noSettings) || *wait):
-			return usage("--to is missing: the settings are those of a link to a site; holdfast replica sites lists them")
+			return usage("--to is missing: the settings are those of a link to a site; " +
+				"holdfast replica sites lists them")
 		case f.Changed("log-size") && q.LogSize == 0:
 			return usage("--log-size 0: a log needs room; holdfast replica advise says how much")
 		case *set != "":
@@ -169,7 +170,8 @@ func (a *app) replicaAdd() *cobra.Command {
 	secondary = secondaryFlags(c)
 	a.siteFlag(c, &site, "to", "paired site that gets a copy")
 	f := c.Flags()
-	f.StringVar(&checkpoint, "checkpoint", "", "its volumes were restored from a backup that began after this checkpoint")
+	f.StringVar(&checkpoint, "checkpoint", "",
+		"its volumes were restored from a backup that began after this checkpoint")
 	f.BoolVar(&force, "force", false, "add volumes even if a Secondary does not answer")
 	f.BoolVar(&dry, "dry-run", false, "with --to: only show what would be made")
 	f.BoolVar(&wait, "wait", false, waitHelp)
@@ -252,12 +254,14 @@ func (a *app) replicaGrow() *cobra.Command {
 
 // onLinks makes a command for the link to one site, or for all.
 func (a *app) onLinks(
-	verb, short, long string, do func(ctx context.Context, v *volumes, r replicaRef, site string) (*v1.ReplicaInfo, error),
+	verb, short, long string, do func(ctx context.Context, v *volumes, r replicaRef, site string) (*v1.ReplicaInfo,
+		error),
 ) *cobra.Command {
 	var site string
-	c := a.onReplica(verb+" REPLICA", short, 0, 0, func(ctx context.Context, v *volumes, r replicaRef, _ []string) error {
-		return a.changed(do(ctx, v, r, site))
-	})
+	c := a.onReplica(verb+" REPLICA", short, 0, 0,
+		func(ctx context.Context, v *volumes, r replicaRef, _ []string) error {
+			return a.changed(do(ctx, v, r, site))
+		})
 	c.Long = long
 	a.siteFlag(c, &site, "site", "only the link to this Secondary (default: all)")
 	return c
@@ -279,7 +283,8 @@ func (a *app) replicaStop() *cobra.Command {
 		`Send nothing, and lift the link's protections. The change map keeps what the Secondary
 lacks, so holdfast replica resume copies only that.`,
 		func(ctx context.Context, v *volumes, r replicaRef, site string) (*v1.ReplicaInfo, error) {
-			m, err := call(ctx, v.client, v.replicas.Stop, &v1.StopReplicaRequest{Group: r.group, Replica: r.name, Site: site})
+			m, err := call(ctx, v.client, v.replicas.Stop,
+				&v1.StopReplicaRequest{Group: r.group, Replica: r.name, Site: site})
 			return m.GetReplica(), err
 		})
 }
@@ -313,6 +318,7 @@ func (a *app) replicaDelete() *cobra.Command {
 			return a.didWith(r.String(), "replica "+r.String()+" is deleted; its volumes stay", m.GetNotes())
 		})
 	c.Flags().BoolVar(&q.Force, "force", false, "only this site's part: on a Secondary, or while others do not answer")
-	c.Flags().BoolVar(&q.Abandon, "abandon", false, "with --force: even if the log can't be applied; its writes are lost")
+	c.Flags().BoolVar(&q.Abandon, "abandon", false,
+		"with --force: even if the log can't be applied; its writes are lost")
 	return c
 }

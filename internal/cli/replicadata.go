@@ -100,14 +100,16 @@ func (a *app) replicaVerify() *cobra.Command {
 				fmt.Fprintf(w, "%s: %s\n", member.GetSite(), describeVerification(result))
 				rows := [][]string{{"VOLUME", "OFFSET", "LENGTH"}}
 				for _, d := range result.GetDifferences() {
-					rows = append(rows, []string{d.GetVolume(), strconv.FormatInt(d.GetOffset(), 10), size(d.GetLength())})
+					rows = append(rows,
+						[]string{d.GetVolume(), strconv.FormatInt(d.GetOffset(), 10), size(d.GetLength())})
 				}
 				section(w, "Differences", rows...)
 			})
 			switch result.GetState() {
 			case "different":
 				return &failure{code: errcode.Failed, message: "the copy at " + member.GetSite() + " differs",
-					next: fmt.Sprintf("to repair it: holdfast replica remove %s --site %s, then holdfast replica add %[1]s "+
+					next: fmt.Sprintf("to repair it: holdfast replica remove %s --site %s, "+
+						"then holdfast replica add %[1]s "+
 						"--to %[2]s --existing", r, member.GetSite())}
 			case "running", "equal":
 				return err

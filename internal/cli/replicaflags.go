@@ -172,7 +172,8 @@ func settingsFlags(c *cobra.Command) *v1.ReplicaSettings {
 	f.Var(parsed("count", parseCount, optional(&s.LowWrites)), "low-writes", "writes behind at which waiting ends")
 	f.Var(parsed("size", parseSize, optional(&s.HighBytes)), "high-bytes", "high mark: bytes behind")
 	f.Var(parsed("duration", parseSpan, intoDuration(&s.HighLag)), "high-lag", "high mark: time behind")
-	choiceFlag(c, optional(&s.Compression), "compression", "auto chooses by what is scarce", "auto", "none", "lz4", "zstd")
+	choiceFlag(c, optional(&s.Compression), "compression", "auto chooses by what is scarce", "auto", "none", "lz4",
+		"zstd")
 	f.Var(parsed("rate", parseBandwidth, optional(&s.Bandwidth)), "bandwidth", "limit, such as 200Mbit or 25M; 0: none")
 	f.Var(textValue{"window", func(text string) error { return addWindow(s, text) }}, "window",
 		"limit for a time of day, such as 08:00-18:00=50Mbit; may be repeated; none removes all")

@@ -24,12 +24,13 @@ const maxBody = 2 << 20
 
 func (a *app) messageCommand() *cobra.Command {
 	simple := func(verb, short, done string, do func(*inband.Application, context.Context) error) *cobra.Command {
-		return a.onApplication(verb, "", short, 0, 0, func(ctx context.Context, r *inband.Replica, args []string) error {
-			if err := do(r.Application(args[0]), ctx); err != nil {
-				return err
-			}
-			return a.did(args[0], "application "+args[0]+" "+done)
-		})
+		return a.onApplication(verb, "", short, 0, 0,
+			func(ctx context.Context, r *inband.Replica, args []string) error {
+				if err := do(r.Application(args[0]), ctx); err != nil {
+					return err
+				}
+				return a.did(args[0], "application "+args[0]+" "+done)
+			})
 	}
 	var deliver time.Duration
 	register := a.onApplication("register", "", "Register an application at this site", 0, 0,
@@ -40,7 +41,8 @@ func (a *app) messageCommand() *cobra.Command {
 			return a.did(args[0], "application "+args[0]+" is registered")
 		})
 	deliverFlag(register, &deliver)
-	return grouped(&cobra.Command{Use: "message", Short: "Send messages among the writes, and act on them at a Secondary",
+	return grouped(&cobra.Command{Use: "message",
+		Short: "Send messages among the writes, and act on them at a Secondary",
 		Long: `Send messages among the writes. Each reaches a Secondary after all earlier writes, and before
 all later ones. The Secondary takes snapshots there, or freezes its volumes if the sender asks.
 Both sites register the same APPLICATION, a name of up to 32 bytes.`,
@@ -85,42 +87,45 @@ func (a *app) messageSend(register bool) *cobra.Command {
 	}
 	var o inband.SendOptions
 	var file string
-	c := a.onApplication(verb, " [TEXT]", short, 0, 1, func(ctx context.Context, r *inband.Replica, args []string) error {
-		switch {
-		case o.Label != "" && (o.Freeze || o.NoSnapshot):
-			return usage("--name is for the snapshots, and with --freeze or --no-snapshot there are none")
-		case o.FreezeTimeout != 0 && !o.Freeze:
-			return usage("--freeze-timeout needs --freeze")
-		}
-		body, err := a.messageBody(file, args[1:])
-		if err != nil {
-			return err
-		}
-		var m *inband.Message
-		send := func(app *inband.Application) (err error) {
-			m, err = app.Send(ctx, body, o)
-			return err
-		}
-		if register {
-			err = r.With(ctx, args[0], 0, send)
-		} else {
-			err = send(r.Application(args[0]))
-		}
-		if err != nil {
-			return err
-		}
-		return a.show("sent-message/1", &v1.SendMessageResponse{Position: m.Position, Label: m.Label}, func(w io.Writer) {
-			fmt.Fprintf(w, "sent at position %d%s\n", m.Position,
-				onlyIf(m.Label != "", "; Secondaries take the snapshots VOLUME."+m.Label))
+	c := a.onApplication(verb, " [TEXT]", short, 0, 1,
+		func(ctx context.Context, r *inband.Replica, args []string) error {
+			switch {
+			case o.Label != "" && (o.Freeze || o.NoSnapshot):
+				return usage("--name is for the snapshots, and with --freeze or --no-snapshot there are none")
+			case o.FreezeTimeout != 0 && !o.Freeze:
+				return usage("--freeze-timeout needs --freeze")
+			}
+			body, err := a.messageBody(file, args[1:])
+			if err != nil {
+				return err
+			}
+			var m *inband.Message
+			send := func(app *inband.Application) (err error) {
+				m, err = app.Send(ctx, body, o)
+				return err
+			}
+			if register {
+				err = r.With(ctx, args[0], 0, send)
+			} else {
+				err = send(r.Application(args[0]))
+			}
+			if err != nil {
+				return err
+			}
+			return a.show("sent-message/1", &v1.SendMessageResponse{Position: m.Position, Label: m.Label},
+				func(w io.Writer) {
+					fmt.Fprintf(w, "sent at position %d%s\n", m.Position,
+						onlyIf(m.Label != "", "; Secondaries take the snapshots VOLUME."+m.Label))
+				})
 		})
-	})
 	f := c.Flags()
 	f.StringVar(&file, "file", "", "send this file, - for standard input")
 	a.siteFlag(c, &o.Site, "site", "only to this Secondary (default: all)")
 	f.StringVar(&o.Label, "name", "", "call the snapshots VOLUME.NAME (default: the application and the time)")
 	f.BoolVar(&o.NoSnapshot, "no-snapshot", false, "take no snapshots")
 	f.BoolVar(&o.Freeze, "freeze", false, "instead of snapshots, hold the Secondary's volumes until it is unfrozen")
-	limitFlag(c, &o.FreezeTimeout, "freeze-timeout", "end the freeze this long after the delivery; 0: never (default 10m)")
+	limitFlag(c, &o.FreezeTimeout, "freeze-timeout",
+		"end the freeze this long after the delivery; 0: never (default 10m)")
 	return c
 }
 
@@ -163,7 +168,8 @@ func (a *app) messageReceive() *cobra.Command {
 				return err
 			}
 			return a.show("message/1", &v1.ReceiveMessageResponse{
-				Body: m.Body, Site: m.Site, Position: m.Position, Frozen: m.Frozen, Label: m.Label, Snapshots: m.Snapshots,
+				Body: m.Body, Site: m.Site, Position: m.Position, Frozen: m.Frozen, Label: m.Label,
+				Snapshots: m.Snapshots,
 			}, func(w io.Writer) {
 				_, _ = w.Write(m.Body)
 				fmt.Fprint(w, onlyIf(a.Width > 0 && !bytes.HasSuffix(m.Body, []byte("\n")), "\n"))

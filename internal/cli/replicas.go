@@ -184,8 +184,10 @@ func (a *app) noteSecondary(ctx context.Context, v *volumes, volume string) {
 	m, _ := call(ctx, v.client, v.replicas.List, &v1.ListReplicasRequest{Group: group})
 	for _, r := range m.GetReplicas() {
 		if r.GetRole() == "secondary" && slices.Contains(namesOf(r.GetVolumes()), name) {
-			a.writeNotes(a.Err, fmt.Sprintf("%s refuses writes, since this site is a Secondary. holdfast replica snapshot "+
-				"%s gives a writable copy, and holdfast replica migrate %[2]s makes this site the Primary.", volume, refOf(r)))
+			a.writeNotes(a.Err,
+				fmt.Sprintf("%s refuses writes, since this site is a Secondary. holdfast replica snapshot "+
+					"%s gives a writable copy, and holdfast replica migrate %[2]s makes this site the Primary.", volume,
+					refOf(r)))
 		}
 	}
 }

@@ -23,8 +23,9 @@ var someMoment = &timestamppb.Timestamp{Seconds: 1_700_000_000}
 func someReplica() *v1.ReplicaInfo {
 	const gib = 1 << 30
 	settings := func(synchronous string) *v1.ReplicaSettings {
-		return &v1.ReplicaSettings{Synchronous: &synchronous, LogProtection: new("autodcm"), LatencyProtection: new("off"),
-			Compression: new("auto"), Connections: new(uint32(1)), Timeout: durationpb.New(5 * time.Second)}
+		return &v1.ReplicaSettings{Synchronous: &synchronous, LogProtection: new("autodcm"),
+			LatencyProtection: new("off"),
+			Compression:       new("auto"), Connections: new(uint32(1)), Timeout: durationpb.New(5 * time.Second)}
 	}
 	r := &v1.ReplicaInfo{Group: "data", Name: "db", Site: "east", Primary: "east", Role: "primary", Term: 2,
 		State: "degraded", Usable: true, Summary: "east is the Primary; 1 of 3 Secondaries replicates",
@@ -35,20 +36,26 @@ func someReplica() *v1.ReplicaInfo {
 		Checkpoints: []*v1.ReplicaCheckpoint{{Name: "tape", Time: someMoment, Since: gib}},
 		Members: []*v1.ReplicaMember{
 			{Site: "north", Role: "secondary", Usable: true, State: "disconnected", Summary: "it does not answer",
-				Next: "holdfast replica sites --probe", Settings: settings("override"), WhyNotSynchronous: "it is disconnected",
-				BehindBytes: 300 << 20, BehindWrites: 900, Behind: durationpb.New(150 * time.Second),
+				Next: "holdfast replica sites --probe", Settings: settings("override"),
+				WhyNotSynchronous: "it is disconnected",
+				BehindBytes:       300 << 20, BehindWrites: 900, Behind: durationpb.New(150 * time.Second),
 				Traffic: &v1.ReplicaTraffic{Error: "connection refused"}},
-			{Site: "south", Role: "secondary", State: "resynchronising", Connected: true, Summary: "it gets its first copy",
-				Settings: settings("off"), ResyncBytes: 11 * gib, ResyncDone: 4 * gib, Remaining: durationpb.New(time.Hour)},
-			{Site: "west", Role: "secondary", Usable: true, State: "replicating", Connected: true, Summary: "it has all",
+			{Site: "south", Role: "secondary", State: "resynchronising", Connected: true,
+				Summary:  "it gets its first copy",
+				Settings: settings("off"), ResyncBytes: 11 * gib, ResyncDone: 4 * gib,
+				Remaining: durationpb.New(time.Hour)},
+			{Site: "west", Role: "secondary", Usable: true, State: "replicating", Connected: true,
+				Summary:  "it has all",
 				Settings: settings("fail"), Synchronous: true, Addresses: []string{"192.0.2.7:7950"},
 				Traffic: &v1.ReplicaTraffic{Connections: 1, Sent: 5 * gib, SentWire: 2 * gib, Compression: "lz4",
 					RoundTrip: durationpb.New(5 * time.Millisecond)},
 				Verification: &v1.ReplicaVerification{State: "different", Started: someMoment, Size: 11 * gib,
-					Different: 1 << 20, Differences: []*v1.ReplicaDifference{{Volume: "db", Offset: 3 << 20, Length: 1 << 20}}}},
+					Different:   1 << 20,
+					Differences: []*v1.ReplicaDifference{{Volume: "db", Offset: 3 << 20, Length: 1 << 20}}}},
 		}}
 	slow := r.Members[0].Settings
-	slow.Bandwidth, slow.LatencyProtection, slow.HighLag = new(int64(25e6)), new("override"), durationpb.New(time.Minute)
+	slow.Bandwidth, slow.LatencyProtection, slow.HighLag = new(int64(25e6)), new("override"),
+		durationpb.New(time.Minute)
 	slow.Windows = []*v1.BandwidthWindow{{From: "08:00", To: "18:00", Bandwidth: 125e4}}
 	return r
 }
@@ -73,8 +80,9 @@ func someLoad() *v1.AdviseResponse {
 			n *= 8
 		}
 		if hour != 5 {
-			m.Samples = append(m.Samples, &v1.LoadSample{Time: &timestamppb.Timestamp{Seconds: 1_700_006_400 + 3600*hour},
-				Length: durationpb.New(time.Hour), Bytes: n / 2, Writes: n / 8192, Logged: n})
+			m.Samples = append(m.Samples,
+				&v1.LoadSample{Time: &timestamppb.Timestamp{Seconds: 1_700_006_400 + 3600*hour},
+					Length: durationpb.New(time.Hour), Bytes: n / 2, Writes: n / 8192, Logged: n})
 		}
 	}
 	return m
@@ -93,8 +101,9 @@ func replicaAnswers(r *v1.ReplicaInfo) map[string]proto.Message {
 		"Pair":                  &v1.PairSiteResponse{Local: east, Remote: west},
 		"Unpair":                &v1.UnpairSiteResponse{Notes: []string{"west was not told"}},
 		"Create":                &v1.CreateReplicaResponse{Actions: []string{"create the log data/db.srl of 1 GiB"}},
-		"CreateCheckpoint":      &v1.CreateCheckpointResponse{Checkpoint: &v1.ReplicaCheckpoint{Name: "x", Time: someMoment}},
-		"Migrate":               &v1.MigrateReplicaResponse{Replica: someSecondary(), Held: durationpb.New(4e7)},
+		"CreateCheckpoint": &v1.CreateCheckpointResponse{Checkpoint: &v1.ReplicaCheckpoint{Name: "x",
+			Time: someMoment}},
+		"Migrate": &v1.MigrateReplicaResponse{Replica: someSecondary(), Held: durationpb.New(4e7)},
 		"Takeover": &v1.TakeoverReplicaResponse{Replica: r, LastWrite: someMoment,
 			Notes: []string{"later ones are lost"}},
 		"Verify": &v1.VerifyReplicaResponse{Member: r.Members[len(r.Members)-1]},
@@ -171,7 +180,8 @@ func TestReplicaStatsShowRates(t *testing.T) {
 			t.Errorf("%s, want %s", got, want)
 		}
 		if i == 0 {
-			r.Position, m.Traffic.Sent, m.Traffic.SentWire = r.Position+8<<20, m.Traffic.Sent+8<<20, m.Traffic.SentWire+2<<20
+			r.Position, m.Traffic.Sent, m.Traffic.SentWire = r.Position+8<<20, m.Traffic.Sent+8<<20,
+				m.Traffic.SentWire+2<<20
 		} else {
 			m.Traffic.Sent, m.Traffic.SentWire = 1, 1 // iod has restarted
 		}

@@ -31,9 +31,11 @@ the volumes of this group.`,
 	})
 	f := c.Flags()
 	f.StringVar(&invite.Site.Name, "name", "", "name of this site (default: the machine's)")
-	f.StringSliceVar(&invite.Site.Addresses, "address", nil, addressHelp+" (default: the cluster's nodes, or the machine)")
+	f.StringSliceVar(&invite.Site.Addresses, "address", nil,
+		addressHelp+" (default: the cluster's nodes, or the machine)")
 	f.StringVar(&invite.Site.Listen, "listen", "", listenHelp+" (default: all interfaces)")
-	f.Var(parsed("duration", parseSpan, intoDuration(&invite.Valid)), "valid", "how long a new token works (default 1h)")
+	f.Var(parsed("duration", parseSpan, intoDuration(&invite.Valid)), "valid",
+		"how long a new token works (default 1h)")
 	token := f.String("token", "", "the other site's token; other users can see it in the list of processes")
 	file := f.String("token-file", "", "file with that token, - for standard input")
 	c.RunE = a.withVolumes(func(ctx context.Context, v *volumes, args []string) error {

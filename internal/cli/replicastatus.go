@@ -162,7 +162,8 @@ func writeReplica(w io.Writer, r *v1.ReplicaInfo) {
 		[2]string{"Conditions", strings.Join(r.GetConditions(), "\n\t")})
 	rows := [][]string{{"VOLUME", "SIZE", "TO COPY"}}
 	for _, v := range r.GetVolumes() {
-		rows = append(rows, []string{v.GetName(), size(v.GetSize()), onlyIf(v.GetUncopied() > 0, size(v.GetUncopied()))})
+		rows = append(rows, []string{v.GetName(), size(v.GetSize()),
+			onlyIf(v.GetUncopied() > 0, size(v.GetUncopied()))})
 	}
 	section(w, "Volumes", rows...)
 	section(w, "Checkpoints", checkpointRows(r.GetCheckpoints()...)...)
@@ -213,8 +214,9 @@ func (a *app) explainReplica(w io.Writer, r *v1.ReplicaInfo) {
 				" wait for it"
 		} else if !wantsSynchronous(s) {
 			why = "its setting synchronous is off"
-			next = cmp.Or(next, fmt.Sprintf("to change that, at %s: holdfast replica set %s --site %s --synchronous override",
-				from, refOf(r), to))
+			next = cmp.Or(next,
+				fmt.Sprintf("to change that, at %s: holdfast replica set %s --site %s --synchronous override",
+					from, refOf(r), to))
 		}
 		pairs(w, [2]string{"  Why", why}, [2]string{"  Now", m.GetSummary()},
 			[2]string{"  Last error", onlyIf(!m.GetConnected(), m.GetTraffic().GetError())},

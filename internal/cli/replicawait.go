@@ -111,7 +111,8 @@ func (a *app) awaitReplica(
 		}
 		steady := len(open) == 0
 		for _, m := range links {
-			if slices.Contains([]string{"paused", "stopped", "stale", "conflict"}, m.GetState()) && time.Since(began) > settle {
+			if slices.Contains([]string{"paused", "stopped", "stale", "conflict"}, m.GetState()) &&
+				time.Since(began) > settle {
 				return nil, &failure{code: errcode.Conflict, next: m.GetNext(),
 					message: fmt.Sprintf("the link to %s does not catch up by itself: %s", m.GetSite(), m.GetSummary())}
 			}
@@ -124,14 +125,16 @@ func (a *app) awaitReplica(
 			}
 			if m.GetState() != "replicating" || !secondaryUsable(r, m) || has < goal ||
 				wantsSynchronous(m.GetSettings()) && !m.GetSynchronous() {
-				open = append(open, m.GetSite()+": "+listed(m.GetState(), describeBehind(m), describeRest(m), m.GetReason()))
+				open = append(open,
+					m.GetSite()+": "+listed(m.GetState(), describeBehind(m), describeRest(m), m.GetReason()))
 			}
 		}
 		if len(open) == 0 {
 			return r, nil
 		}
 		if limit > 0 && time.Since(began) >= limit {
-			return nil, &failure{code: errcode.WaitedTooLong, next: "holdfast replica status " + ref.String() + " follows it",
+			return nil, &failure{code: errcode.WaitedTooLong,
+				next:    "holdfast replica status " + ref.String() + " follows it",
 				message: fmt.Sprintf("not caught up after %s: %s", roughly(limit), strings.Join(open, "; "))}
 		}
 		if err := p.pause(ctx, strings.Join(open, "; ")); err != nil {

@@ -102,7 +102,8 @@ func (s *setupRun) status(ctx context.Context) (*v1.StatusResponse, error) {
 	}
 	if node := m.GetSource().GetNode(); node != s.GetNode() {
 		return nil, &failure{code: errcode.Usage,
-			message: fmt.Sprintf("the daemon at %s is that of node %s", s.c.address, node), next: "name another run-dir"}
+			message: fmt.Sprintf("the daemon at %s is that of node %s", s.c.address, node),
+			next:    "name another run-dir"}
 	}
 	return m, nil
 }

@@ -39,7 +39,8 @@ failed, 3 unknown because no daemon answers.`,
 		}),
 	}
 	c.Flags().BoolVar(&all, "all", false, "list all causes and conditions, and healthy objects of a large cluster")
-	c.Flags().BoolVar(&check, "check", false, "print one line, and exit as monitoring plugins do: 0 healthy, 1 degraded, 2 failed, 3 not known")
+	c.Flags().BoolVar(&check, "check", false,
+		"print one line, and exit as monitoring plugins do: 0 healthy, 1 degraded, 2 failed, 3 not known")
 	return a.withOutput(c)
 }
 
@@ -59,7 +60,8 @@ func (a *app) checked(m *v1.StatusResponse, err error) error {
 		line = "unknown: " + explain(err).message
 	default:
 		line = m.GetVerdict()
-		status = map[v1.Health]int{v1.Health_HEALTH_HEALTHY: checkHealthy, v1.Health_HEALTH_DEGRADED: checkDegraded, v1.Health_HEALTH_FAILED: checkFailed}[m.GetHealth()]
+		status = map[v1.Health]int{v1.Health_HEALTH_HEALTHY: checkHealthy, v1.Health_HEALTH_DEGRADED: checkDegraded,
+			v1.Health_HEALTH_FAILED: checkFailed}[m.GetHealth()]
 	}
 	if _, err := fmt.Fprintln(a.Out, line); err != nil || status == checkHealthy {
 		return err
@@ -73,7 +75,8 @@ func writeStatus(w io.Writer, m *v1.StatusResponse, all bool, width int) {
 	if l := m.GetSource().GetLeader(); l != "" {
 		leader = ", led by " + l
 	}
-	fmt.Fprintf(w, "Cluster %s, view %d%s, as %s sees it\n%s\n", m.GetCluster(), m.GetEpoch(), leader, m.GetSource().GetNode(), wrap(m.GetVerdict(), width))
+	fmt.Fprintf(w, "Cluster %s, view %d%s, as %s sees it\n%s\n", m.GetCluster(), m.GetEpoch(), leader,
+		m.GetSource().GetNode(), wrap(m.GetVerdict(), width))
 
 	rows := [][]string{{"NODE", "STATE", "LINKS", "GROUPS"}}
 	loaded := anyLoad(m.GetNodes())
@@ -128,8 +131,8 @@ func writeStatus(w io.Writer, m *v1.StatusResponse, all bool, width int) {
 	}
 }
 
-// failedRows are the resources that need somebody's eyes: a line for all nodes where one has the same trouble. Those that a
-// group's own line tells of are left out, unless all are asked for.
+// failedRows are the resources that need somebody's eyes: a line for all nodes where one has the same trouble. Those
+// that a group's own line tells of are left out, unless all are asked for.
 func failedRows(m *v1.StatusResponse, all bool) [][]string {
 	rows := [][]string{{"RESOURCE", "GROUP", "TYPE", "NODE", "STATE", "WHY"}}
 	told := map[string]bool{}
@@ -143,7 +146,8 @@ func failedRows(m *v1.StatusResponse, all bool) [][]string {
 		if told[f.GetGroup()+"/"+f.GetResource()] && !all {
 			continue
 		}
-		row := []string{f.GetResource(), f.GetGroup(), f.GetType(), f.GetNode(), resourceState(f.GetStatus()), f.GetStatus().GetMessage()}
+		row := []string{f.GetResource(), f.GetGroup(), f.GetType(), f.GetNode(), resourceState(f.GetStatus()),
+			f.GetStatus().GetMessage()}
 		if last := rows[len(rows)-1]; last[0] == row[0] && last[1] == row[1] && last[4] == row[4] && last[5] == row[5] {
 			last[3] += " " + row[3]
 			continue

@@ -138,7 +138,8 @@ func TestVolumeCommands(t *testing.T) {
 	extent := &tablepb.Target{Length: 4 << 30, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: disk, Offset: 64 << 20}}}
 	vold := &daemon{answers: map[string]proto.Message{
 		"Show": show, "Import": &v1.ImportDiskGroupResponse{Group: show.Group}, "AddDisk": &v1.AddDiskResponse{Disks: show.Disks[:1]},
-		"ReplaceDisk": &v1.ReplaceDiskResponse{Disk: show.Disks[0], Lost: []string{"scratch"}, Former: "left-old1"}, "SetDisk": &v1.SetDiskResponse{Disk: show.Disks[0]}, "Init": &v1.InitDiskResponse{Disks: show.Disks[:1]},
+		"ReplaceDisk": &v1.ReplaceDiskResponse{Disk: show.Disks[0], Lost: []string{"scratch"}, Former: "left-old1"},
+		"SetDisk":     &v1.SetDiskResponse{Disk: show.Disks[0]}, "Init": &v1.InitDiskResponse{Disks: show.Disks[:1]},
 		"Identify": &v1.IdentifyDiskResponse{Disk: &v1.DiskInfo{Id: "77"}},
 		"History": &v1.DiskGroupHistoryResponse{Changes: []*v1.DiskGroupChange{
 			{Generation: 1, Time: &timestamppb.Timestamp{Seconds: 1_700_000_000}, Actor: "alice", Action: "dg create data"}, {Generation: 2, Time: &timestamppb.Timestamp{Seconds: 1_700_000_060}, Actor: "vold", Action: "disks are missing", Saved: true}}},
@@ -167,8 +168,12 @@ func TestVolumeCommands(t *testing.T) {
 	for name, commands := range map[string][]string{
 		"disk": {"disk list", "disk init /dev/sdb --force", "disk init /srv/a.img --create 10G", "disk clear /dev/sdb", "disk identify /dev/sdb", "disk init /srv/a.img --create ten"},
 		"dg": {"dg list", "dg show data", "dg draw data", "dg create data --init left=/dev/sdb /dev/sdc", "dg import data --clear-lock --adopt --as other --temporary", "dg import data --restore 12 --no-start", "dg import data /srv/a nbd://n9/b",
-			"dg deport data --force", "dg destroy data", "dg rename data other", "dg set data --autoimport=false", "dg history data", "dg add-disk data /dev/sdd --domain host=n2", "dg remove-disk data left --keep-name", "dg remove-disk data left --evacuate",
-			"dg replace-disk data left /dev/sdd --init", "dg set-disk data left --spare --mended --name l --domain host=n2,rack=7", "dg set-disk data left --take-back"},
+			"dg deport data --force", "dg destroy data", "dg rename data other", "dg set data --autoimport=false",
+			"dg history data", "dg add-disk data /dev/sdd --domain host=n2", "dg remove-disk data left --keep-name",
+			"dg remove-disk data left --evacuate",
+			"dg replace-disk data left /dev/sdd --init",
+			"dg set-disk data left --spare --mended --name l --domain host=n2,rack=7",
+			"dg set-disk data left --take-back"},
 		"volume": {"volume list data", "volume create data/web --size 4G --mirrors 2 --apart host --tag app=web", "volume create web --size 4G", "volume create data/web", "volume delete web --force", "volume start web --force",
 			"volume stop web", "volume resize web 8G", "volume set web --name shop --read-only=false --copy-rate 10M --tag app=", "volume set web --iops 500 --bandwidth 20M --burst 2s", "volume attach web --read-only", "volume detach web", "volume scrub web", "volume largest data --mirrors 2",
 			"volume export web 10.0.0.1:10809 --cert /a.pem --key /a.key --client-ca /c.pem", "volume export web 10.0.0.1:10809", "volume unexport web 10.0.0.1:10809",

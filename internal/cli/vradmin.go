@@ -69,9 +69,10 @@ func vradmin() vxTool {
 			{"printrvg [RVG]", (*vxCall).printRVGs},
 		},
 		instead: map[string]string{
-			"syncrvg":     "holdfast replica resume sends what differs, and holdfast replica verify compares",
-			"syncvol":     "holdfast replica add --existing sends what differs of a volume",
-			"makesec":     "an old Primary becomes a Secondary by itself when it reaches the new one: holdfast replica status",
+			"syncrvg": "holdfast replica resume sends what differs, and holdfast replica verify compares",
+			"syncvol": "holdfast replica add --existing sends what differs of a volume",
+			"makesec": "an old Primary becomes a Secondary by itself when it reaches the new one: " +
+				"holdfast replica status",
 			"ibc":         "holdfast replica message regrecv runs a command at a message",
 			"changeip":    "holdfast replica set-site changes addresses",
 			"printvol":    "holdfast replica show lists the volumes",
@@ -124,7 +125,8 @@ func (x *vxCall) addSecondary() error {
 		return err
 	}
 	if x.operands[1] != r.GetPrimary() {
-		return usage("the Primary's site is %s, not %s; holdfast replica sites lists the names", r.GetPrimary(), x.operands[1])
+		return usage("the Primary's site is %s, not %s; holdfast replica sites lists the names", r.GetPrimary(),
+			x.operands[1])
 	}
 	return x.native("replica add --existing --stopped", []string{"--to=" + x.operands[2]}, refOf(r).String())
 }
@@ -221,7 +223,8 @@ func (x *vxCall) repstatus(r *v1.ReplicaInfo) error {
 		if vrInDCM(m) {
 			vrLine(w, "Logging to", fmt.Sprintf("DCM (contains %d Kbytes)", vrDCMBytes(m)>>10))
 		} else {
-			vrLine(w, "Logging to", fmt.Sprintf("SRL (%d Kbytes behind, %d %% full)", m.GetBehindBytes()>>10, vrFull(r, m)))
+			vrLine(w, "Logging to",
+				fmt.Sprintf("SRL (%d Kbytes behind, %d %% full)", m.GetBehindBytes()>>10, vrFull(r, m)))
 		}
 		vrLine(w, "Timestamp Information", map[bool]string{true: "behind by " + vrLag(m), false: "N/A"}[primary])
 	}

@@ -34,7 +34,8 @@ func vxibc() vxTool {
 				return x.message(x.Out, "regrecv", nil, x.operands[2:]...)
 			})},
 		},
-		instead: map[string]string{"stoprecv": "interrupt holdfast replica message regrecv; it unfreezes and unregisters"}}
+		instead: map[string]string{"stoprecv": "interrupt holdfast replica message regrecv; " +
+			"it unfreezes and unregisters"}}
 }
 
 // message runs a command for the application and the replica that the first operands name.
@@ -62,7 +63,9 @@ func (x *vxCall) sendMessage(verb string) error {
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(r.GetMembers(), func(m *v1.ReplicaMember) bool { return rlinkName(r, m) == x.operands[2] })
+		i := slices.IndexFunc(r.GetMembers(), func(m *v1.ReplicaMember) bool {
+			return rlinkName(r, m) == x.operands[2]
+		})
 		if i < 0 {
 			return vxNotFound("RLINK", x.operands[2], "holdfast vxrvg getrlinks RVG")
 		}

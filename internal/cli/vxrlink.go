@@ -54,7 +54,9 @@ func (x *vxCall) onLink(command string, r *v1.ReplicaInfo, m *v1.ReplicaMember) 
 
 func vxrlink() vxTool {
 	change := func(command string) func(*vxCall) error {
-		return vxOfRlink(func(x *vxCall, r *v1.ReplicaInfo, m *v1.ReplicaMember) error { return x.onLink(command, r, m) })
+		return vxOfRlink(func(x *vxCall, r *v1.ReplicaInfo, m *v1.ReplicaMember) error {
+			return x.onLink(command, r, m)
+		})
 	}
 	shown := statsShown{}
 	return vxTool{name: "vxrlink", short: "Show and control replication links", native: "replica", options: "afi:T",
@@ -71,7 +73,8 @@ func vxrlink() vxTool {
 			{"[-f] det RLINK", change("stop")},
 		},
 		instead: map[string]string{
-			"verify":  "holdfast replica sites --probe calls the other sites, and holdfast replica verify compares data",
+			"verify": "holdfast replica sites --probe calls the other sites, " +
+				"and holdfast replica verify compares data",
 			"restore": "holdfast replica add --checkpoint begins from a backup",
 			"cplist":  "holdfast replica checkpoint lists the checkpoints",
 			"recover": "links recover by themselves; holdfast explain replica says what one waits for",

@@ -201,7 +201,8 @@ func (c *checker) timers(p protoyaml.Path, t *v1.Timers) {
 			set  bool
 		}{{"heartbeat", t.GetHeartbeat() != nil}, {"peertrouble", t.GetPeertrouble() != nil}} {
 			if f.set {
-				c.fault(p.Field(f.name), "can't be set where peerinact is auto: it follows from what the cluster chooses", "remove the line, or write a peerinact")
+				c.fault(p.Field(f.name), "can't be set where peerinact is auto: "+
+					"it follows from what the cluster chooses", "remove the line, or write a peerinact")
 			}
 		}
 		return

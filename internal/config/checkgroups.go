@@ -331,14 +331,15 @@ func checkValue(kind v1.AttributeKind, value string) (problem, fix string) {
 			return quoted + " is localhost, which every node needs", "write the service's own address"
 		}
 		if what := notAHost(p); what != "" {
-			return fmt.Sprintf("%s is %s of %v, not that of one machine", quoted, what, p.Masked()), "write the service's own address, with the prefix length of its network"
+			return fmt.Sprintf("%s is %s of %v, not that of one machine", quoted, what,
+				p.Masked()), "write the service's own address, with the prefix length of its network"
 		}
 	}
 	return "", ""
 }
 
-// notAHost says which address of its network no machine can have; "": it is an ordinary one. Networks of one or two addresses, and
-// IPv6, have none (RFC 3021).
+// notAHost says which address of its network no machine can have; "": it is an ordinary one. Networks of one or two
+// addresses, and IPv6, have none (RFC 3021).
 func notAHost(p netip.Prefix) string {
 	if !p.Addr().Is4() || p.Bits() > 30 {
 		return ""

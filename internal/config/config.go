@@ -114,7 +114,8 @@ const exported = "configuration/1"
 func (d *Documents) whole(doc protoyaml.Document, seen map[string]string) {
 	d.dec.Full = true
 	defer func() { d.dec.Full = false }()
-	for _, part := range []struct{ key, kind string }{{"cluster", KindCluster}, {"nodes", KindNode}, {"types", KindType}, {"groups", KindGroup}} {
+	for _, part := range []struct{ key, kind string }{{"cluster", KindCluster}, {"nodes", KindNode},
+		{"types", KindType}, {"groups", KindGroup}} {
 		for _, o := range doc.Below(part.key) {
 			switch {
 			case part.kind == KindType && o.Field("bundled") == "true":

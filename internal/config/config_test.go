@@ -88,7 +88,8 @@ func TestScripts(t *testing.T) {
 				out = Render(changes)
 			}
 			base = now
-			return out + lines(docs.Locate(append(LintQuorum(now, 0), Lint(now, types, together...)...))) + "no faults\n"
+			return out + lines(docs.Locate(append(LintQuorum(now, 0),
+				Lint(now, types, together...)...))) + "no faults\n"
 		})
 	})
 }
@@ -245,7 +246,8 @@ func TestExportIsReadBack(t *testing.T) {
 func TestExportedJSONIsReadBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := anyConfiguration.Draw(t, "configuration")
-		text := protoyaml.Options{First: []protoyaml.Pair{{Key: "schema", Value: "configuration/1"}}, Full: true}.JSON(cfg)
+		text := protoyaml.Options{First: []protoyaml.Pair{{Key: "schema", Value: "configuration/1"}},
+			Full: true}.JSON(cfg)
 		docs := Parse(File{Name: "x.json", Text: text})
 		if f := docs.Faults(); len(f) > 0 {
 			t.Fatalf("%s\n%s", lines(f), text)

@@ -28,7 +28,8 @@ func TestSamplesOfTheDocumentation(t *testing.T) {
 		for _, at := range sample.FindAllStringSubmatchIndex(text, -1) {
 			found++
 			// Blank lines before it keep the numbers of the page's lines.
-			docs := Parse(File{Name: page, Text: []byte(strings.Repeat("\n", strings.Count(text[:at[2]], "\n")) + text[at[2]:at[3]])})
+			docs := Parse(File{Name: page,
+				Text: []byte(strings.Repeat("\n", strings.Count(text[:at[2]], "\n")) + text[at[2]:at[3]])})
 			if f := docs.Check(base.Configuration(), agents.Types(), false, agents.Check); len(f) > 0 {
 				t.Errorf("%s", lines(f))
 			}

@@ -64,7 +64,8 @@ func Lint(cfg *v1.Configuration, types []*v1.ResourceType, together ...Judge) []
 			at := p.Object("resource", r.GetName())
 			lintResource(at, g, r, byName[r.GetType()], note)
 			for _, judge := range together {
-				if !g.GetParallel() && !g.GetHybrid() || len(g.GetSystemList()) < 2 || !state.Enabled(r) || r.GetMonitorOnly() {
+				if !g.GetParallel() && !g.GetHybrid() || len(g.GetSystemList()) < 2 || !state.Enabled(r) ||
+					r.GetMonitorOnly() {
 					continue
 				}
 				for _, err := range judge(r) {
@@ -102,11 +103,14 @@ func lintGroup(p protoyaml.Path, g *v1.Group, needed bool, note func(p protoyaml
 // lintCards notes addresses in a group that would not notice a pulled cable.
 func lintCards(p protoyaml.Path, g *v1.Group, note func(p protoyaml.Path, problem, fix string)) {
 	of := func(types ...string) int {
-		return slices.IndexFunc(g.GetResources(), func(r *v1.Resource) bool { return state.Enabled(r) && slices.Contains(types, r.GetType()) })
+		return slices.IndexFunc(g.GetResources(), func(r *v1.Resource) bool {
+			return state.Enabled(r) && slices.Contains(types, r.GetType())
+		})
 	}
 	if i := of("IP"); i >= 0 && g.GetPackage() == nil && of("NIC", "MultiNIC", "Subnet", "Proxy") < 0 {
 		r := g.GetResources()[i]
-		note(p.Object("resource", r.GetName()), "does not notice when the cable of its network card is pulled", "add a resource of type NIC with the same Device, and let this one require it")
+		note(p.Object("resource", r.GetName()), "does not notice when the cable of its network card is pulled",
+			"add a resource of type NIC with the same Device, and let this one require it")
 	}
 }
 

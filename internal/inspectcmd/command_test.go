@@ -54,7 +54,8 @@ func used(t *testing.T) string {
 	}
 	cause := &recordpb.Cause{Actor: "uid 0", Time: timestamppb.New(time.Unix(1_800_000_000, 0))}
 	config := &recordpb.Group{
-		Name: "data", Disks: []*recordpb.Disk{d.Record("disk01", h)}, Site: &recordpb.Site{Name: "east", Key: []byte{1}},
+		Name: "data", Disks: []*recordpb.Disk{d.Record("disk01", h)},
+		Site: &recordpb.Site{Name: "east", Key: []byte{1}},
 	}
 	g, err := s.Create(t.Context(), config, false, cause)
 	if err != nil {

@@ -91,7 +91,8 @@ func (d *databaseLab) create(ctx context.Context) error {
 // format the volume with a file system and an empty database.
 func (d *databaseLab) format(ctx context.Context, node string) error {
 	for _, argv := range slices.Concat(
-		[][]string{{"mkfs.ext4", "-q", databaseDevice}, {"mkdir", "-p", databaseMount}, {"mount", databaseDevice, databaseMount}},
+		[][]string{{"mkfs.ext4", "-q", databaseDevice}, {"mkdir", "-p", databaseMount},
+			{"mount", databaseDevice, databaseMount}},
 		d.db.create, [][]string{{"umount", databaseMount}},
 	) {
 		if _, err := d.lab.Output(ctx, node, argv...); err != nil {
@@ -132,7 +133,8 @@ func (d *databaseLab) mirror(ctx context.Context, size int) error {
 
 func (d *databaseLab) createVolume(ctx context.Context, size int) error {
 	first := d.lab.Nodes()[0]
-	err := d.holdfast(ctx, first, "volume", "create", databaseVolume, "--size", fmt.Sprintf("%dM", size), "--mirrors", "2")
+	err := d.holdfast(ctx, first, "volume", "create", databaseVolume, "--size", fmt.Sprintf("%dM", size), "--mirrors",
+		"2")
 	if err != nil {
 		return err
 	}

@@ -38,11 +38,13 @@ func TestReplicaDemo(t *testing.T) {
 	}
 	try("commits", b.commits)
 	west := b.standby
-	if err := west.run("group", "online", databaseGroup)(t.Context()); err == nil || !strings.Contains(err.Error(), "in use") {
+	if err := west.run("group", "online", databaseGroup)(t.Context()); err == nil ||
+		!strings.Contains(err.Error(), "in use") {
 		t.Fatalf("UNSAFE: the database starts at west while it runs at east: %v", err)
 	}
 	try("clearing", func(ctx context.Context) error {
-		return steps(ctx, west.settled, west.run("group", "offline", databaseGroup), west.run("group", "clear", databaseGroup))
+		return steps(ctx, west.settled, west.run("group", "offline", databaseGroup),
+			west.run("group", "clear", databaseGroup))
 	})
 	for _, f := range siteFaults[2:4] {
 		try(f.what, func(ctx context.Context) error { return b.round(ctx, f) })

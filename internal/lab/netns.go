@@ -41,8 +41,8 @@ func inThread(f func() error) error {
 	return <-done
 }
 
-// shareNetnsDir makes the directory of the names a shared mount, as iproute2 does before its first one. Done later, by another tool,
-// that would put a copy of each name over the one that is there, which then could never be removed.
+// shareNetnsDir makes the directory of the names a shared mount, as iproute2 does before its first one. Done later, by
+// another tool, that would put a copy of each name over the one that is there, which then could never be removed.
 func shareNetnsDir() error {
 	if err := os.MkdirAll(netnsDir, 0o755); err != nil {
 		return err

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// On a machine where nobody has named a network namespace since it started, iproute2 names its first one while a lab runs.
+// On a machine where nobody has named a network namespace since it started, iproute2 names its first one while a lab
+// runs.
 func TestNetnsBesideIproute(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: network namespaces")

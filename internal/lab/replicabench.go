@@ -34,26 +34,28 @@ var siteFaults = []siteFault{
 	{"iod", "iod is killed at one site or both", func(b *siteBench, ctx context.Context) error {
 		return b.strikeMasters(ctx, func(node string) error { return b.lab.killOn(node, "iod") })
 	}},
-	{"node", "the node that has the log loses its power, at one site or both", func(b *siteBench, ctx context.Context) error {
-		kill := func(node string) error { _, err := b.lab.Kill(node); return err }
-		if err := b.strikeMasters(ctx, kill); err != nil {
-			return err
-		}
-		return errors.Join(b.commits(ctx), b.lab.StartAll())
-	}},
+	{"node", "the node that has the log loses its power, at one site or both",
+		func(b *siteBench, ctx context.Context) error {
+			kill := func(node string) error { _, err := b.lab.Kill(node); return err }
+			if err := b.strikeMasters(ctx, kill); err != nil {
+				return err
+			}
+			return errors.Join(b.commits(ctx), b.lab.StartAll())
+		}},
 	{"switch", "the database is moved to the other site", func(b *siteBench, ctx context.Context) error {
 		return b.switchOver(ctx)
 	}},
 	{"site", "its site loses its power", func(b *siteBench, ctx context.Context) error {
 		return b.loseSite(ctx, math.MaxInt)
 	}},
-	{"catching-up", "its site loses its power while the other one catches up", func(b *siteBench, ctx context.Context) error {
-		safe := b.client.count()
-		if err := steps(ctx, b.cut, b.overflow, b.halfCaughtUp); err != nil {
-			return err
-		}
-		return b.loseSite(ctx, safe)
-	}},
+	{"catching-up", "its site loses its power while the other one catches up",
+		func(b *siteBench, ctx context.Context) error {
+			safe := b.client.count()
+			if err := steps(ctx, b.cut, b.overflow, b.halfCaughtUp); err != nil {
+				return err
+			}
+			return b.loseSite(ctx, safe)
+		}},
 }
 
 func siteFaultNames() (names []string) {
@@ -102,9 +104,12 @@ anything hangs: then the lab is left to look into.`,
 }
 
 func benchSites(ctx context.Context, w io.Writer, o Options, d DatabaseOptions, seed uint64) error {
-	faults := slices.DeleteFunc(slices.Clone(siteFaults), func(f siteFault) bool { return !slices.Contains(d.Faults, f.name) })
+	faults := slices.DeleteFunc(slices.Clone(siteFaults), func(f siteFault) bool {
+		return !slices.Contains(d.Faults, f.name)
+	})
 	if len(faults) == 0 || len(faults) != len(d.Faults) || d.Runs < 1 {
-		return bad("give at least one round, and each of these faults at most once: %s", strings.Join(siteFaultNames(), ", "))
+		return bad("give at least one round, and each of these faults at most once: %s",
+			strings.Join(siteFaultNames(), ", "))
 	}
 	l, err := bringSites(ctx, io.Discard, o, d.Database)
 	defer l.close()
@@ -117,7 +122,8 @@ func benchSites(ctx context.Context, w io.Writer, o Options, d DatabaseOptions, 
 			b.random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 		}
 		f := faults[round%len(faults)]
-		if err = within(ctx, faultLimit, f.what, func(ctx context.Context) error { return b.round(ctx, f) }); err == nil {
+		if err = within(ctx, faultLimit, f.what,
+			func(ctx context.Context) error { return b.round(ctx, f) }); err == nil {
 			all := b.outages[f.name]
 			o.Progress(fmt.Sprintf("%d of %d, %s: %.2f s", round+1, d.Runs, f.what, all[len(all)-1].Seconds()))
 		}
@@ -127,7 +133,8 @@ func benchSites(ctx context.Context, w io.Writer, o Options, d DatabaseOptions, 
 		commits, err = l.verify(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; the lab is left as it is: holdfast lab logs n1 --name %s, holdfast lab down --name %[2]s",
+		return fmt.Errorf("%w; the lab is left as it is: holdfast lab logs n1 --name %s, "+
+			"holdfast lab down --name %[2]s",
 			err, l.lab.Name())
 	}
 	return errors.Join(b.report(w, commits), l.lab.Down())
@@ -169,7 +176,8 @@ func (b *siteBench) loseSite(ctx context.Context, safe int) error {
 	if b.lost, b.takeovers = b.lost+lost, append(b.takeovers, took); err != nil {
 		return err
 	}
-	return steps(ctx, b.active.run("replica", "set", databaseVolume, "--bandwidth", "0"), b.powerOn, b.standby.dropBranches)
+	return steps(ctx, b.active.run("replica", "set", databaseVolume, "--bandwidth", "0"), b.powerOn,
+		b.standby.dropBranches)
 }
 
 // dropBranches deletes the snapshots that keep what the site had alone. Over many rounds they would fill its disks.
@@ -187,7 +195,8 @@ func (s siteCluster) dropBranches(ctx context.Context) error {
 
 func (b *siteBench) report(w io.Writer, commits int) error {
 	t := tabwriter.NewWriter(w, 0, 0, 1, ' ', 0)
-	fmt.Fprintln(t, "| what fails\t| times\t| longest time without a commit: median\t| worst\t|\n| ---\t| ---\t| ---\t| ---\t|")
+	fmt.Fprintln(t, "| what fails\t| times\t| longest time without a commit: "+
+		"median\t| worst\t|\n| ---\t| ---\t| ---\t| ---\t|")
 	for _, f := range siteFaults {
 		if s, err := summarize(b.outages[f.name]); err == nil {
 			fmt.Fprintf(t, "| %s\t| %d\t| %.2f s\t| %.2f s\t|\n", f.what, s.N, s.Median.Seconds(), s.Max.Seconds())

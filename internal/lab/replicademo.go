@@ -43,10 +43,12 @@ func showReplica(ctx context.Context, w io.Writer, o Options, database string) e
 	err = steps(ctx,
 		l.heading("A client commits one row after the other, and remembers what was acknowledged"), status(east),
 		l.heading("Cut the link: commits go on, and the log keeps them"), l.cut, status(east),
-		l.heading("Repair it: west catches up, and is synchronous again"), l.heal, l.synchronous, l.commits, status(east),
+		l.heading("Repair it: west catches up, and is synchronous again"), l.heal, l.synchronous, l.commits,
+		status(east),
 		l.heading("Cut it again, and write more than the log holds"),
 		func(context.Context) error { safe = l.client.count(); return nil }, l.cut, l.overflow, status(east),
-		l.heading("Repair it, as a slow link. West keeps its old state while it catches up"), l.halfCaughtUp, status(west),
+		l.heading("Repair it, as a slow link. West keeps its old state while it catches up"), l.halfCaughtUp,
+		status(west),
 		l.heading("East loses its power in the middle of that"), l.powerOff,
 		func(ctx context.Context) error {
 			lost, _, err := l.takeOver(ctx, safe)

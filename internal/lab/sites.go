@@ -267,7 +267,9 @@ func (s siteCluster) settled(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return steps(ctx, func(ctx context.Context) error { return s.await(ctx, s.node(), v1.VolumeState_VOLUME_STATE_HEALTHY) },
+	return steps(ctx, func(ctx context.Context) error {
+		return s.await(ctx, s.node(), v1.VolumeState_VOLUME_STATE_HEALTHY)
+	},
 		s.quietly("task", "watch"))
 }
 

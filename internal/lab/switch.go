@@ -87,8 +87,8 @@ func plugIn(p *plan, name string, ports []portPlan) error {
 	})
 }
 
-// fewNodes find each other by themselves. All namespaces share the kernel's table of neighbours, and it holds 1,024 that were found;
-// those that were told do not count.
+// fewNodes find each other by themselves. All namespaces share the kernel's table of neighbours, and it holds 1,024
+// that were found; those that were told do not count.
 const fewNodes = 16
 
 // introduce all nodes of a link to the owner of a port.
@@ -107,7 +107,8 @@ func introduce(inside *netlink.Handle, port portPlan, link int, nodes []nodePlan
 			return err
 		}
 		if err := inside.NeighSet(&netlink.Neigh{
-			LinkIndex: device.Attrs().Index, State: netlink.NUD_PERMANENT, IP: other.Address.Addr().AsSlice(), HardwareAddr: hw,
+			LinkIndex: device.Attrs().Index, State: netlink.NUD_PERMANENT, IP: other.Address.Addr().AsSlice(),
+			HardwareAddr: hw,
 		}); err != nil {
 			return fmt.Errorf("neighbour %s: %w", n.Name, err)
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// With many nodes each is told where the others are: the kernel has room for 1,024 neighbours that all namespaces together have found.
+// With many nodes each is told where the others are: the kernel has room for 1,024 neighbours that all namespaces
+// together have found.
 func TestManyNodesKnowEachOther(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: network namespaces")

@@ -69,7 +69,8 @@ func sample(broken bool, minutes int64) *survey {
 		Settings: &v1.ReplicaSettings{Synchronous: new("override")}}
 	db := &v1.ReplicaInfo{Group: "dg", Name: "db", Role: "primary", LogSize: 100, Members: []*v1.ReplicaMember{west}}
 	s.replicas = []*v1.ReplicaInfo{db, {Group: "dg", Name: "web", Role: "secondary", Primary: "west",
-		Members: []*v1.ReplicaMember{west, {Site: "north", State: "disconnected"}}}} // nothing flows between Secondaries
+		// Nothing flows between Secondaries.
+		Members: []*v1.ReplicaMember{west, {Site: "north", State: "disconnected"}}}}
 	if broken {
 		west.Behind, db.LogUsed, db.LogFullIn, db.Throttle = durationpb.New(time.Hour), 90, durationpb.New(0), "full"
 		db.Members = append(db.Members, &v1.ReplicaMember{Site: "north", State: "disconnected"},

@@ -122,6 +122,7 @@ func (s *survey) askVold(c *session, h *http.Client, url string) {
 	}
 	s.tasks = ask(c, v1.NewTaskServiceClient(h, url).List, &v1.ListTasksRequest{}).GetTasks()
 	if s.snapshots != nil { // both need level 2
-		s.replicas = ask(c, v1.NewReplicaServiceClient(h, url).List, &v1.ListReplicasRequest{Imported: true}).GetReplicas()
+		s.replicas = ask(c, v1.NewReplicaServiceClient(h, url).List,
+			&v1.ListReplicasRequest{Imported: true}).GetReplicas()
 	}
 }

@@ -64,15 +64,16 @@ const (
 // IsKey says whether a field is written by itself, and not with another one.
 func IsKey(f protoreflect.FieldDescriptor) bool {
 	for _, suffix := range []string{thousandths, automatic} {
-		if of, ok := strings.CutSuffix(string(f.Name()), suffix); ok && f.ContainingMessage().Fields().ByName(protoreflect.Name(of)) != nil {
+		if of, ok := strings.CutSuffix(string(f.Name()), suffix); ok &&
+			f.ContainingMessage().Fields().ByName(protoreflect.Name(of)) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// Auto is the field that says that a value is not set but chosen: peerinact_auto of peerinact, which is then written as the
-// word auto. nil: there is no such choice.
+// Auto is the field that says that a value is not set but chosen: peerinact_auto of peerinact, which is then written as
+// the word auto. nil: there is no such choice.
 func Auto(f protoreflect.FieldDescriptor) protoreflect.FieldDescriptor {
 	return f.ContainingMessage().Fields().ByName(f.Name() + automatic)
 }

@@ -421,7 +421,9 @@ func (d *Decoder) list(n *yaml.Node, m protoreflect.Message, f protoreflect.Fiel
 	if n.Kind != yaml.SequenceNode {
 		fix := "write each entry in a line that begins with \"- \""
 		if n.Kind == yaml.ScalarNode {
-			words := strings.FieldsFunc(n.Value, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
+			words := strings.FieldsFunc(n.Value, func(r rune) bool {
+				return r == ',' || r == ';' || unicode.IsSpace(r)
+			})
 			fix = fmt.Sprintf("write [%s]", strings.Join(words, ", "))
 		}
 		d.at(n, p, "is "+describe(n)+", but must be a list", fix)

@@ -1,7 +1,7 @@
 package signature
 
-// What lies at the end of a disk survives a new beginning, and other tools go by it: mdadm assembles arrays that have their
-// superblocks there, zpool imports a pool by any of its four labels.
+// What lies at the end of a disk survives a new beginning, and other tools go by it: mdadm assembles arrays that have
+// their superblocks there, zpool imports a pool by any of its four labels.
 
 // An ending is a signature at a place that is counted from the end of a disk.
 type ending struct {
@@ -28,11 +28,15 @@ func back(unit, bytes int64) func(int64) int64 {
 }
 
 var endings = append([]ending{
-	{back(64*kib, 64*kib), "\xfc\x4e\x2b\xa9", md},                                                            // version 0.90
-	{back(64*kib, 64*kib), "\xa9\x2b\x4e\xfc", md},                                                            // 0.90 of a big-endian machine
-	{func(size int64) int64 { return (size/sector - 16) / 8 * 8 * sector }, "\xfc\x4e\x2b\xa9", md},           // 1.0
-	{back(sector, sector), "\xde\x11\xde\x11", "a member of a RAID that a controller has made (DDF)"},         // SNIA's format
-	{back(sector, 2*sector), "Intel Raid ISM Cfg Sig. ", "a member of a RAID that Intel's firmware has made"}, // mdadm's "imsm"
+	// Version 0.90.
+	{back(64*kib, 64*kib), "\xfc\x4e\x2b\xa9", md},
+	// 0.90 of a big-endian machine
+	{back(64*kib, 64*kib), "\xa9\x2b\x4e\xfc", md},
+	{func(size int64) int64 { return (size/sector - 16) / 8 * 8 * sector }, "\xfc\x4e\x2b\xa9", md}, // 1.0
+	// SNIA's format
+	{back(sector, sector), "\xde\x11\xde\x11", "a member of a RAID that a controller has made (DDF)"},
+	// Mdadm's "imsm".
+	{back(sector, 2*sector), "Intel Raid ISM Cfg Sig. ", "a member of a RAID that Intel's firmware has made"},
 	{back(sector, sector), "EFI PART", gpt},
 	{back(4*kib, 4*kib), "EFI PART", gpt},
 	{back(4*kib, 4*kib-60), "\x83\x74\x02\x6b", drbd}, // 8.3 and 8.4
@@ -40,7 +44,8 @@ var endings = append([]ending{
 	{back(4*kib, 4*kib-60), "\x83\x74\x02\x6d", drbd}, // 9
 }, many()...)
 
-// many places may have the same: ZFS writes the blocks that say where its data begins in turn, and LVM's second metadata has the length that was asked for.
+// many places may have the same: ZFS writes the blocks that say where its data begins in turn, and LVM's second
+// metadata has the length that was asked for.
 func many() (list []ending) {
 	const label, ring, slots = 256 * kib, 128 * kib, 128
 	for _, before := range []int64{label, 2 * label} {

@@ -7,13 +7,15 @@ import (
 	"testing"
 )
 
-// TestFindEnd has the last MiB of disks of 64 MiB as the tools themselves left them; those of MD by the layout that mdadm checks.
+// TestFindEnd has the last MiB of disks of 64 MiB as the tools themselves left them; those of MD by the layout that
+// mdadm checks.
 func TestFindEnd(t *testing.T) {
 	const size = 64 << 20
 	if what := FindEnd(make([]byte, TailBytes), size); what != "" {
 		t.Error(what)
 	}
-	for name, want := range map[string]string{"drbd-8": drbd, "drbd-9": drbd, "gpt": gpt, "lvm": lvmMetadata, "md-0.90": md, "md-1.0": md, "zfs": zfsPool} {
+	for name, want := range map[string]string{"drbd-8": drbd, "drbd-9": drbd, "gpt": gpt, "lvm": lvmMetadata,
+		"md-0.90": md, "md-1.0": md, "zfs": zfsPool} {
 		f, err := os.Open("testdata/" + name + ".gz")
 		if err != nil {
 			t.Fatal(err)

@@ -262,7 +262,8 @@ func (n *node) startGuard() {
 	}
 	n.guardProc.post(n.c.between(time.Millisecond, 20*time.Millisecond), func() {
 		n.guard = guard.New(n.local(), guard.Config{
-			Node: n.name, Incarnation: n.incarnation, Saved: proto.CloneOf(n.saved), LeaseUntil: n.leaseUntil, Rebooted: !n.guardRan, Record: n.record,
+			Node: n.name, Incarnation: n.incarnation, Saved: proto.CloneOf(n.saved), LeaseUntil: n.leaseUntil,
+			Rebooted: !n.guardRan, Record: n.record,
 		})
 		n.guardRan = true
 		n.tell("guard %d runs", n.incarnation)
@@ -328,7 +329,8 @@ func (n *node) guardless() {
 			for _, g := range n.c.config.GetGroups() {
 				p.post(n.c.upTo(timers.Stop(n.peerinact())), func() {
 					if n.left && n.host.alive(g.GetName()) {
-						n.c.fail("N10", "clusterd of %s stops %s, which was to go on without the cluster", n.name, g.GetName())
+						n.c.fail("N10", "clusterd of %s stops %s, which was to go on without the cluster", n.name,
+							g.GetName())
 					}
 					n.host.kill(g.GetName(), "by clusterd, without guard")
 				})

@@ -31,7 +31,8 @@ func (c *cluster) shorten() error {
 			continue
 		}
 		s := n.engine.State()
-		x := &pb.Shorten{TimersRevision: s.GetTimersRevision(), Peerinact: durationpb.New(timers.Shorter(state.Peerinact(s)))}
+		x := &pb.Shorten{TimersRevision: s.GetTimersRevision(),
+			Peerinact: durationpb.New(timers.Shorter(state.Peerinact(s)))}
 		n.proc.do(false, func() {
 			n.step(engine.Propose{Command: &pb.Command{Format: state.Format, Change: &pb.Command_Shorten{Shorten: x}}})
 		})
@@ -42,9 +43,9 @@ func (c *cluster) shorten() error {
 
 // The timers of a running cluster change while its nodes have other troubles.
 
-// retimed has the timers of one seed in three changed again and again. Half of these seeds have nothing else but disks that
-// hang and engines that end: then no lease may end (N9). In the other half a node whose disk hung meanwhile is cut off
-// and starts again, from a log that does not know of the change.
+// retimed has the timers of one seed in three changed again and again. Half of these seeds have nothing else but disks
+// that hang and engines that end: then no lease may end (N9). In the other half a node whose disk hung meanwhile is cut
+// off and starts again, from a log that does not know of the change.
 func (o *Options) retimed() {
 	r := newRand(o.Seed, "timers")
 	o.Auto = r.IntN(2) == 0
@@ -69,14 +70,17 @@ func roughly(o *Options, r *rand.Rand) (all []Fault) {
 		n := aNode(o, r)
 		all = append(all, Fault{at, aPeerinact(o, r)})
 		at += upTo(r, 4*time.Second)
-		all = append(all, Fault{at, fmt.Sprintf("disk %s hang for %s", n, between(r, time.Second, 15*time.Second).Round(time.Millisecond))})
+		all = append(all, Fault{at,
+			fmt.Sprintf("disk %s hang for %s", n, between(r, time.Second, 15*time.Second).Round(time.Millisecond))})
 		at += upTo(r, 5*time.Second)
 		again := "kill engine " + n
 		if r.IntN(3) == 0 {
-			again = fmt.Sprintf("crash %s for %s", n, between(r, 10*time.Millisecond, time.Second).Round(time.Millisecond))
+			again = fmt.Sprintf("crash %s for %s", n,
+				between(r, 10*time.Millisecond, time.Second).Round(time.Millisecond))
 		}
 		cut := at + between(r, -100*time.Millisecond, 500*time.Millisecond)
-		all = append(all, Fault{at, again}, Fault{cut, fmt.Sprintf("cut %s for %s", n, between(r, time.Second, 8*time.Second).Round(time.Millisecond))})
+		all = append(all, Fault{at, again},
+			Fault{cut, fmt.Sprintf("cut %s for %s", n, between(r, time.Second, 8*time.Second).Round(time.Millisecond))})
 	}
 	return all
 }
@@ -90,9 +94,11 @@ func gently(o *Options, r *rand.Rand) (all []Fault) {
 		line := aPeerinact(o, r)
 		switch r.IntN(4) {
 		case 0:
-			line = fmt.Sprintf("disk %s hang for %s", aNode(o, r), between(r, 100*time.Millisecond, 15*time.Second).Round(time.Millisecond))
+			line = fmt.Sprintf("disk %s hang for %s", aNode(o, r),
+				between(r, 100*time.Millisecond, 15*time.Second).Round(time.Millisecond))
 		case 1:
-			line = fmt.Sprintf("disk %s slow=%s for %s", aNode(o, r), upTo(r, time.Second).Round(time.Millisecond), between(r, 100*time.Millisecond, 15*time.Second).Round(time.Millisecond))
+			line = fmt.Sprintf("disk %s slow=%s for %s", aNode(o, r), upTo(r, time.Second).Round(time.Millisecond),
+				between(r, 100*time.Millisecond, 15*time.Second).Round(time.Millisecond))
 		case 2:
 			line = "kill engine " + aNode(o, r)
 		}

@@ -55,12 +55,14 @@ type machine struct {
 var machines = []machine{
 	{
 		name: "reservations", pkg: "./internal/cluster/fence", run: "^TestVM",
-		modules: []string{"iscsi_target_mod", "target_core_iblock", "iscsi_tcp", "crc32c_generic", "sd_mod", "virtio_pci", "virtio_blk", "dm_multipath", "dm_round_robin"},
-		disk:    "throttling.iops-write=4",
+		modules: []string{"iscsi_target_mod", "target_core_iblock", "iscsi_tcp", "crc32c_generic", "sd_mod",
+			"virtio_pci", "virtio_blk", "dm_multipath", "dm_round_robin"},
+		disk: "throttling.iops-write=4",
 	},
 	{
 		name: "nvme", pkg: "./internal/cluster/fence", run: "^TestNVMe",
-		modules: []string{"nvme_core", "nvme_loop"}, arguments: map[string]string{"nvme_core": "multipath=N"}, recent: true,
+		modules: []string{"nvme_core", "nvme_loop"}, arguments: map[string]string{"nvme_core": "multipath=N"},
+		recent: true,
 	},
 	{
 		name: "shared-disk", pkg: "./internal/node/vold", run: "^TestVM",

@@ -409,9 +409,11 @@ func TestMetadataOfOthers(t *testing.T) {
 func TestWhatAgentsProve(t *testing.T) {
 	r := &Runner{}
 	for name, want := range map[string]Proof{
-		"fence_ipmilan": ProvesPower, "fence_apc": ProvesPower, "fence_virsh": ProvesPower, "fence_dummy": ProvesPower, "fence_kdump": ProvesPower,
+		"fence_ipmilan": ProvesPower, "fence_apc": ProvesPower, "fence_virsh": ProvesPower, "fence_dummy": ProvesPower,
+		"fence_kdump":      ProvesPower,
 		"fence_rcd_serial": ProvesPower, "fence_ovh": ProvesPower,
-		"fence_scsi": ProvesStorage, "fence_mpath": ProvesStorage, "fence_brocade": ProvesStorage, "fence_sanbox2": ProvesStorage,
+		"fence_scsi": ProvesStorage, "fence_mpath": ProvesStorage, "fence_brocade": ProvesStorage,
+		"fence_sanbox2":   ProvesStorage,
 		"fence_cisco_mds": ProvesStorage, "fence_ifmib": ProvesStorage,
 		"fence_heuristics_ping": ProvesNothing,
 	} {
@@ -443,22 +445,27 @@ func TestFabricAgents(t *testing.T) {
 		level        int
 		message      string
 	}{
-		{levels: [][]string{{"scsi"}}, storage: true, level: 1, message: "level 1: device scsi has cut it off from its storage, and sees it off"},
-		{levels: [][]string{{"scsi"}, {"bmc"}}, off: true, storage: true, level: 2, message: "level 2: device bmc has switched it off"},
+		{levels: [][]string{{"scsi"}}, storage: true, level: 1,
+			message: "level 1: device scsi has cut it off from its storage, and sees it off"},
+		{levels: [][]string{{"scsi"}, {"bmc"}}, off: true, storage: true, level: 2,
+			message: "level 2: device bmc has switched it off"},
 		{levels: [][]string{{"scsi"}, {"bmc"}}, enough: true, storage: true, level: 1, message: "device scsi"},
 		{levels: [][]string{{"scsi", "bmc"}}, off: true, level: 1, message: "device bmc has switched it off"},
 		{levels: [][]string{{"ping"}}, message: "proves nothing by itself"},
 		{levels: [][]string{{"ping", "bmc"}}, off: true, level: 1, message: "device bmc has switched it off"},
 		{levels: [][]string{{"odd"}}, message: "what it does is not known"},
 	} {
-		out := (&Runner{}).Fence(t.Context(), Request{Node: nodeWith(c.levels...), Devices: devices, StorageSuffices: c.enough})
-		if out.Off != c.off || out.Storage != c.storage || out.Level != c.level || !strings.Contains(out.Message, c.message) {
+		out := (&Runner{}).Fence(t.Context(),
+			Request{Node: nodeWith(c.levels...), Devices: devices, StorageSuffices: c.enough})
+		if out.Off != c.off || out.Storage != c.storage || out.Level != c.level ||
+			!strings.Contains(out.Message, c.message) {
 			t.Errorf("levels %q: %+v", c.levels, out)
 		}
 	}
 }
 
-// A device that switches the same machine for two nodes is a fault, and switches neither: it would be the wrong one, and be seen off.
+// A device that switches the same machine for two nodes is a fault, and switches neither: it would be the wrong one,
+// and be seen off.
 func TestOneMachineForTwoNodes(t *testing.T) {
 	two := map[string]string{"n1": "a", "n2": "b"}
 	dev := func(name, agent string, plugs map[string]string, parameters ...string) *v1.FenceDevice {
@@ -476,17 +483,24 @@ func TestOneMachineForTwoNodes(t *testing.T) {
 		devices []*v1.FenceDevice
 		want    string // empty: all is well
 	}{
-		{"one board", []*v1.FenceDevice{dev("bmc", "fence_ipmilan", two, "ip", "192.0.2.1")}, "switches one machine only, but the device lists 2 nodes; it is the one at its ip"},
-		{"port_as_ip is off", []*v1.FenceDevice{dev("bmc", "fence_idrac", two, "ip", "192.0.2.1", "port_as_ip", "0")}, "one machine only"},
+		{"one board", []*v1.FenceDevice{dev("bmc", "fence_ipmilan", two, "ip", "192.0.2.1")},
+			"switches one machine only, but the device lists 2 nodes; it is the one at its ip"},
+		{"port_as_ip is off", []*v1.FenceDevice{dev("bmc", "fence_idrac", two, "ip", "192.0.2.1", "port_as_ip", "0")},
+			"one machine only"},
 		{"plugs are boards", []*v1.FenceDevice{dev("bmc", "fence_ipmilan", two, "port_as_ip", "1")}, ""},
-		{"a board each", []*v1.FenceDevice{dev("b1", "fence_ipmilan", n1, "ip", "192.0.2.1"), dev("b2", "fence_ipmilan", n2, "ip", "192.0.2.2")}, ""},
-		{"copied", []*v1.FenceDevice{dev("b1", "fence_ipmilan", n1, "ip", "192.0.2.1"), dev("b2", "fence_ipmilan", n2, "ip", "192.0.2.1")}, "the same machine for node n1 as device b2 for node n2"},
-		{"one outlet", []*v1.FenceDevice{dev("p1", "fence_apc", n1, "ip", "192.0.2.1", "username", "u"), dev("p2", "fence_apc", same, "ip", "192.0.2.1", "username", "u")}, "the same machine for node n1 as device p2"},
+		{"a board each", []*v1.FenceDevice{dev("b1", "fence_ipmilan", n1, "ip", "192.0.2.1"),
+			dev("b2", "fence_ipmilan", n2, "ip", "192.0.2.2")}, ""},
+		{"copied", []*v1.FenceDevice{dev("b1", "fence_ipmilan", n1, "ip", "192.0.2.1"), dev("b2", "fence_ipmilan", n2,
+			"ip", "192.0.2.1")}, "the same machine for node n1 as device b2 for node n2"},
+		{"one outlet", []*v1.FenceDevice{dev("p1", "fence_apc", n1, "ip", "192.0.2.1", "username", "u"), dev("p2",
+			"fence_apc", same, "ip", "192.0.2.1", "username", "u")}, "the same machine for node n1 as device p2"},
 		{"outlets", []*v1.FenceDevice{dev("pdu", "fence_apc", two, "ip", "192.0.2.1", "username", "u")}, ""},
-		{"one key", []*v1.FenceDevice{dev("scsi", "fence_scsi", two, "devices", "/dev/null", "key", "a1")}, "it is the one of its key"},
+		{"one key", []*v1.FenceDevice{dev("scsi", "fence_scsi", two, "devices", "/dev/null", "key", "a1")},
+			"it is the one of its key"},
 		{"keys", []*v1.FenceDevice{dev("mpath", "fence_mpath", two, "devices", "/dev/null")}, ""},
 		{"by the node's name", []*v1.FenceDevice{dev("kdump", "fence_kdump", two)}, ""},
-		{"it switches nothing", []*v1.FenceDevice{dev("ping", "fence_heuristics_ping", two, "ping_targets", "192.0.2.1")}, ""},
+		{"it switches nothing",
+			[]*v1.FenceDevice{dev("ping", "fence_heuristics_ping", two, "ping_targets", "192.0.2.1")}, ""},
 	} {
 		d := c.devices[0]
 		err := r.Validate(t.Context(), d, c.devices...)
@@ -495,10 +509,12 @@ func TestOneMachineForTwoNodes(t *testing.T) {
 		}
 	}
 
-	dir, path := agent(t, strings.Replace(works, `<parameter name="power_wait"`, `<parameter name="port_as_ip"/><parameter name="power_wait"`, 1))
+	dir, path := agent(t, strings.Replace(works, `<parameter name="power_wait"`,
+		`<parameter name="port_as_ip"/><parameter name="power_wait"`, 1))
 	bmc := dev("bmc", path, two, "ip", "192.0.2.1")
 	out := r.Fence(t.Context(), Request{Node: nodeWith([]string{"bmc"}), Devices: []*v1.FenceDevice{bmc}})
-	if out.Off || !strings.Contains(out.Message, "switches one machine only") || strings.Contains(read(t, filepath.Join(dir, "calls")), "off") {
+	if out.Off || !strings.Contains(out.Message, "switches one machine only") ||
+		strings.Contains(read(t, filepath.Join(dir, "calls")), "off") {
 		t.Errorf("%+v; calls %q", out, read(t, filepath.Join(dir, "calls")))
 	}
 }

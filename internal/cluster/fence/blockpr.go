@@ -109,14 +109,16 @@ func (d *route) register(own Key) error {
 	err := d.out(what, iocRegister, unsafe.Pointer(&prRegistration{newKey: uint64(own), flags: flagIgnoreKey}))
 	if errors.Is(err, ErrReservationConflict) {
 		// NVMe registers only who is not registered yet. An old key, whichever, makes it a replacement.
-		err = d.out(what, iocRegister, unsafe.Pointer(&prRegistration{oldKey: uint64(own), newKey: uint64(own), flags: flagIgnoreKey}))
+		err = d.out(what, iocRegister,
+			unsafe.Pointer(&prRegistration{oldKey: uint64(own), newKey: uint64(own), flags: flagIgnoreKey}))
 	}
 	return err
 }
 
 // confirm that this way still has the key own: else it is a conflict.
 func (d *route) confirm(own Key) error {
-	return d.out("confirm key "+own.String(), iocRegister, unsafe.Pointer(&prRegistration{oldKey: uint64(own), newKey: uint64(own)}))
+	return d.out("confirm key "+own.String(), iocRegister,
+		unsafe.Pointer(&prRegistration{oldKey: uint64(own), newKey: uint64(own)}))
 }
 
 func (d *route) unregister(own Key) error {
@@ -286,7 +288,8 @@ func (d *route) nvme() uint32 {
 func (d *route) nvmeUnregister(what string, nsid uint32, own Key) error {
 	keys := make([]byte, 16) // the current one, and none
 	binary.LittleEndian.PutUint64(keys, uint64(own))
-	c := nvmeCommand{opcode: nvmeRegister, nsid: nsid, data: unsafe.Pointer(&keys[0]), dataLen: uint32(len(keys)), cdw10: nvmeUnregisterOne}
+	c := nvmeCommand{opcode: nvmeRegister, nsid: nsid, data: unsafe.Pointer(&keys[0]), dataLen: uint32(len(keys)),
+		cdw10: nvmeUnregisterOne}
 	status, errno := d.ioctl(iocNVMeIO, unsafe.Pointer(&c))
 	runtime.KeepAlive(keys)
 	return d.failed(what, status, errno)

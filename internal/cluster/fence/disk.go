@@ -18,7 +18,8 @@ var errNoWay = errors.New("the path does not work")
 
 // Disk is a block device as a [Reserver]. Where device mapper has several paths to it, each has to be registered, and
 // the kernel refuses that for all while one of them is dead. So a Disk asks the paths themselves: it
-// registers at those that work, and one of these does the rest. Who keeps a disk registers paths that come later with [Disk.Extend].
+// registers at those that work, and one of these does the rest. Who keeps a disk registers paths that come later with
+// [Disk.Extend].
 type Disk struct {
 	path string
 	ways []*route
@@ -58,7 +59,8 @@ func OpenPaths(path string, paths []string) (*Disk, error) {
 	return nil, fmt.Errorf("fence: %s: none of its paths works", path)
 }
 
-// pathsOf a device: those that work of a multipath device, else itself. sys is the kernel's list of block devices by number.
+// pathsOf a device: those that work of a multipath device, else itself. sys is the kernel's list of block devices by
+// number.
 func pathsOf(sys, path string) ([]string, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
@@ -76,7 +78,8 @@ func pathsOf(sys, path string) ([]string, error) {
 	var paths []string
 	for _, s := range slaves {
 		// One that is blocked would keep the caller for minutes.
-		if state, err := os.ReadFile(filepath.Join(s, "device/state")); err == nil && !slices.Contains([]string{"running", "live"}, strings.TrimSpace(string(state))) {
+		if state, err := os.ReadFile(filepath.Join(s, "device/state")); err == nil &&
+			!slices.Contains([]string{"running", "live"}, strings.TrimSpace(string(state))) {
 			continue
 		}
 		paths = append(paths, filepath.Join("/dev", filepath.Base(s)))
@@ -163,8 +166,8 @@ func MorePaths(path string, than []string) bool {
 	return err == nil && slices.ContainsFunc(paths, func(p string) bool { return !slices.Contains(than, routeName(p)) })
 }
 
-// Extend the registration to paths that are not among those that were registered before. A node that was fenced must not
-// come in by a new path: own is confirmed over an old one before and after that, and given up if it is gone.
+// Extend the registration to paths that are not among those that were registered before. A node that was fenced must
+// not come in by a new path: own is confirmed over an old one before and after that, and given up if it is gone.
 func (d *Disk) Extend(own Key, before []string) error {
 	for _, w := range d.ways {
 		w.registered = slices.Contains(before, w.name)

@@ -24,7 +24,8 @@ type Metadata struct {
 	// Actions that it has, sorted.
 	Actions []string
 	// Unfences: a node has to call the action on at its start, before it uses what the agent cuts off. Agents of
-	// storage, and of ports of switches, are so (automatic="1" in the standard): they cut a machine off, and it runs on.
+	// storage, and of ports of switches, are so (automatic="1" in the standard): they cut a machine off, and it runs
+	// on.
 	Unfences bool
 }
 
@@ -50,7 +51,8 @@ func (m *Metadata) Proves() Proof {
 	case m.Unfences:
 		return ProvesStorage
 	case len(m.plugNames()) == 0 && m.Has("on") && !m.Has("status"):
-		return ProvesNothing // it can neither be told which machine nor say how one is: it looks at something else, as fence_heuristics_ping
+		// It can neither be told which machine nor say how one is: it looks at something else, as fence_heuristics_ping.
+		return ProvesNothing
 	}
 	return ProvesPower
 }
@@ -117,8 +119,8 @@ func isTrue(value string) bool {
 	return slices.Contains([]string{"1", "yes", "on", "true"}, strings.ToLower(value))
 }
 
-// alone refuses to have a device switch a node if that would hit the machine of another one. Two devices switch the same
-// machine if their agents are told the same.
+// alone refuses to have a device switch a node if that would hit the machine of another one. Two devices switch the
+// same machine if their agents are told the same.
 func (m *Metadata) alone(all []*v1.FenceDevice, d *v1.FenceDevice, node string) error {
 	if m == nil || m.Proves() == ProvesNothing {
 		return nil
@@ -132,9 +134,11 @@ func (m *Metadata) alone(all []*v1.FenceDevice, d *v1.FenceDevice, node string) 
 			switch {
 			case other == node, apart && (len(m.plugNames()) == 0 || e.GetPlugs()[other] != d.GetPlugs()[node]):
 			case e.GetName() != d.GetName():
-				return fmt.Errorf("it switches the same machine for node %s as device %s for node %s: agent, parameters and plug are the same", node, e.GetName(), other)
+				return fmt.Errorf("it switches the same machine for node %s as device %s for node %s: agent, "+
+					"parameters and plug are the same", node, e.GetName(), other)
 			case why != "":
-				return fmt.Errorf("agent %s switches one machine only, but the device lists %d nodes; %s", d.GetAgent(), len(d.GetPlugs()), why)
+				return fmt.Errorf("agent %s switches one machine only, but the device lists %d nodes; %s", d.GetAgent(),
+					len(d.GetPlugs()), why)
 			default:
 				return fmt.Errorf("nodes %s and %s have the same plug", node, other)
 			}
@@ -244,7 +248,8 @@ func (r *Runner) Metadata(ctx context.Context, agent string) (*Metadata, error) 
 }
 
 // Validate a device on this node: its agent is here and has what the device asks
-// for, and it switches a machine of its own for each node. It returns all faults at once. All are the devices that there are beside it, if any.
+// for, and it switches a machine of its own for each node. It returns all faults at once. All are the devices that
+// there are beside it, if any.
 func (r *Runner) Validate(ctx context.Context, d *v1.FenceDevice, all ...*v1.FenceDevice) error {
 	if len(all) == 0 {
 		all = []*v1.FenceDevice{d}

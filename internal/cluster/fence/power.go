@@ -67,7 +67,8 @@ func (r *Runner) Fence(ctx context.Context, q Request) Outcome {
 		}
 		switch proof {
 		case ProvesNothing:
-			tell("level %d: %s, which proves nothing by itself: name a device that switches the machine off in the same level", i+1, said)
+			tell("level %d: %s, which proves nothing by itself: "+
+				"name a device that switches the machine off in the same level", i+1, said)
 			continue
 		case ProvesStorage: // it may well be heard
 			tell("level %d: %s", i+1, said)
@@ -114,7 +115,8 @@ func (r *Runner) level(ctx context.Context, q Request, level *v1.FenceLevel) (st
 		if errors.Is(err, ErrSilent) { // it may be one that only cuts storage off
 			return "", ProvesNothing, fmt.Errorf("device %s: %w", name, err)
 		}
-		if err := m.alone(q.Devices, d, q.Node.GetName()); err != nil { // the wrong one would be switched off, and seen off
+		// The wrong one would be switched off, and seen off.
+		if err := m.alone(q.Devices, d, q.Node.GetName()); err != nil {
 			return "", ProvesNothing, fmt.Errorf("device %s: %w", name, err)
 		}
 		word, err := r.Off(ctx, d, q.Node.GetName())

@@ -142,8 +142,8 @@ func FenceDisk(d Reserver, own Key, victims []Key) error {
 		return err
 	}
 	if held.Key == 0 && has(0) {
-		// An NVMe host has given its key back by the kernel's call, which leaves it 0, and the reservation with it. Nobody
-		// can be writing under the reservation of a real key, so that it is safe to begin anew.
+		// An NVMe host has given its key back by the kernel's call, which leaves it 0, and the reservation with it.
+		// Nobody can be writing under the reservation of a real key, so that it is safe to begin anew.
 		if err := errors.Join(d.Clear(own), d.Register(own)); err != nil {
 			return err
 		}

@@ -257,7 +257,8 @@ func TestVMReservationsUnsupported(t *testing.T) {
 	v.mayWrite()
 }
 
-// Over several paths a disk is registered by those that work, one of them dead or not, and a path that comes later joins them.
+// Over several paths a disk is registered by those that work, one of them dead or not, and a path that comes later
+// joins them.
 func TestVMMultipath(t *testing.T) {
 	disk := scsi.Export(t, scsi.Backstore(t, "rd_mcp", 2, inMemory), "paths")
 	one, two := scsi.Login(t, disk, 1), scsi.Login(t, disk, 2)

@@ -48,7 +48,8 @@ func WatchdogPath(ctx context.Context, spec string) (string, error) {
 	}
 	out, err := exec.CommandContext(ctx, "modprobe", softModule).CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("fence: this machine has no watchdog%s, and the module %s can't be loaded: %w%s", toldUnfit(unfit), softModule, err, quoted(message(nil, out)))
+		return "", fmt.Errorf("fence: this machine has no watchdog%s, and the module %s can't be loaded: %w%s",
+			toldUnfit(unfit), softModule, err, quoted(message(nil, out)))
 	}
 	// The device appears with the module, its node may take a moment longer.
 	for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline) && ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
@@ -56,7 +57,8 @@ func WatchdogPath(ctx context.Context, spec string) (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("fence: module %s is loaded, but there is no device of it in /dev%s", softModule, toldUnfit(unfit))
+	return "", fmt.Errorf("fence: module %s is loaded, but there is no device of it in /dev%s", softModule,
+		toldUnfit(unfit))
 }
 
 // toldUnfit: " that resets it (/dev/watchdog0 only raises an alarm)".
@@ -71,7 +73,8 @@ func toldUnfit(unfit map[string]string) string {
 	return " that resets it (" + strings.Join(all, "; ") + ")"
 }
 
-// firstWatchdog of those below dev for which why has nothing to say. It asks once for each, and keeps the answer in unfit.
+// firstWatchdog of those below dev for which why has nothing to say. It asks once for each, and keeps the answer in
+// unfit.
 func firstWatchdog(dev string, unfit map[string]string, why func(path string) string) string {
 	paths, _ := filepath.Glob(filepath.Join(dev, "watchdog[0-9]*"))
 	slices.SortFunc(paths, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
@@ -103,7 +106,8 @@ func unfitFor(options uint32, noWayOut bool) string {
 	return ""
 }
 
-// whyUnfit asks a device, which has to be opened for that: it is left as it was. What can't be asked is told when it is armed.
+// whyUnfit asks a device, which has to be opened for that: it is left as it was. What can't be asked is told when it is
+// armed.
 func whyUnfit(path string) string {
 	if noWayOut(watchdogClass, path) {
 		return unfitFor(shownOptions(watchdogClass, path), true) // once opened it could not be left alone

@@ -58,7 +58,8 @@ func (c *Core) LeaseKept() time.Duration {
 	return c.LeaseUntil()
 }
 
-// Over says whether all that a lease allowed must end, or has ended. What goes on since the node was detached needs none.
+// Over says whether all that a lease allowed must end, or has ended. What goes on since the node was detached needs
+// none.
 func (c *Core) Over() bool { return c.lease.state != leaseHeld && len(c.detached) == 0 }
 
 // eligible says whether the newest acknowledgement of p counts (L1, L2).
@@ -157,10 +158,11 @@ func (c *Core) updateLease() {
 	}
 }
 
-// mayTake says whether a lease may begin. After a reboot (L13) the engine may know an older state than the cluster counts by,
-// until it has applied the entry that names this guard.
+// mayTake says whether a lease may begin. After a reboot (L13) the engine may know an older state than the cluster
+// counts by, until it has applied the entry that names this guard.
 func (c *Core) mayTake() bool {
-	return !c.rebooted && !c.bye.said && !c.stop.leaving && len(c.remains) == 0 && c.now < c.engineAlive+c.downLimit && c.conf != nil
+	return !c.rebooted && !c.bye.said && !c.stop.leaving && len(c.remains) == 0 && c.now < c.engineAlive+c.downLimit &&
+		c.conf != nil
 }
 
 // endLease begins the stop. Whatever arrives later renews nothing (L4).

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// Day is for how many hours a maximum counts, and how many have to be known before a short peerinact suits this node.
+	// Day is for how many hours a maximum counts, and how many have to be known before a short peerinact suits this
+	// node.
 	day = 24
 	// held is for how many hours the longest peerinact is kept after a living node was evicted.
 	held = 7 * day
@@ -22,8 +23,8 @@ const (
 // Record of what this guard and those before it have measured.
 type Record = guardpb.Record
 
-// pace is how regular this node and its peers are. Maxima are kept, by the hour of this guard's own time: one pause a day
-// would hide in any average. What it costs to be wrong decides what counts: a peer that was paused, or silent for
+// pace is how regular this node and its peers are. Maxima are kept, by the hour of this guard's own time: one pause a
+// day would hide in any average. What it costs to be wrong decides what counts: a peer that was paused, or silent for
 // so short a time that a longer peerinact would have borne it; not a crash, a cut, or a silence that was announced.
 type pace struct {
 	record  *Record
@@ -81,7 +82,8 @@ func (c *Core) renewedAt(sent time.Duration) {
 		return
 	}
 	c.lease.sent = sent
-	if age := c.now - was; was != 0 && age < c.inact && c.now >= c.lease.extended && c.measured(&c.pace.hour().Lease, age) {
+	if age := c.now - was; was != 0 && age < c.inact && c.now >= c.lease.extended &&
+		c.measured(&c.pace.hour().Lease, age) {
 		c.judgePace()
 	}
 }
@@ -89,7 +91,8 @@ func (c *Core) renewedAt(sent time.Duration) {
 // silenceOver notes that p is heard again.
 func (c *Core) silenceOver(p *peer, st stamp) {
 	silent := c.now - max(p.heardAt, c.pace.since)
-	if silent <= c.pace.hour().GetSilence().AsDuration() || !p.everHeard || p.infoStamp.incarnation != st.incarnation || p.silenceEnd != 0 ||
+	if silent <= c.pace.hour().GetSilence().AsDuration() || !p.everHeard || p.infoStamp.incarnation != st.incarnation ||
+		p.silenceEnd != 0 ||
 		p.raftID == 0 && !p.suspicion.raised {
 		return
 	}
@@ -101,15 +104,16 @@ func (c *Core) silenceOver(p *peer, st stamp) {
 	// A silence that a lease outlasts is not why the peer was evicted.
 	if p.raftID == 0 && p.suspicion.goodbye == 0 && silent >= timers.Lease(c.inact) {
 		c.pace.record.Held = held
-		c.pace.record.HeldWhy = fmt.Sprintf("%s was evicted though it lived: it had been silent for %v", p.node, silent.Round(time.Millisecond))
+		c.pace.record.HeldWhy = fmt.Sprintf("%s was evicted though it lived: it had been silent for %v", p.node,
+			silent.Round(time.Millisecond))
 	}
 	c.measured(&c.pace.hour().Silence, silent)
 	c.pace.hour().Silent = p.node
 	c.judgePace()
 }
 
-// Ended notes how long it took from the end of the lease until no thread of what was protected could run any more and its
-// addresses were gone. Processes may take longer to give their memory back.
+// Ended notes how long it took from the end of the lease until no thread of what was protected could run any more and
+// its addresses were gone. Processes may take longer to give their memory back.
 func (c *Core) Ended(now, took time.Duration) {
 	c.begin(now)
 	if c.measured(&c.pace.hour().Stop, took) {
@@ -142,12 +146,14 @@ func (c *Core) judgePace() {
 		needs.Why = fmt.Sprintf("it took %v to end what ran there", ms(stop))
 	}
 	if hours := len(c.pace.record.GetHours()) - 1; hours < day && step < timers.DefaultPeerinact {
-		needs.Peerinact, needs.Why = durationpb.New(timers.DefaultPeerinact), "what it measures is not known for a whole day yet"
+		needs.Peerinact, needs.Why = durationpb.New(timers.DefaultPeerinact),
+			"what it measures is not known for a whole day yet"
 	}
 	if c.pace.record.GetHeld() > 0 && step < timers.LongestAuto {
 		needs.Peerinact, needs.Why = durationpb.New(timers.LongestAuto), c.pace.record.GetHeldWhy()
 	}
-	if was := c.pace.needs; was.GetPeerinact().AsDuration() == needs.GetPeerinact().AsDuration() && was.GetBeyond() == needs.GetBeyond() {
+	if was := c.pace.needs; was.GetPeerinact().AsDuration() == needs.GetPeerinact().AsDuration() &&
+		was.GetBeyond() == needs.GetBeyond() {
 		return
 	}
 	c.pace.needs, c.peersDirty, c.recordDue = needs, true, true

@@ -178,8 +178,8 @@ func (c *Core) Receive(now time.Duration, linkIndex int, from string, hb Heartbe
 	c.heardSuspect(p)
 }
 
-// together moves the own rounds towards those of the first peer, in the order of names, that is heard (H7): step by step, so
-// that no round comes late.
+// together moves the own rounds towards those of the first peer, in the order of names, that is heard (H7): step by
+// step, so that no round comes late.
 func (c *Core) together(p *peer) {
 	for _, first := range c.peers {
 		if first == c.self || c.quick > 0 {

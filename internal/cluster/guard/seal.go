@@ -191,7 +191,8 @@ func (o *Opener) unlock(salt, header, sealed []byte) (aead cipher.AEAD, secret [
 // With an error, from is who the packet claims to be of, as far as that can be read
 // and has been authentic once; it is good for counting only.
 func (o *Opener) Open(link int, packet []byte) (from string, hb *Heartbeat, err error) {
-	if len(packet) < packetFixed+heartbeatLeast+tagSize || packet[0] != 'H' || packet[1] != 'b' || packet[2] != packetVersion {
+	if len(packet) < packetFixed+heartbeatLeast+tagSize || packet[0] != 'H' || packet[1] != 'b' ||
+		packet[2] != packetVersion {
 		return "", nil, ErrHeartbeat
 	}
 	end := packetFixed + int(packet[7])

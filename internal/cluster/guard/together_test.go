@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// H7: guards that were started at different moments send together after a while, also when the one that they go by is lost.
+// H7: guards that were started at different moments send together after a while, also when the one that they go by is
+// lost.
 func TestRoundsTogether(t *testing.T) {
 	w := newWorld()
 	w.quiet = true

@@ -142,7 +142,8 @@ func (n *node) start(reboot bool) {
 	n.incarnation++
 	n.up, n.paused, n.waiting, n.exited = true, false, nil, false
 	n.table, n.lease, n.answers = nil, nil, map[uint64]string{}
-	n.core = New(n.w.now, Config{Node: n.name, Incarnation: n.incarnation, Saved: n.saved, LeaseUntil: n.leaseUntil, Rebooted: reboot, Record: n.record})
+	n.core = New(n.w.now, Config{Node: n.name, Incarnation: n.incarnation, Saved: n.saved, LeaseUntil: n.leaseUntil,
+		Rebooted: reboot, Record: n.record})
 	n.carryOut()
 	if n.engine {
 		n.connect()

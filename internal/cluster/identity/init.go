@@ -65,7 +65,8 @@ func Init(spec Spec) (*Plan, error) {
 	}
 	cfg.Cluster.Uuid = uuid
 	if proto.Size(cfg.Cluster.Timers) == 0 {
-		cfg.Cluster.Timers = &v1.Timers{PeerinactAuto: true} // a new cluster chooses it itself, unless it is told otherwise
+		// A new cluster chooses it itself, unless it is told otherwise.
+		cfg.Cluster.Timers = &v1.Timers{PeerinactAuto: true}
 	}
 	if cfg.Cluster.RestrictGroupAdministrators == nil {
 		cfg.Cluster.RestrictGroupAdministrators = new(true)

@@ -25,8 +25,8 @@ func Attributes(r *v1.Resource, t *v1.ResourceType, node string) map[string]stri
 
 // InForce returns the attributes that count for a resource that was started with some and has others in the configuration by now:
 // those that it was started with, or nobody would find and take down what is there; but a registered attribute changes at once, and
-// its agent is told, and a default that its type did not have then counts, too. So does a change of nothing but how the resource is
-// looked at: a monitor that was wrong could never see it gone. Nil: the configured ones.
+// its agent is told, and a default that its type did not have then counts, too. So does a change of nothing but how the
+// resource is looked at: a monitor that was wrong could never see it gone. Nil: the configured ones.
 func InForce(started, configured map[string]string, t *v1.ResourceType) map[string]string {
 	if !slices.ContainsFunc(Differ(started, configured), func(name string) bool { return !looks(t, name) }) {
 		return nil
@@ -52,14 +52,18 @@ func asStarted(started, configured map[string]string, t *v1.ResourceType) map[st
 	return out
 }
 
-// Corrected: a resource that had such attributes and such a type is not the same with the new ones, so that its fault is none of these.
+// Corrected: a resource that had such attributes and such a type is not the same with the new ones, so that its fault
+// is none of these.
 func Corrected(before, now map[string]string, typeBefore, typeNow *v1.ResourceType) bool {
-	return !maps.Equal(before, now) || !proto.Equal(typeBefore.GetScript(), typeNow.GetScript()) || !proto.Equal(typeBefore.GetOcf(), typeNow.GetOcf())
+	return !maps.Equal(before, now) || !proto.Equal(typeBefore.GetScript(), typeNow.GetScript()) ||
+		!proto.Equal(typeBefore.GetOcf(), typeNow.GetOcf())
 }
 
 // looks: the attribute only says how a resource is looked at.
 func looks(t *v1.ResourceType, name string) bool {
-	return slices.ContainsFunc(t.GetAttributes(), func(a *v1.Attribute) bool { return a.GetName() == name && a.GetLooks() })
+	return slices.ContainsFunc(t.GetAttributes(), func(a *v1.Attribute) bool {
+		return a.GetName() == name && a.GetLooks()
+	})
 }
 
 // Started is a resource that runs, or may run, with other attributes than a configuration has.
@@ -144,12 +148,16 @@ func (a *applier) corrected(types map[string]*v1.ResourceType, groups map[string
 		for _, old := range a.s.Groups[name].GetResources() {
 			for _, node := range SortedKeys(a.s.GroupStatus[name].GetNodes()) {
 				st := a.s.GroupStatus[name].Nodes[node].GetResources()[old.GetName()]
-				i := slices.IndexFunc(groups[name].GetResources(), func(r *v1.Resource) bool { return r.GetName() == old.GetName() })
-				if st.GetState() != v1.ResourceState_RESOURCE_STATE_FAULTED || !quiet(st) || st.GetUnableToOffline() || i < 0 {
+				i := slices.IndexFunc(groups[name].GetResources(), func(r *v1.Resource) bool {
+					return r.GetName() == old.GetName()
+				})
+				if st.GetState() != v1.ResourceState_RESOURCE_STATE_FAULTED || !quiet(st) || st.GetUnableToOffline() ||
+					i < 0 {
 					continue
 				}
 				r, was := groups[name].Resources[i], a.s.Types[old.GetType()]
-				if now := types[r.GetType()]; Corrected(Attributes(old, was, node), Attributes(r, now, node), was, now) {
+				if now := types[r.GetType()]; Corrected(Attributes(old, was, node), Attributes(r, now, node), was,
+					now) {
 					out = append(out, &pb.Clear{Group: name, Resource: old.GetName(), Node: node})
 				}
 			}

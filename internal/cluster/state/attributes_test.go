@@ -73,14 +73,19 @@ func TestInForce(t *testing.T) {
 	}
 }
 
-// A fault belongs to the attributes and the agent that it came of: with others the group is tried at once, wherever it has failed.
+// A fault belongs to the attributes and the agent that it came of: with others the group is tried at once, wherever it
+// has failed.
 func TestConfigureForgetsFaultsOfWhatWasCorrected(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(c *v1.Configuration, r *v1.Resource)
 		left   []string
 	}{
-		"a limit":      {func(_ *v1.Configuration, r *v1.Resource) { r.Limits = &v1.Limits{RestartLimit: proto.Uint32(1)} }, []string{"n1", "n2"}},
-		"an attribute": {func(_ *v1.Configuration, r *v1.Resource) { r.Attributes = map[string]string{"PathName": "/right"} }, nil},
+		"a limit": {func(_ *v1.Configuration, r *v1.Resource) {
+			r.Limits = &v1.Limits{RestartLimit: proto.Uint32(1)}
+		}, []string{"n1", "n2"}},
+		"an attribute": {func(_ *v1.Configuration, r *v1.Resource) {
+			r.Attributes = map[string]string{"PathName": "/right"}
+		}, nil},
 		"an attribute of one node": {func(_ *v1.Configuration, r *v1.Resource) {
 			r.NodeAttributes = map[string]*v1.Values{"n2": {Values: map[string]string{"PathName": "/here"}}}
 		}, []string{"n1"}},
@@ -96,27 +101,32 @@ func TestConfigureForgetsFaultsOfWhatWasCorrected(t *testing.T) {
 		s.GroupStatus["web"].Instances = map[string]*pb.Instance{"": {Tried: []string{"n1", "n2"}, NoTarget: true}}
 		cfg := Configuration(s)
 		c.change(cfg, cfg.Groups[0].Resources[0])
-		must(t, s, &pb.Command{Change: &pb.Command_Configure{Configure: &pb.Configure{BaseRevision: s.ConfigRevision, Configuration: cfg}}})
+		must(t, s, &pb.Command{Change: &pb.Command_Configure{Configure: &pb.Configure{BaseRevision: s.ConfigRevision,
+			Configuration: cfg}}})
 		for _, n := range []string{"n1", "n2"} {
 			on, left := s.GroupStatus["web"].Nodes[n], slices.Contains(c.left, n)
 			is := on.GetResources()["file"].GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED
-			if is != left || on.GetFaulted() != left || slices.Contains(s.GroupStatus["web"].Instances[""].Tried, n) != left {
+			if is != left || on.GetFaulted() != left ||
+				slices.Contains(s.GroupStatus["web"].Instances[""].Tried, n) != left {
 				t.Errorf("%s: %s: %v", name, n, s.GroupStatus["web"])
 			}
 		}
 	}
 }
 
-// A monitor that has never been able to tell keeps no attributes in force, and no group from being removed once somebody has looked.
+// A monitor that has never been able to tell keeps no attributes in force, and no group from being removed once
+// somebody has looked.
 func TestUntold(t *testing.T) {
 	s := three(t)
 	on := s.GroupStatus["web"].Nodes["n1"]
 	on.ReportedIntent = on.Intent
-	on.Resources = map[string]*v1.ResourceStatus{"file": {State: v1.ResourceState_RESOURCE_STATE_UNKNOWN, Message: "monitor failed: typo", Untouched: true}}
+	on.Resources = map[string]*v1.ResourceStatus{"file": {State: v1.ResourceState_RESOURCE_STATE_UNKNOWN,
+		Message: "monitor failed: typo", Untouched: true}}
 	configure := func(change func(*v1.Configuration)) *pb.Command {
 		c := Configuration(s)
 		change(c)
-		return &pb.Command{Change: &pb.Command_Configure{Configure: &pb.Configure{BaseRevision: s.ConfigRevision, Configuration: c}}}
+		return &pb.Command{Change: &pb.Command_Configure{Configure: &pb.Configure{BaseRevision: s.ConfigRevision,
+			Configuration: c}}}
 	}
 	must(t, s, configure(func(c *v1.Configuration) {
 		c.Groups[0].Resources[0].Attributes = map[string]string{"PathName": "/right"}
@@ -128,7 +138,8 @@ func TestUntold(t *testing.T) {
 		report(t, s, n, v1.ResourceState_RESOURCE_STATE_OFFLINE, 1)
 	}
 	remove := func() *pb.Command { return configure(func(c *v1.Configuration) { c.Groups = nil }) }
-	if r := Apply(s, remove()).Refused; r == nil || !strings.Contains(r.Message, "monitor failed: typo") || !strings.Contains(r.Message, "holdfast group autoenable web --node n1") {
+	if r := Apply(s, remove()).Refused; r == nil || !strings.Contains(r.Message, "monitor failed: typo") ||
+		!strings.Contains(r.Message, "holdfast group autoenable web --node n1") {
 		t.Fatalf("%v", r)
 	}
 	on.AutoDisabled = "nobody knows"

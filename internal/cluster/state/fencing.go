@@ -79,7 +79,8 @@ func Unproven(s *pb.State, node string) (groups []string) {
 	}
 	for _, name := range SortedKeys(s.GetGroupStatus()) {
 		g, on := s.GetGroups()[name], s.GroupStatus[name].GetNodes()[node]
-		if on == nil || g == nil || Settled(s, g, on) || lifts(s, g, on, pb.Proof_PROOF_TIME) || lifts(s, g, on, f.GetProven()) ||
+		if on == nil || g == nil || Settled(s, g, on) || lifts(s, g, on, pb.Proof_PROOF_TIME) ||
+			lifts(s, g, on, f.GetProven()) ||
 			f.GetCut() && lifts(s, g, on, pb.Proof_PROOF_STORAGE) {
 			continue
 		}
@@ -116,7 +117,8 @@ func Awaits(on *pb.GroupOnNode) bool {
 	return false
 }
 
-// StorageSuffices: none of the groups that wait for the proof that a node is off needs more than that it is cut off from its storage.
+// StorageSuffices: none of the groups that wait for the proof that a node is off needs more than that it is cut off
+// from its storage.
 func StorageSuffices(s *pb.State, node string) bool {
 	return !slices.ContainsFunc(Unproven(s, node), func(name string) bool {
 		return !lifts(s, s.Groups[name], s.GroupStatus[name].Nodes[node], pb.Proof_PROOF_STORAGE)
@@ -285,7 +287,8 @@ func (a *applier) fenceDone(c *pb.FenceDone) *Refused {
 	case v1.FenceResult_FENCE_RESULT_LIED:
 		a.nodeEvent(v1.Severity_SEVERITY_CRITICAL, "fence.lied", op.Node, "fence agents say that %s is off, but it is alive: the devices or their plugs are wrong: %s", op.Node, op.Message)
 	case v1.FenceResult_FENCE_RESULT_STORAGE:
-		a.nodeEvent(v1.Severity_SEVERITY_WARNING, "fence.storage", op.Node, "%s was cut off from its storage by %s, and may still run: %s", op.Node, op.By, op.Message)
+		a.nodeEvent(v1.Severity_SEVERITY_WARNING, "fence.storage", op.Node,
+			"%s was cut off from its storage by %s, and may still run: %s", op.Node, op.By, op.Message)
 		if f := a.s.NodeStatus[op.Node].GetFence(); f.GetCut() && f.GetProven() == pb.Proof_PROOF_TIME {
 			a.stopped(op.Node, pb.Proof_PROOF_TIME)
 		}
@@ -299,7 +302,8 @@ func (a *applier) fenceDone(c *pb.FenceDone) *Refused {
 func (a *applier) cutOff(op *v1.FenceOperation) {
 	st := a.s.NodeStatus[op.Node]
 	if st.GetUnfencing() == op.RaftId {
-		op.Message += "; but it was just giving itself access to its storage, and may yet do so: only power proves something"
+		op.Message += "; but it was just giving itself access to its storage, and may yet do so: " +
+			"only power proves something"
 		return
 	}
 	if op.Result == v1.FenceResult_FENCE_RESULT_FAILED {

@@ -355,12 +355,15 @@ func TestAwaitedGuest(t *testing.T) {
 
 func cut(number uint64) *pb.Command {
 	return &pb.Command{TimeMs: 2000, Change: &pb.Command_FenceDone{FenceDone: &pb.FenceDone{
-		Number: number, Result: v1.FenceResult_FENCE_RESULT_FAILED, Level: 1, Storage: true, Message: "device scsi has cut it off from its storage"}}}
+		Number: number, Result: v1.FenceResult_FENCE_RESULT_FAILED, Level: 1, Storage: true,
+		Message: "device scsi has cut it off from its storage"}}}
 }
 
-var timeOver = &pb.Command{Change: &pb.Command_Proven{Proven: &pb.Proven{Node: "n3", RaftId: 3, Proof: pb.Proof_PROOF_TIME}}}
+var timeOver = &pb.Command{Change: &pb.Command_Proven{Proven: &pb.Proven{Node: "n3", RaftId: 3,
+	Proof: pb.Proof_PROOF_TIME}}}
 
-// Who is cut off from its storage may go on running, and have its addresses: until its time is over, too, nothing is started elsewhere.
+// Who is cut off from its storage may go on running, and have its addresses: until its time is over, too, nothing is
+// started elsewhere.
 func TestCutOffFromStorage(t *testing.T) {
 	t.Run("before the time is over", func(t *testing.T) {
 		s := powered(t, v1.Takeover_TAKEOVER_STORAGE)
@@ -386,7 +389,8 @@ func TestCutOffFromStorage(t *testing.T) {
 		}
 		must(t, s, start(s))
 		must(t, s, cut(1))
-		if f := s.NodeStatus["n3"].Fence; f != nil || len(places(s, "n3")) != 0 || s.FenceOperations[0].Result != v1.FenceResult_FENCE_RESULT_STORAGE {
+		if f := s.NodeStatus["n3"].Fence; f != nil || len(places(s, "n3")) != 0 ||
+			s.FenceOperations[0].Result != v1.FenceResult_FENCE_RESULT_STORAGE {
 			t.Errorf("fence %v, places %v, %v", f, places(s, "n3"), s.FenceOperations)
 		}
 		if got := lastEvents(s); !strings.HasSuffix(got, "fence.started fence.storage node.stopped") {
@@ -419,7 +423,8 @@ func TestCutOffWhileUnfencing(t *testing.T) {
 	refused(t, s, unfence(3, true), CodeStale) // too late: the others have cut it off, perhaps before
 	must(t, s, start(s))
 	must(t, s, cut(1))
-	if s.NodeStatus["n3"].Fence == nil || len(places(s, "n3")) != 1 || s.FenceOperations[0].Result != v1.FenceResult_FENCE_RESULT_FAILED {
+	if s.NodeStatus["n3"].Fence == nil || len(places(s, "n3")) != 1 ||
+		s.FenceOperations[0].Result != v1.FenceResult_FENCE_RESULT_FAILED {
 		t.Errorf("places %v, %v", places(s, "n3"), s.FenceOperations)
 	}
 	must(t, s, start(s))

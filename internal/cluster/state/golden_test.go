@@ -78,7 +78,8 @@ func TestGoldenBytes(t *testing.T) {
 		{Change: &pb.Command_SetMaintenance{SetMaintenance: &pb.SetMaintenance{Group: "web", Node: "n1"}}},
 		{Change: &pb.Command_OperationDone{OperationDone: &pb.OperationDone{Id: 1, Node: "n1", RaftId: 2, Failed: true, Message: "m"}}},
 		{Change: &pb.Command_WriteDiskGroup{WriteDiskGroup: &pb.WriteDiskGroup{Group: "00112233445566778899aabbccddeeff", Version: 3, Pages: map[int64][]byte{4096: {1}}, Delete: true}}},
-		{Change: &pb.Command_SetPace{SetPace: &pb.SetPace{Node: "n1", RaftId: 1, Pace: &pb.Pace{Peerinact: durationpb.New(time.Second), Why: "w", Beyond: true}}}},
+		{Change: &pb.Command_SetPace{SetPace: &pb.SetPace{Node: "n1", RaftId: 1,
+			Pace: &pb.Pace{Peerinact: durationpb.New(time.Second), Why: "w", Beyond: true}}}},
 		{Change: &pb.Command_Shorten{Shorten: &pb.Shorten{TimersRevision: 2, Peerinact: durationpb.New(time.Second)}}},
 	}
 	// Fields that came later: commands without them are stored as before.

@@ -80,7 +80,8 @@ func (a *applier) release(c *pb.Clear) {
 	for _, on := range places {
 		if len(on.HeldResources) > 0 { // else it is not written to: a simulation shares it
 			on.HeldResources = slices.DeleteFunc(slices.Clone(on.HeldResources), func(name string) bool {
-				return (c.GetResource() == "" || c.GetResource() == name) && on.Resources[name].GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED
+				return (c.GetResource() == "" || c.GetResource() == name) &&
+					on.Resources[name].GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED
 			})
 		}
 	}
@@ -93,7 +94,9 @@ func (a *applier) forgive(c *pb.Clear) {
 			b.Vetoes = nil
 		}
 		tried := len(b.Tried)
-		if b.Tried = slices.DeleteFunc(b.Tried, func(n string) bool { return c.GetNode() == "" || n == c.GetNode() }); len(b.Tried) < tried {
+		if b.Tried = slices.DeleteFunc(b.Tried, func(n string) bool {
+			return c.GetNode() == "" || n == c.GetNode()
+		}); len(b.Tried) < tried {
 			b.Retries, b.Clears, b.NoTarget = 0, 0, false
 		}
 	}

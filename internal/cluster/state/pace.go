@@ -47,7 +47,8 @@ func chosen(s *pb.State, t *v1.Timers, before time.Duration) {
 }
 
 func (a *applier) setPace(c *pb.SetPace) *Refused {
-	if m := MemberOf(a.s, c.GetNode()); m == nil || m.GetRaftId() != c.GetRaftId() || c.GetPace().GetPeerinact().AsDuration() <= 0 {
+	if m := MemberOf(a.s, c.GetNode()); m == nil || m.GetRaftId() != c.GetRaftId() ||
+		c.GetPace().GetPeerinact().AsDuration() <= 0 {
 		return refuse(CodeStale, "%s is another incarnation by now", c.GetNode())
 	}
 	a.status(c.GetNode()).Pace = c.GetPace()
@@ -73,7 +74,8 @@ func (a *applier) lengthen() {
 func (a *applier) shorten(c *pb.Shorten) *Refused {
 	needed, _ := Needed(a.s)
 	to, now := c.GetPeerinact().AsDuration(), Peerinact(a.s)
-	if !Auto(a.s) || c.GetTimersRevision() != a.s.GetTimersRevision() || to >= now || to < needed.GetPeerinact().AsDuration() || a.s.GetLongestPeerinact().AsDuration() != now {
+	if !Auto(a.s) || c.GetTimersRevision() != a.s.GetTimersRevision() || to >= now ||
+		to < needed.GetPeerinact().AsDuration() || a.s.GetLongestPeerinact().AsDuration() != now {
 		return refuse(CodeStale, "peerinact has changed again, or a node needs a longer one")
 	}
 	a.retime(v1.Severity_SEVERITY_INFORMATION, to, "all members have been regular enough for a day")
@@ -86,5 +88,6 @@ func (a *applier) retime(severity v1.Severity, to time.Duration, why string) {
 	a.s.LongestPeerinact = maxDuration(maxDuration(a.s.GetLongestPeerinact(), before), to)
 	a.s.TimersRevision++
 	a.out.ViewChanged = true // timers have changed
-	a.event(&v1.Event{Severity: severity, Code: "timers.changed", Message: fmt.Sprintf("peerinact is %v now, and was %v: %s", to, before, why)})
+	a.event(&v1.Event{Severity: severity, Code: "timers.changed",
+		Message: fmt.Sprintf("peerinact is %v now, and was %v: %s", to, before, why)})
 }

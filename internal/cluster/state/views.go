@@ -329,7 +329,8 @@ func Settled(s *pb.State, g *v1.Group, on *pb.GroupOnNode) bool {
 		if s.GetTypes()[r.GetType()].GetOperations() == v1.Operations_OPERATIONS_ON_ONLY && st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE {
 			continue
 		}
-		off := st.GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE || st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED ||
+		off := st.GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE ||
+			st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED ||
 			on.GetVouched() && st.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE && !Mixed(s)
 		if !off || !quiet(st) || st.GetUnableToOffline() {
 			return false

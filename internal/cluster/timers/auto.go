@@ -34,9 +34,9 @@ const (
 	LongestAuto  = 2 * time.Second
 )
 
-// Enough is the peerinact at which half of the lease and half of the silence that is allowed are to spare, and a third of the
-// time to stop, by the worst that was measured: the age of the newest heartbeat that a majority had acknowledged, a
-// peer's silence, and the time until nothing ran any more.
+// Enough is the peerinact at which half of the lease and half of the silence that is allowed are to spare, and a third
+// of the time to stop, by the worst that was measured: the age of the newest heartbeat that a majority had
+// acknowledged, a peer's silence, and the time until nothing ran any more.
 func Enough(lease, silence, stop time.Duration) time.Duration {
 	return max(lease*34/10, 2*silence, 6*stop)
 }

@@ -14,8 +14,8 @@ import (
 const shortenEvery = time.Hour
 
 // timers ends the wait by longer ones once all members run by the present ones. Then it may make an automatic peerinact
-// shorter: one step, after an hour, and only while every member is heard and suspects nobody. One that was silent for longer than
-// the new one would be evicted at once.
+// shorter: one step, after an hour, and only while every member is heard and suspects nobody. One that was silent for
+// longer than the new one would be evicted at once.
 func (k *Keeper) timers(now time.Duration, s *pb.State, sight Sight, sooner func(time.Duration)) *pb.Command {
 	longer := s.GetLongestPeerinact().AsDuration() > state.Peerinact(s)
 	if !longer && !state.Auto(s) {

@@ -25,13 +25,15 @@ func regular(t *testing.T) *desk {
 func (d *desk) needs(node string, peerinact time.Duration) {
 	d.t.Helper()
 	d.apply(&pb.Command{Change: &pb.Command_SetPace{SetPace: &pb.SetPace{
-		Node: node, RaftId: state.MemberOf(d.s, node).GetRaftId(), Pace: &pb.Pace{Peerinact: durationpb.New(peerinact), Why: "it is so"},
+		Node: node, RaftId: state.MemberOf(d.s, node).GetRaftId(),
+		Pace: &pb.Pace{Peerinact: durationpb.New(peerinact), Why: "it is so"},
 	}}})
 }
 
 func (d *desk) confirm() {
 	for _, m := range d.s.View.Members {
-		d.Confirmed(d.now, m.RaftId, Runs{Epoch: d.s.View.Epoch, Config: d.s.ConfigRevision, Timers: d.s.TimersRevision})
+		d.Confirmed(d.now, m.RaftId,
+			Runs{Epoch: d.s.View.Epoch, Config: d.s.ConfigRevision, Timers: d.s.TimersRevision})
 	}
 }
 
@@ -91,7 +93,8 @@ func TestNotShorter(t *testing.T) {
 	}
 }
 
-// A member that needs a longer peerinact gets it with its word, and longer waits are kept as long as somebody may still run by them.
+// A member that needs a longer peerinact gets it with its word, and longer waits are kept as long as somebody may still
+// run by them.
 func TestLongerAtOnce(t *testing.T) {
 	d := regular(t)
 	c, _ := d.next()

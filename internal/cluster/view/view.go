@@ -64,8 +64,8 @@ type received struct {
 	at        time.Duration
 }
 
-// Runs is what a member's guard runs by: a view, and the revisions of the configuration and of the timers that the cluster has
-// chosen itself.
+// Runs is what a member's guard runs by: a view, and the revisions of the configuration and of the timers that the
+// cluster has chosen itself.
 type Runs struct{ Epoch, Config, Timers uint64 }
 
 type confirmation struct {

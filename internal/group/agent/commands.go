@@ -47,7 +47,8 @@ func (x *resource) clearFault(r *Runtime, now time.Duration) {
 	x.restarts, x.attempts, x.uncleaned = 0, 0, false
 }
 
-// corrected: it is to be seen at once what other attributes make of what was wrong with the ones before. Their fault is none of these.
+// corrected: it is to be seen at once what other attributes make of what was wrong with the ones before. Their fault is
+// none of these.
 func (r *Runtime) corrected(x *resource, now time.Duration) {
 	switch x.tries = 0; {
 	case len(x.changed) > 0:

@@ -310,7 +310,8 @@ func (x *resource) orderedWant() v1.Want {
 // unclaimed: no order is about it. What runs of it was started by people, who may end it or break it: that is no fault.
 func (x *resource) unclaimed() bool {
 	own := x.g.ResourceWants[x.name]
-	return x.g.Want == v1.Want_WANT_NOTHING && (own == v1.Want_WANT_UNSPECIFIED || own == v1.Want_WANT_NOTHING) && x.stoppable() && !x.g.adrift()
+	return x.g.Want == v1.Want_WANT_NOTHING && (own == v1.Want_WANT_UNSPECIFIED || own == v1.Want_WANT_NOTHING) &&
+		x.stoppable() && !x.g.adrift()
 }
 
 // mayRun: an order that still counts lets it be started or restarted here. An on-only resource is restarted even when its

@@ -95,7 +95,8 @@ func (s *status) proto() *v1.ResourceStatus {
 		State: s.state, Activity: s.activity, UnableToOffline: s.unable, MonitorTimedOut: s.timedOut,
 		Message: s.message, Restarts: s.restarts, ChangedMs: s.changedMs, Confidence: uint32(s.confidence),
 		Verdict: s.verdict, AdminWait: s.adminWait, Intentional: s.intentional, Info: s.info.get(), Attributes: s.attributes.get(),
-		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average), MonitorLongestMs: uint32(s.monitors.longest),
+		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
+		MonitorLongestMs: uint32(s.monitors.longest),
 	}
 }
 
@@ -104,7 +105,8 @@ func (s *status) knownAs(k *v1.ResourceStatus) bool {
 	return k.GetState() == s.state && k.GetActivity() == s.activity && k.GetUnableToOffline() == s.unable &&
 		k.GetMonitorTimedOut() == s.timedOut && k.GetMonitorUnsure() == s.unsure && k.GetMessage() == s.message && k.GetRestarts() == s.restarts &&
 		k.GetConfidence() == uint32(s.confidence) && k.GetVerdict() == s.verdict && k.GetAdminWait() == s.adminWait &&
-		k.GetIntentional() == s.intentional && k.GetUntouched() == s.untouched && maps.Equal(k.GetInfo(), s.info.get()) &&
+		k.GetIntentional() == s.intentional && k.GetUntouched() == s.untouched &&
+		maps.Equal(k.GetInfo(), s.info.get()) &&
 		maps.Equal(k.GetAttributes(), s.attributes.get()) &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
 }

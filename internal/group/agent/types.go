@@ -147,7 +147,8 @@ type Call struct {
 	Peer string
 	// Restarts, of an online: restarts in place so far, this one included.
 	Restarts uint32
-	// Instances of the group that may run at once, each on a node of its own; Instance is the number of this one, from 0.
+	// Instances of the group that may run at once, each on a node of its own; Instance is the number of this one, from
+	// 0.
 	Instances, Instance int
 	// Watch, of a monitor: the agent shall tell changes of what it finds by a Notice from now on if it can (the field's
 	// IMF, by the mode of the resource); unset, it shall not, and ends a watch that there is.

@@ -51,7 +51,8 @@ type failer interface {
 }
 
 // thing is a scripted resource: whether it runs, and how its entry points behave: "ok", "err", "hang" (until the time
-// limit), "noeffect" (succeeds and does nothing), "unknown", "broken", "always" (online; these of monitor only), "lies" (works, and says that it failed).
+// limit), "noeffect" (succeeds and does nothing), "unknown", "broken", "always" (online; these of monitor only), "lies"
+// (works, and says that it failed).
 type thing struct {
 	key     key
 	running bool

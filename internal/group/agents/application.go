@@ -24,7 +24,9 @@ var applicationKind = kind{
 		Attributes: []*v1.Attribute{
 			{Name: "StartProgram", Kind: program, Required: required, Description: "Starts it and ends, with status 0 if that worked. What it leaves running is the application."},
 			{Name: "StopProgram", Kind: program, Description: "Stops it, or asks it to stop. Without it all of its processes get SIGTERM. What still runs after StopWait is killed."},
-			{Name: "MonitorProgram", Kind: program, Looks: true, Description: "Exit status 0 or 110: online, 101 to 109: online with a confidence of 10 to 90 percent, 1 or 100: offline, anything else: can't tell."},
+			{Name: "MonitorProgram", Kind: program, Looks: true, Description: "Exit status 0 or 110: online, " +
+				"101 to 109: online with a confidence of 10 to 90 percent, 1 or 100: offline, anything else: " +
+				"can't tell."},
 			{Name: "CleanProgram", Kind: program, Description: "Forces it down; afterwards all of its processes are killed anyway. The first argument is the reason: 0 offline hung, 1 offline ineffective, 2 online hung, 3 online ineffective, 4 unexpected offline, 5 monitor hung."},
 			{Name: "PidFiles", Kind: text, Description: "Files with the numbers of processes that must run, separated by blanks."},
 			{Name: "MonitorProcesses", Kind: text, Description: "Command lines of processes that must run, separated by semicolons."},

@@ -110,7 +110,8 @@ func NewHost(o Options) (*Host, error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	h := &Host{
-		node: o.Node, runDir: filepath.Clean(o.RunDir), log: o.Log, onChange: o.Changed, look: o.Look, mayStart: o.MayStart, vold: o.Vold, notices: newMailbox(), records: records{all: map[key]record{}},
+		node: o.Node, runDir: filepath.Clean(o.RunDir), log: o.Log, onChange: o.Changed, look: o.Look,
+		mayStart: o.MayStart, vold: o.Vold, notices: newMailbox(), records: records{all: map[key]record{}},
 		pool: newPool(cpus()), calls: map[uint64]context.CancelFunc{}, stuck: map[key]bool{}, adapted: map[key]adapted{}, ocfRoot: ocfRoot, kindOf: kindOf, giveUpAfter: stuckTime,
 	}
 	err := os.MkdirAll(h.recordsDir(), 0o700)

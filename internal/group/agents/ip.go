@@ -29,7 +29,8 @@ var ipKind = kind{
 		},
 		Limits: &v1.Limits{
 			MonitorInterval: seconds(10), OfflineMonitorInterval: seconds(60), OnlineTimeout: seconds(30), OfflineTimeout: seconds(30),
-			MonitorTimeout: seconds(30), CleanTimeout: seconds(30), OnlineWaitLimit: proto.Uint32(0), RestartLimit: proto.Uint32(3),
+			MonitorTimeout: seconds(30), CleanTimeout: seconds(30), OnlineWaitLimit: proto.Uint32(0),
+			RestartLimit: proto.Uint32(3),
 		},
 	},
 	notes: "If another program removes the address, the agent restores it, up to restartLimit times. To detect a" +
@@ -155,7 +156,8 @@ func (a address) monitor(watch bool) agent.Result {
 		return found(false, watched, fmt.Sprintf("%s is not on %s", a.prefix.Addr(), a.device))
 	case link.Attrs().RawFlags&unix.IFF_UP == 0:
 		// Not offline: it would be back with the card, beside the one on another node.
-		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: a.device + " is switched off", Watched: watched}
+		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: a.device + " is switched off",
+			Watched: watched}
 	}
 	for _, n := range own {
 		ones, _ := n.Mask.Size()
@@ -228,8 +230,8 @@ func (a address) remove() error {
 	return nil
 }
 
-// promoteSecondaries has the kernel keep the other IPv4 addresses of a network on a card when the first one of them is removed, by
-// whomever: guard does that at the end of a lease. Most distributions have it so.
+// promoteSecondaries has the kernel keep the other IPv4 addresses of a network on a card when the first one of them is
+// removed, by whomever: guard does that at the end of a lease. Most distributions have it so.
 func promoteSecondaries(link netlink.Link) {
 	name := filepath.Join("/proc/sys/net/ipv4/conf", link.Attrs().Name, "promote_secondaries")
 	if b, err := os.ReadFile(name); err == nil && strings.TrimSpace(string(b)) == "0" {
@@ -261,7 +263,8 @@ func remove(link netlink.Link, n netlink.Addr) error {
 		}
 		back := &netlink.Addr{IPNet: other.IPNet, Label: other.Label, Scope: other.Scope, Broadcast: other.Broadcast}
 		if err := netlink.AddrAdd(link, back); err != nil && !errors.Is(err, unix.EEXIST) {
-			return fmt.Errorf("%s went with %s, and can't be put back on %s: %w", other.IPNet, n.IPNet, link.Attrs().Name, err)
+			return fmt.Errorf("%s went with %s, and can't be put back on %s: %w", other.IPNet, n.IPNet,
+				link.Attrs().Name, err)
 		}
 	}
 	return nil

@@ -36,7 +36,10 @@ var mountKind = kind{
 			{Name: "KillUsers", Kind: flag, Default: "true", Description: "Whether processes that keep it from being unmounted are ended. They are in any case when it is forced down."},
 			{Name: "UmountRetries", Kind: whole, Default: "5", Description: "How often it is tried again, after ending processes that use it. It is never detached while something uses it: the device would stay in use."},
 			{Name: "TermWait", Kind: span, Default: "5s", Description: "Time between SIGTERM to those processes and SIGKILL."},
-			{Name: "OwnDevice", Kind: flag, Default: "false", Description: "Whether the device is each node's own, though all call it the same. A group that runs on several nodes at once mounts no ordinary file system (ext4, xfs, btrfs …) without it: two nodes that mount one device destroy what is on it."},
+			{Name: "OwnDevice", Kind: flag, Default: "false", Description: "Whether the device is each node's own, " +
+				"though all call it the same. " +
+				"A group that runs on several nodes at once mounts no ordinary file system (ext4, xfs, " +
+				"btrfs …) without it: two nodes that mount one device destroy what is on it."},
 		},
 		SharedData: true,
 		PrivateIf:  privateMounts("BlockDevice", "FSType", "MountOpt"),

@@ -296,8 +296,8 @@ func TestBusyMount(t *testing.T) {
 	r.wantState("Mount", a, isOffline)
 }
 
-// A group that runs on several nodes would destroy an ordinary file system, unless each node has a device of its own. What is mounted
-// already stays, and is taken offline as ever.
+// A group that runs on several nodes would destroy an ordinary file system, unless each node has a device of its own.
+// What is mounted already stays, and is taken offline as ever.
 func TestMountApart(t *testing.T) {
 	if !withMounts(t) {
 		return

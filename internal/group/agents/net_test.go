@@ -206,8 +206,8 @@ func TestIP(t *testing.T) {
 	r.watchState("IP", a, isOffline)
 }
 
-// The kernel removes all IPv4 addresses of a network with the first of them, unless it is told otherwise: no service goes with another one,
-// whoever removes that.
+// The kernel removes all IPv4 addresses of a network with the first of them, unless it is told otherwise: no service
+// goes with another one, whoever removes that.
 func TestIPAlone(t *testing.T) {
 	if !inNetwork(t) {
 		return
@@ -229,7 +229,8 @@ func TestIPAlone(t *testing.T) {
 	for _, ip := range []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4"} {
 		r.do("IP", agent.Online, address(ip))
 	}
-	if err := netlink.AddrDel(must(netlink.LinkByName("eth0")), must(netlink.ParseAddr("192.0.2.1/24"))); err != nil { // as guard does
+	// As guard does.
+	if err := netlink.AddrDel(must(netlink.LinkByName("eth0")), must(netlink.ParseAddr("192.0.2.1/24"))); err != nil {
 		t.Fatal(err)
 	}
 	have("192.0.2.2", "192.0.2.3", "192.0.2.4")

@@ -122,8 +122,8 @@ func (o ocfAgent) learnAddress() bool {
 	return true
 }
 
-// ocfAlone are agents that are not told that others of them run on other nodes. They would do something else than what a
-// parallel group is for: share one address among all nodes, or wait to be promoted.
+// ocfAlone are agents that are not told that others of them run on other nodes. They would do something else than what
+// a parallel group is for: share one address among all nodes, or wait to be promoted.
 var ocfAlone = []string{"heartbeat:IPaddr2", "heartbeat:SAPInstance"}
 
 // stateDir is ocfState for this node alone: there may be several on one machine, in a lab.
@@ -164,8 +164,10 @@ func (o ocfAgent) prepare(action string, timeout, interval time.Duration) (launc
 		"OCF_RESKEY_CRM_meta_interval=" + strconv.FormatInt(interval.Milliseconds(), 10),
 	}
 	if o.call.Instances > 1 && !slices.Contains(ocfAlone, def.GetProvider()+":"+def.GetAgent()) {
-		env = append(env, "OCF_RESKEY_CRM_meta_clone="+strconv.Itoa(o.call.Instance), "OCF_RESKEY_CRM_meta_clone_max="+strconv.Itoa(o.call.Instances),
-			"OCF_RESKEY_CRM_meta_clone_node_max=1", "OCF_RESKEY_CRM_meta_globally_unique=false", "OCF_RESKEY_CRM_meta_notify=false")
+		env = append(env, "OCF_RESKEY_CRM_meta_clone="+strconv.Itoa(o.call.Instance),
+			"OCF_RESKEY_CRM_meta_clone_max="+strconv.Itoa(o.call.Instances),
+			"OCF_RESKEY_CRM_meta_clone_node_max=1", "OCF_RESKEY_CRM_meta_globally_unique=false",
+			"OCF_RESKEY_CRM_meta_notify=false")
 	}
 	switch action {
 	case "migrate_to":

@@ -247,7 +247,8 @@ func TestOCFFilesystem(t *testing.T) {
 	}
 }
 
-// Agents are told that they run on several nodes at once, as Pacemaker tells clones, and refuse what destroys data then.
+// Agents are told that they run on several nodes at once, as Pacemaker tells clones, and refuse what destroys data
+// then.
 func TestOCFClone(t *testing.T) {
 	if !withMounts(t) {
 		return
@@ -269,7 +270,8 @@ func TestOCFClone(t *testing.T) {
 	p.life() // in a failover group
 
 	clone := func(name string, c agent.Call) (env []string) {
-		c.Definition = &v1.ResourceType{Agent: &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: "heartbeat", Agent: name}}}
+		c.Definition = &v1.ResourceType{Agent: &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: "heartbeat",
+			Agent: name}}}
 		o := ocfAgent{adapter: adapter{place: place{h: r.h, group: "web", resource: "app"}, call: c}}
 		for _, v := range must(o.prepare("start", time.Minute, 0)).env {
 			if after, ok := strings.CutPrefix(v, "OCF_RESKEY_CRM_meta_clone"); ok {

@@ -227,9 +227,9 @@ func exe(pid int) string {
 	return strings.TrimSuffix(p, " (deleted)")
 }
 
-// fromPidFile returns the live process that a pid file names; false with the reason if there is none. The file may be left from an
-// earlier process of which another one has the number by now. Members of the service are none of those, nor is who was told from
-// them once: the times of files are those of a clock that may be set while the service runs.
+// fromPidFile returns the live process that a pid file names; false with the reason if there is none. The file may be
+// left from an earlier process of which another one has the number by now. Members of the service are none of those,
+// nor is who was told from them once: the times of files are those of a clock that may be set while the service runs.
 func (p place) fromPidFile(name string) (process, string, bool) {
 	if p.inside != "" {
 		return p.fromGuestPidFile(name)

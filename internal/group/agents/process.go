@@ -21,7 +21,10 @@ var processKind = kind{
 		Attributes: []*v1.Attribute{
 			{Name: "PathName", Kind: path, Required: required, Description: "Absolute path of the program."},
 			{Name: "Arguments", Kind: text, Description: "Its arguments, split into words as a shell does; no shell is run."},
-			{Name: "PidFile", Kind: path, Description: "File into which a daemon that forks writes its process number. It may come late: as long as its processes live, the daemon has onlineTimeout for it. Without it the daemon is found by its control group."},
+			{Name: "PidFile", Kind: path,
+				Description: "File into which a daemon that forks writes its process number. It may come late: " +
+					"as long as its processes live, the daemon has onlineTimeout for it. " +
+					"Without it the daemon is found by its control group."},
 			{Name: "User", Kind: text, Description: "User to run it as; the user of the cluster's daemons if not given."},
 			{Name: "WorkDir", Kind: path, Default: "/", Description: "Directory to run it in."},
 			{Name: "Environment", Kind: text, Description: "Variables, NAME=value, separated by blanks. Nothing else is inherited."},
@@ -184,7 +187,8 @@ func (d daemon) find() (procs []process, left int, why string, err error) {
 			return []process{r.Main}, 0, "", nil // it has not written the file yet
 		}
 		members, err := d.members()
-		if inBackground := !ended || status.Exited() && status.ExitStatus() == 0; inBackground && len(members) > 0 && sinceBoot() < r.FileUntil {
+		if inBackground := !ended || status.Exited() && status.ExitStatus() == 0; inBackground && len(members) > 0 &&
+			sinceBoot() < r.FileUntil {
 			return roots(members), 0, "", nil // nor has what it has left in the background
 		}
 		return nil, len(members), d.ending(r, why), err

@@ -28,7 +28,9 @@ var systemdUnitKind = kind{
 		},
 	},
 	notes: "It is online while systemd calls it active or reloading. While systemd starts or stops it, or has a job for it, nothing is concluded. " +
-		"Four things keep it from being brought online, because the cluster could not keep its word then: that it is enabled, so that systemd would start it at boot (systemctl disable UNIT); a setting Restart= other than " +
+		"Four things keep it from being brought online, because the cluster could not keep its word then: " +
+		"that it is enabled, so that systemd would start it at boot (systemctl disable UNIT); " +
+		"a setting Restart= other than " +
 		"no, as systemd would start it again after it was killed because the node's lease had ended (a drop-in with [Service] and Restart=no; the cluster restarts it within RestartLimit); " +
 		"a socket, path or timer unit that can activate it and is enabled, is active, or would outlive it, " +
 		"unless that is a resource of the same group (each node's monitor reports it: event resource.unguarded); " +

@@ -17,7 +17,8 @@ import (
 type VolumeDaemon struct {
 	// Process returns the number of vold's process; 0: it does not run.
 	Process func() int
-	// Keeper returns the number of the process that starts vold and the data path again when they end; 0: it does not run.
+	// Keeper returns the number of the process that starts vold and the data path again when they end; 0: it does not
+	// run.
 	Keeper func() int
 	// Orphans says whether they go on without it. Nil: never.
 	Orphans func() bool
@@ -29,7 +30,8 @@ var volumeDaemonKind = kind{
 	typ: &v1.ResourceType{
 		Name: "VolumeDaemon", Operations: v1.Operations_OPERATIONS_ON_ONLY, Bundled: true,
 		Description: "vold, the configuration daemon of this node's disk groups and volumes, as CVMVxconfigd is elsewhere. It stays when its group goes offline. " +
-			"Its end is noticed at once; holdfast volumed starts it again, and is started again itself, and the I/O of volumes does not depend on it.",
+			"Its end is noticed at once; holdfast volumed starts it again, and is started again itself, " +
+			"and the I/O of volumes does not depend on it.",
 		Limits: &v1.Limits{
 			MonitorInterval: seconds(60), OfflineMonitorInterval: seconds(60), OnlineTimeout: seconds(30), OfflineTimeout: seconds(30),
 			MonitorTimeout: seconds(30), CleanTimeout: seconds(30), OnlineWaitLimit: proto.Uint32(0), RestartLimit: proto.Uint32(5),
@@ -110,7 +112,8 @@ func (h *Host) keptVold(ctx context.Context) int {
 	}
 }
 
-// adopt what a keeper has left that has ended by itself: another one is started, unless somebody else does it, as when the program is replaced.
+// adopt what a keeper has left that has ended by itself: another one is started, unless somebody else does it, as when
+// the program is replaced.
 func (h *Host) adopt(ctx context.Context) bool {
 	h.adopting.Lock()
 	defer h.adopting.Unlock()

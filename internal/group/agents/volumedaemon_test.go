@@ -209,8 +209,8 @@ func TestOpenStartsNoVold(t *testing.T) {
 	}
 }
 
-// TestKeeperIsKilled: vold and the data path go on, and somebody has to start them again when they end. That is noticed at once, and the keeper is started
-// again, unless its successor begins by itself.
+// TestKeeperIsKilled: vold and the data path go on, and somebody has to start them again when they end. That is noticed
+// at once, and the keeper is started again, unless its successor begins by itself.
 func TestKeeperIsKilled(t *testing.T) {
 	r := newRig(t, "sessions")
 	var mu sync.Mutex
@@ -242,7 +242,8 @@ func TestKeeperIsKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer kill()
-	r.opts.Vold = VolumeDaemon{Process: os.Getpid, Keeper: pid, Orphans: func() bool { return pid() == 0 }, Start: start}
+	r.opts.Vold = VolumeDaemon{Process: os.Getpid, Keeper: pid, Orphans: func() bool { return pid() == 0 },
+		Start: start}
 	r.reopen()
 	r.watchState("VolumeDaemon", nil, isOnline)
 	kill()

@@ -172,7 +172,8 @@ func (w *work) notClear(sp *spot) string {
 	return ""
 }
 
-// untold says that nobody can tell whether the instance runs there, as it has not been looked after by an order since; empty: it is known.
+// untold says that nobody can tell whether the instance runs there, as it has not been looked after by an order since;
+// empty: it is known.
 func (w *work) untold(sp *spot) string {
 	if !sp.member || sp.on == nil || sp.on.GetVouched() || sp.runs() || !sp.confirmed() || sp.want() == wantOnline {
 		return ""
@@ -204,7 +205,8 @@ func (w *work) notProven(sp *spot) string {
 		return fmt.Sprintf("%s was evicted in epoch %d and is not yet proven to have stopped", node, f.GetEpoch())
 	}
 	if f.GetCut() && state.Suffices(need, statepb.Proof_PROOF_STORAGE) {
-		return fmt.Sprintf("%s was evicted in epoch %d and is cut off from its storage; it is not yet proven that nothing runs there", node, f.GetEpoch())
+		return fmt.Sprintf("%s was evicted in epoch %d and is cut off from its storage; "+
+			"it is not yet proven that nothing runs there", node, f.GetEpoch())
 	}
 	text := fmt.Sprintf("%s was evicted in epoch %d and %s waits until it is proven off: takeover of %s requires %s", node, f.GetEpoch(), w.g.GetName(), w.g.GetName(), takeoverWord(need))
 	if r := state.SharesData(w.s.GetTypes(), w.g); r != nil && w.g.GetTakeover() == v1.Takeover_TAKEOVER_UNSPECIFIED {
@@ -218,7 +220,8 @@ func (w *work) notProven(sp *spot) string {
 	case v1.FenceResult_FENCE_RESULT_FAILED:
 		return text + "; switching it off has failed and is tried again (holdfast fence history)" + byHand
 	case v1.FenceResult_FENCE_RESULT_STORAGE:
-		return text + "; it is cut off from its storage, but may still run, and switching it off is tried again (holdfast fence history)" + byHand
+		return text + "; it is cut off from its storage, but may still run, " +
+			"and switching it off is tried again (holdfast fence history)" + byHand
 	case v1.FenceResult_FENCE_RESULT_LIED:
 		return text + "; its fence agents say that it is off, but it is alive (holdfast fence history)"
 	}
@@ -241,7 +244,8 @@ func (w *work) stuckSentence(sp *spot) string {
 	if m := w.status(sp, sp.stuck[0]).GetMessage(); m != "" {
 		because = " (" + m + ")"
 	}
-	return fmt.Sprintf("%s on %s could not be taken offline%s; something of it may still run: see to it on %s that nothing of it runs, then holdfast resource clear %s --node %s",
+	return fmt.Sprintf("%s on %s could not be taken offline%s; something of it may still run: "+
+		"see to it on %s that nothing of it runs, then holdfast resource clear %s --node %s",
 		r, sp.node, because, sp.node, r, sp.node)
 }
 

@@ -68,7 +68,8 @@ func (w *work) evacuate(h *spot) {
 	w.takeOff(h, w.book.Cause, c.why)
 }
 
-// ends says which group would go offline for good if the instance moved from h to another node (nil: somewhere); empty: none.
+// ends says which group would go offline for good if the instance moved from h to another node (nil: somewhere); empty:
+// none.
 func (w *work) ends(h, to *spot) string {
 	for _, d := range w.parents {
 		if d.offline() || d.soft() || d.parent.frozen() != "" {

@@ -194,8 +194,8 @@ func (w *work) refuseOffline(op *v1.Operation) string {
 // patienceMs is how long an operation waits for what could not be taken offline, and is tried again and again.
 const patienceMs = 10_000
 
-// stalled: something could not be taken offline there, and nothing else is on its way that could change that soon. An operation ends
-// then, with what a person has to do; agents go on trying.
+// stalled: something could not be taken offline there, and nothing else is on its way that could change that soon. An
+// operation ends then, with what a person has to do; agents go on trying.
 func (w *work) stalled(sp *spot) bool {
 	if sp.fence != nil || !sp.member || len(sp.stuck) == 0 || !sp.confirmed() {
 		return false

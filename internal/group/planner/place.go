@@ -60,7 +60,8 @@ func (w *work) found() bool {
 		return true
 	}
 	if by := w.byPeople(); by != "" && !w.wholly(best) {
-		b.Waiting = fmt.Sprintf("%s, and nothing else is started (%s): holdfast group online %s brings up the rest, holdfast group offline %s takes it down", why, by, g, g)
+		b.Waiting = fmt.Sprintf("%s, and nothing else is started (%s): holdfast group online %s brings up the rest, "+
+			"holdfast group offline %s takes it down", why, by, g, g)
 		b.LeftInPart = true
 		return true
 	}
@@ -84,9 +85,9 @@ func (w *work) found() bool {
 	return true
 }
 
-// byPeople says why it is left to people what runs of the instance while it is offline: one of them has taken it offline, or has switched
-// off that it starts by itself. They mount a file system to repair it, say, and want neither the service on top nor the file
-// system gone. Empty: it is not.
+// byPeople says why it is left to people what runs of the instance while it is offline: one of them has taken it
+// offline, or has switched off that it starts by itself. They mount a file system to repair it, say, and want neither
+// the service on top nor the file system gone. Empty: it is not.
 func (w *work) byPeople() string {
 	switch {
 	case w.attr.pulledUp:
@@ -174,7 +175,8 @@ func (w *work) relax() (relaxed *spot) {
 	}
 	var nodes []string
 	for _, sp := range w.spots {
-		if sp.want() == wantOffline && sp.order == nil && sp.member && sp.confirmed() && !sp.runs() && sp.alone() == "" && (w.op == nil || w.concerns(sp)) {
+		if sp.want() == wantOffline && sp.order == nil && sp.member && sp.confirmed() && !sp.runs() &&
+			sp.alone() == "" && (w.op == nil || w.concerns(sp)) {
 			w.order(sp, wantNothing, nil, nil)
 			if nodes = append(nodes, sp.node); relaxed == nil {
 				relaxed = sp

@@ -100,7 +100,8 @@ func (b *bench) more(t *testing.T, d *datadriven.TestData, word func(int) string
 		b.trigger(word(0), word(1))
 	case "triggers":
 		for _, r := range b.s.Triggers {
-			fmt.Fprintf(&b.out, "%s %s %s\n", strings.Join(state.TriggerArguments(b.s, r), " "), r.Program, r.Timeout.AsDuration())
+			fmt.Fprintf(&b.out, "%s %s %s\n", strings.Join(state.TriggerArguments(b.s, r), " "), r.Program,
+				r.Timeout.AsDuration())
 		}
 	case "disable", "enable", "autoenable":
 		e := &statepb.Enable{Group: word(0), Node: word(1), AutoEnable: d.Cmd == "autoenable"}

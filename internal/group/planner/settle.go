@@ -182,7 +182,8 @@ func outcome(s *statepb.State, g *v1.Group, on *statepb.GroupOnNode, r *v1.Resou
 
 // restartable: it died while its group was frozen, and its agent restarts it in place once that is over.
 func restartable(st *v1.ResourceStatus) bool {
-	return st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED && st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE
+	return st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED &&
+		st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE
 }
 
 // served: what a resource requires there is online, or not managed.

@@ -106,7 +106,8 @@ func (m *simulation) change(st *v1.SimulateStep) string {
 	return "this version does not know the step"
 }
 
-// thawed are what the agents of a group do by themselves as soon as it is not frozen any more: there is no decision of the planner behind that.
+// thawed are what the agents of a group do by themselves as soon as it is not frozen any more: there is no decision of
+// the planner behind that.
 func (m *simulation) thawed(st *v1.SimulateStep) (made []*v1.Decision) {
 	g := m.s.GetGroups()[st.GetFreeze().GetGroup()]
 	if st.GetFreeze().GetFrozen() {
@@ -114,7 +115,8 @@ func (m *simulation) thawed(st *v1.SimulateStep) (made []*v1.Decision) {
 	}
 	places := m.s.GetGroupStatus()[g.GetName()].GetNodes()
 	does := func(what string, r *v1.Resource, node, why string) {
-		made = append(made, &v1.Decision{TimeMs: m.env.NowMs, Group: g.GetName(), Node: node, Action: what + " " + r.GetName() + " on " + node, Reasons: []string{why}})
+		made = append(made, &v1.Decision{TimeMs: m.env.NowMs, Group: g.GetName(), Node: node,
+			Action: what + " " + r.GetName() + " on " + node, Reasons: []string{why}})
 	}
 	for _, node := range state.SortedKeys(places) {
 		for _, r := range g.GetResources() {
@@ -122,9 +124,12 @@ func (m *simulation) thawed(st *v1.SimulateStep) (made []*v1.Decision) {
 			switch {
 			case state.MemberOf(m.s, node) == nil || !state.Enabled(r) || r.GetMonitorOnly():
 			case restartable(st) && want == wantOnline:
-				does("restart", r, node, fmt.Sprintf("%s went down while %s was frozen, and may be restarted in place (restartLimit)", r.GetName(), g.GetName()))
-			case st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && want == wantOffline && m.s.GetTypes()[r.GetType()].GetOperations() == v1.Operations_OPERATIONS_ON_OFF:
-				does("offline", r, node, fmt.Sprintf("%s is online, and %s is wanted offline there", r.GetName(), g.GetName()))
+				does("restart", r, node, fmt.Sprintf("%s went down while %s was frozen, "+
+					"and may be restarted in place (restartLimit)", r.GetName(), g.GetName()))
+			case st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && want == wantOffline &&
+				m.s.GetTypes()[r.GetType()].GetOperations() == v1.Operations_OPERATIONS_ON_OFF:
+				does("offline", r, node,
+					fmt.Sprintf("%s is online, and %s is wanted offline there", r.GetName(), g.GetName()))
 			}
 		}
 	}

@@ -101,11 +101,13 @@ func (w *work) clearFaults() {
 			w.clear(sp) // it is tried there once more (onlineRetryLimit)
 		case w.followed(sp):
 			for _, i := range sp.faulted { // what is down stays so
-				w.plan.Clears = append(w.plan.Clears, &statepb.Clear{Group: w.g.GetName(), Resource: w.res[i].name, Node: sp.node})
+				w.plan.Clears = append(w.plan.Clears,
+					&statepb.Clear{Group: w.g.GetName(), Resource: w.res[i].name, Node: sp.node})
 			}
 			sp.faulted, w.faulted = nil, slices.DeleteFunc(w.faulted, func(n string) bool { return n == sp.node })
 			w.again(sp)
-			w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil, w.downSentence(sp, sp.down[0])+", and what has faulted there requires it: that ends with it")
+			w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil,
+				w.downSentence(sp, sp.down[0])+", and what has faulted there requires it: that ends with it")
 		case w.passes(sp):
 			w.clearPassing(sp)
 		case w.retriesItself():
@@ -130,8 +132,8 @@ func (w *work) again(sp *spot) {
 	w.book.Tried = slices.DeleteFunc(w.book.Tried, func(n string) bool { return n == sp.node })
 }
 
-// followed: all that has faulted there requires a persistent resource that is down. It may have been seen first, as an address is
-// whose link goes down.
+// followed: all that has faulted there requires a persistent resource that is down. It may have been seen first, as an
+// address is whose link goes down.
 func (w *work) followed(sp *spot) bool {
 	if len(sp.down) == 0 || len(sp.faulted) == 0 {
 		return false
@@ -140,8 +142,8 @@ func (w *work) followed(sp *spot) bool {
 	return !slices.ContainsFunc(sp.faulted, func(i int) bool { return !above[i] || slices.Contains(sp.down, i) })
 }
 
-// A group that no node can run because it has failed on all of them is tried again after a while, and then after twice as long each
-// time: what was the matter, a disk that came late or a daemon that had just started, may be over.
+// A group that no node can run because it has failed on all of them is tried again after a while, and then after twice
+// as long each time: what was the matter, a disk that came late or a daemon that had just started, may be over.
 const (
 	firstRetryMs = 30_000
 	lastRetryMs  = 3_600_000
@@ -151,9 +153,11 @@ func (w *work) retryWaitMs() int64 {
 	return min(int64(firstRetryMs)<<min(w.book.GetClears(), 10), lastRetryMs)
 }
 
-// retriesItself: nobody has said how often faults of the instance are cleared by themselves (autoClearLimit), and it should be online.
+// retriesItself: nobody has said how often faults of the instance are cleared by themselves (autoClearLimit), and it
+// should be online.
 func (w *work) retriesItself() bool {
-	return w.g.AutoClearLimit == nil && w.g.GetPackage() == nil && w.book.GetIntentOnline() && w.book.GetOperation() == 0 && w.switchedOff() == ""
+	return w.g.AutoClearLimit == nil && w.g.GetPackage() == nil && w.book.GetIntentOnline() &&
+		w.book.GetOperation() == 0 && w.switchedOff() == ""
 }
 
 // retryLater clears the fault on a node if it is time for that, and says whether it did.
@@ -170,7 +174,8 @@ func (w *work) retryLater(sp *spot) bool {
 	}
 	w.clear(sp)
 	w.again(sp)
-	w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil, fmt.Sprintf("no node can run %s, and what has failed is tried again after a while", w.g.GetName()))
+	w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil,
+		fmt.Sprintf("no node can run %s, and what has failed is tried again after a while", w.g.GetName()))
 	return true
 }
 

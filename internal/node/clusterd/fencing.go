@@ -91,9 +91,14 @@ func cloneDevices(devices []*v1.FenceDevice) (out []*v1.FenceDevice) {
 func (n *node) switchOff(number uint64, target *v1.Node, s *statepb.State) (end context.CancelCauseFunc) {
 	runner, peerinact := n.fencing.runner, state.Peerinact(s)
 	q := fence.Request{
-		Node: target, Devices: cloneDevices(s.GetCluster().GetFenceDevices()), StorageSuffices: state.StorageSuffices(s, target.GetName()),
-		Alive: func(ctx context.Context) (string, bool) { return n.heardAfter(ctx, target.GetName(), peerinact) },
-		Tell:  func(step string) { n.log.Warn("switching a node off", "node", target.GetName(), "step", step) },
+		Node: target, Devices: cloneDevices(s.GetCluster().GetFenceDevices()),
+		StorageSuffices: state.StorageSuffices(s, target.GetName()),
+		Alive: func(ctx context.Context) (string, bool) {
+			return n.heardAfter(ctx, target.GetName(), peerinact)
+		},
+		Tell: func(step string) {
+			n.log.Warn("switching a node off", "node", target.GetName(), "step", step)
+		},
 	}
 	running, cancel := n.whileRunning()
 	ctx, end := context.WithCancelCause(running)
@@ -106,7 +111,8 @@ func (n *node) switchOff(number uint64, target *v1.Node, s *statepb.State) (end 
 		if why := context.Cause(ctx); why != nil && !out.Off {
 			out.Message = why.Error()
 		}
-		done := &statepb.FenceDone{Number: number, Result: v1.FenceResult_FENCE_RESULT_FAILED, Level: uint32(out.Level), Message: out.Message, Storage: out.Storage}
+		done := &statepb.FenceDone{Number: number, Result: v1.FenceResult_FENCE_RESULT_FAILED, Level: uint32(out.Level),
+			Message: out.Message, Storage: out.Storage}
 		switch {
 		case out.Off:
 			done.Result = v1.FenceResult_FENCE_RESULT_OFF

@@ -184,7 +184,8 @@ func (n *node) probe(ctx context.Context, doubts []doubt) []api.Condition {
 			// The kernel accepts connections for a daemon that is stopped: only a handshake shows that it runs.
 			case !d.heard && err == nil && tls.Client(conn, n.apiTLS(d.peer)).HandshakeContext(ctx) == nil:
 				found[i] = api.Condition{Code: "udp-blocked", Warning: true, Node: d.peer, Message: fmt.Sprintf(
-					"%s answers at %v over TCP, but no heartbeats get through: let firewalls pass UDP port %d both ways",
+					"%s answers at %v over TCP, but no heartbeats get through: "+
+						"let firewalls pass UDP port %d both ways",
 					d.peer, d.to.Addr(), d.to.Port())}
 			}
 		})

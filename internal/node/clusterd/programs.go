@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 )
 
-// programConditions name the daemons of this node that still run another program than the one that is installed: after an upgrade
-// a daemon goes on with the old one until it is started anew.
+// programConditions name the daemons of this node that still run another program than the one that is installed: after
+// an upgrade a daemon goes on with the old one until it is started anew.
 func (n *node) programConditions() []api.Condition {
 	installed, err := os.Executable()
 	if err != nil {

@@ -19,7 +19,8 @@ func TestOldProgramsAreNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	if err := os.WriteFile(filepath.Join(run, "iod.lock"), []byte("1\n"), 0o600); err != nil { // left by one that has ended
+	// Left by one that has ended.
+	if err := os.WriteFile(filepath.Join(run, "iod.lock"), []byte("1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	self, err := os.Executable()

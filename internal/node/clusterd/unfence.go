@@ -22,10 +22,11 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// Some fence agents cut a machine off from its storage, and have to be told first that it is to have it: by their action
-// on, which each node calls for itself when it has become a member, after each start and each return (the standard says
-// "unfencing"). Nothing is started on a node before that, since it could not write. It is done at most once for an incarnation,
-// and only between two commands of the log: while an action on may be on its way, nobody takes the node for cut off.
+// Some fence agents cut a machine off from its storage, and have to be told first that it is to have it: by their
+// action on, which each node calls for itself when it has become a member, after each start and each return (the
+// standard says "unfencing"). Nothing is started on a node before that, since it could not write. It is done at most
+// once for an incarnation, and only between two commands of the log: while an action on may be on its way, nobody takes
+// the node for cut off.
 
 const (
 	// unfencedFile of the run directory, which a reboot empties, says for what the action on was called.
@@ -151,7 +152,9 @@ func (n *node) giveAccess(ctx context.Context, own uint64, devices []*v1.FenceDe
 // ownDevices can switch a node off, or cut it off.
 func ownDevices(s *statepb.State, node string) (devices []*v1.FenceDevice) {
 	for _, d := range s.GetCluster().GetFenceDevices() {
-		if slices.ContainsFunc(s.GetNodes()[node].GetFenceLevels(), func(l *v1.FenceLevel) bool { return slices.Contains(l.GetDevices(), d.GetName()) }) {
+		if slices.ContainsFunc(s.GetNodes()[node].GetFenceLevels(), func(l *v1.FenceLevel) bool {
+			return slices.Contains(l.GetDevices(), d.GetName())
+		}) {
 			devices = append(devices, proto.CloneOf(d))
 		}
 	}

@@ -67,8 +67,9 @@ esac
 		t.Fatal(err)
 	}
 	s, err := state.Initial(&v1.Configuration{
-		Cluster: &v1.Cluster{Name: "c", FenceDevices: []*v1.FenceDevice{{Name: "disk", Agent: path, Tries: 1, Plugs: map[string]string{"n1": "key1"}}}},
-		Nodes:   []*v1.Node{{Name: "n1", FenceLevels: []*v1.FenceLevel{{Devices: []string{"disk"}}}}, {Name: "n2"}},
+		Cluster: &v1.Cluster{Name: "c", FenceDevices: []*v1.FenceDevice{{Name: "disk", Agent: path, Tries: 1,
+			Plugs: map[string]string{"n1": "key1"}}}},
+		Nodes: []*v1.Node{{Name: "n1", FenceLevels: []*v1.FenceLevel{{Devices: []string{"disk"}}}}, {Name: "n2"}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +170,8 @@ func TestUnfencingFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer loop(n)()
-	if err := asked(t, n); err == nil || !strings.Contains(err.Error(), "fence device disk") || !strings.Contains(err.Error(), "no such disk") {
+	if err := asked(t, n); err == nil || !strings.Contains(err.Error(), "fence device disk") ||
+		!strings.Contains(err.Error(), "no such disk") {
 		t.Errorf("%v", err)
 	}
 	if err := os.Remove(broken); err != nil {

@@ -60,7 +60,8 @@ func TestRollingUpgrade(t *testing.T) {
 		m.until("the node to be back", healthy(3, "web"))
 		speaks(other, map[bool]uint32{true: next, false: peer.ProtocolMax}[i == 2], i+1)
 	}
-	if got := events(t, ms["n1"], "protocol.raised"); len(got) != 2 || !strings.Contains(strings.Join(got, "\n"), fmt.Sprintf("version %d", next)) {
+	if got := events(t, ms["n1"], "protocol.raised"); len(got) != 2 ||
+		!strings.Contains(strings.Join(got, "\n"), fmt.Sprintf("version %d", next)) {
 		t.Errorf("%q", got)
 	}
 	for _, code := range []string{"resource.faulted", "node.evicted"} {

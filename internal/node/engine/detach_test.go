@@ -149,7 +149,8 @@ func TestLeaderRefusesWhatIsNotCounted(t *testing.T) {
 	}
 }
 
-// Guard ends with the detach, and its answer may be lost with the connection. What it has left for others to see says as much.
+// Guard ends with the detach, and its answer may be lost with the connection. What it has left for others to see says
+// as much.
 func TestDetachWithoutAnAnswer(t *testing.T) {
 	for _, detached := range []bool{false, true} {
 		w := settledSolo(t)

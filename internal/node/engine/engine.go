@@ -58,8 +58,8 @@ type (
 	}
 	// FromGuard is a frame of this node's guard.
 	FromGuard struct{ Frame *guardpb.FromGuard }
-	// GuardConn says whether guard is connected; false also ends the lease as far as the engine knows. Detached: guard has left
-	// what runs here to go on without a lease.
+	// GuardConn says whether guard is connected; false also ends the lease as far as the engine knows. Detached: guard
+	// has left what runs here to go on without a lease.
 	GuardConn struct{ Up, Detached bool }
 	// Persisted: the outstanding batch is durable.
 	Persisted struct{}

@@ -303,7 +303,8 @@ func (e *Engine) tellPace() {
 	}
 	g.paced = by
 	pace, m := g.peers.GetPace(), e.self()
-	if pace == nil || m == nil || !state.Auto(e.s) || e.s.GetProtocol() < state.AutoProtocol || proto.Equal(pace, e.s.GetNodeStatus()[e.node].GetPace()) {
+	if pace == nil || m == nil || !state.Auto(e.s) || e.s.GetProtocol() < state.AutoProtocol ||
+		proto.Equal(pace, e.s.GetNodeStatus()[e.node].GetPace()) {
 		return
 	}
 	e.submitOnce("pace "+pace.String(), &statepb.Command{Change: &statepb.Command_SetPace{SetPace: &statepb.SetPace{
@@ -368,7 +369,8 @@ func (e *Engine) configureGuard() {
 	}
 	g.madeFrom = from
 	c := e.guardConfiguration()
-	if b := g.before; b.GetRaftId() != 0 && b.GetRaftId() == e.RaftID() && !e.outside.removed && (c.GetEpoch() < b.GetEpoch() || e.applied < b.GetApplied()) {
+	if b := g.before; b.GetRaftId() != 0 && b.GetRaftId() == e.RaftID() && !e.outside.removed &&
+		(c.GetEpoch() < b.GetEpoch() || e.applied < b.GetApplied()) {
 		return // the engine before this one had applied more: until that is known again its word stands (guard L13)
 	}
 	g.before = nil

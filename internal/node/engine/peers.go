@@ -101,7 +101,8 @@ func (e *Engine) fromPeer(node string, m *peerpb.Message) {
 		m, id := state.MemberOf(e.s, node), e.peer(node).hello.GetRaftId()
 		if id != 0 && (m.GetRaftId() == id || e.s.GetLearners()[node].GetRaftId() == id) {
 			e.peer(node).applied = b.Applied.GetIndex()
-			e.keeper.Confirmed(e.now, id, view.Runs{Epoch: b.Applied.GetEpoch(), Config: b.Applied.GetConfigRevision(), Timers: b.Applied.GetTimersRevision()})
+			e.keeper.Confirmed(e.now, id, view.Runs{Epoch: b.Applied.GetEpoch(), Config: b.Applied.GetConfigRevision(),
+				Timers: b.Applied.GetTimersRevision()})
 		}
 	}
 }

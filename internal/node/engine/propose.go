@@ -199,7 +199,8 @@ func (e *Engine) proposalOf(node string, m *peerpb.Proposal) {
 // reports only of itself.
 func mayPropose(s *statepb.State, node string, c *statepb.Command) bool {
 	switch c := c.GetChange().(type) {
-	case *statepb.Command_Plan, *statepb.Command_Proven, *statepb.Command_Stays, *statepb.Command_SilenceOver, *statepb.Command_TimersSettled, *statepb.Command_Shorten, *statepb.Command_FenceStarted:
+	case *statepb.Command_Plan, *statepb.Command_Proven, *statepb.Command_Stays, *statepb.Command_SilenceOver,
+		*statepb.Command_TimersSettled, *statepb.Command_Shorten, *statepb.Command_FenceStarted:
 		return false
 	case *statepb.Command_FenceDone:
 		return slices.ContainsFunc(s.GetFenceOperations(), func(op *v1.FenceOperation) bool {

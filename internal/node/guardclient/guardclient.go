@@ -43,8 +43,8 @@ const (
 	// OverOffset of a number that is 1 if all that the lease has allowed must end, or has ended; else 0.
 	OverOffset = 16
 	LeaseSize  = 64
-	// Detached stands in place of the end of the lease while what runs here goes on without one: this node was detached. To
-	// everybody who asks for the lease it is long over.
+	// Detached stands in place of the end of the lease while what runs here goes on without one: this node was
+	// detached. To everybody who asks for the lease it is long over.
 	Detached = guard.GoesOn
 
 	// lapsed so long ago a lease is over although guard does not say so: it is dead.
@@ -111,7 +111,8 @@ func (c *Conn) Frames() <-chan *guardpb.FromGuard { return c.frames }
 // Err is why Frames was closed. It must be called only after that.
 func (c *Conn) Err() error { return c.err }
 
-// Send a frame. After an error the connection is of no use any more. Where guard has closed it, its last words are still read.
+// Send a frame. After an error the connection is of no use any more. Where guard has closed it, its last words are
+// still read.
 func (c *Conn) Send(f *guardpb.ToGuard) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,8 +161,8 @@ func (l *Lease) Until() (time.Duration, error) {
 	return until, err
 }
 
-// Over says whether all that the lease has allowed must end: it has ended, and the node was not detached. Without a guard that ever was
-// nothing must.
+// Over says whether all that the lease has allowed must end: it has ended, and the node was not detached. Without a
+// guard that ever was nothing must.
 func (l *Lease) Over() (bool, error) {
 	until, over, err := l.read()
 	return over || until > Detached && Boottime()-lapsed > until, err

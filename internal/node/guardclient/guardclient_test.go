@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
-// A guard that ends answers and closes the connection. What clusterd still had to say fails then, and the answer must not be
-// lost with that: it may be the word that what runs here goes on.
+// A guard that ends answers and closes the connection. What clusterd still had to say fails then, and the answer must
+// not be lost with that: it may be the word that what runs here goes on.
 func TestLastWordsAreRead(t *testing.T) {
 	listener, err := net.Listen("unix", filepath.Join(t.TempDir(), SocketName))
 	if err != nil {
@@ -28,7 +28,8 @@ func TestLastWordsAreRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for call := range uint64(2) {
-		if err := wire.WriteFrame(server, &guardpb.FromGuard{Body: &guardpb.FromGuard_Done{Done: &guardpb.Done{Call: call + 1}}}); err != nil {
+		if err := wire.WriteFrame(server,
+			&guardpb.FromGuard{Body: &guardpb.FromGuard_Done{Done: &guardpb.Done{Call: call + 1}}}); err != nil {
 			t.Fatal(err)
 		}
 	}

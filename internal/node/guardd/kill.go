@@ -46,8 +46,9 @@ func (s *stopper) close() { s.handle.Close() }
 
 // stop everything at once. It returns when all is gone, or when Within is over; then the error names what is left.
 //
-// ended is how long it took until every process had been sent SIGKILL and the addresses were gone: from then on no thread runs a
-// program's code any more. That processes are gone is known later, when the kernel has taken back their memory.
+// ended is how long it took until every process had been sent SIGKILL and the addresses were gone: from then on no
+// thread runs a program's code any more. That processes are gone is known later, when the kernel has taken back their
+// memory.
 func (s *stopper) stop(what *guard.Stop) (ended time.Duration, err error) {
 	begin := time.Now()
 	deadline := begin.Add(what.Within)

@@ -374,7 +374,8 @@ func (l *loop) record(r *guard.Record) {
 		for done := false; !done; done = l.recording.CompareAndSwap(r, nil) {
 			r = l.recording.Load()
 			if err := saveRecord(l.o.StateDir, r); err != nil {
-				l.log.Warn("guard can't save what it measures; after a restart peerinact stays long for a day", "error", err)
+				l.log.Warn("guard can't save what it measures; after a restart peerinact stays long for a day", "error",
+					err)
 			}
 		}
 	}()

@@ -116,7 +116,8 @@ func loadDetached(dir string, k kept) (kept, error) {
 // recordName is a file in the state directory: what was measured counts over restarts of the machine.
 const recordName = "guard.record"
 
-// loadRecord that guards before this one have kept. One that can't be read is as good as none: peerinact stays long for a day.
+// loadRecord that guards before this one have kept. One that can't be read is as good as none: peerinact stays long for
+// a day.
 func loadRecord(dir string, log *slog.Logger) *guard.Record {
 	raw, err := os.ReadFile(filepath.Join(dir, recordName))
 	if errors.Is(err, os.ErrNotExist) {

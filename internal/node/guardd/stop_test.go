@@ -153,7 +153,8 @@ func TestStopKillsControlGroups(t *testing.T) {
 			other := makeCgroup(t, hierarchy)
 			_, unit := startStubborn(t, other)
 			begin := time.Now()
-			_, err := s.stop(&guard.Stop{Within: 5 * time.Second, Protected: []*guardpb.Protect{{Group: "web", Cgroup: dir, OtherCgroups: []string{other}}}})
+			_, err := s.stop(&guard.Stop{Within: 5 * time.Second,
+				Protected: []*guardpb.Protect{{Group: "web", Cgroup: dir, OtherCgroups: []string{other}}}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -161,7 +162,8 @@ func TestStopKillsControlGroups(t *testing.T) {
 			awaitDead(t, "processes in the group", outer)
 			awaitDead(t, "processes in the group below", inner)
 			awaitDead(t, "processes in another group", unit)
-			if _, err := s.stop(&guard.Stop{Within: time.Second, Protected: []*guardpb.Protect{{Group: "web", Cgroup: dir}}}); err != nil {
+			if _, err := s.stop(&guard.Stop{Within: time.Second,
+				Protected: []*guardpb.Protect{{Group: "web", Cgroup: dir}}}); err != nil {
 				t.Errorf("once more: %v", err)
 			}
 		})
@@ -178,7 +180,8 @@ func TestStopKillsProcessGroups(t *testing.T) {
 	// It stays a zombie until the end of the test: that counts as stopped.
 	t.Cleanup(func() { _ = cmd.Wait() })
 	pg := int32(cmd.Process.Pid)
-	if _, err := s.stop(&guard.Stop{Within: 5 * time.Second, Protected: []*guardpb.Protect{{Group: "web", ProcessGroups: []int32{pg}}}}); err != nil {
+	if _, err := s.stop(&guard.Stop{Within: 5 * time.Second,
+		Protected: []*guardpb.Protect{{Group: "web", ProcessGroups: []int32{pg}}}}); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := groupMembers([]int32{pg}); err != nil || len(left) != 0 {

@@ -38,7 +38,8 @@ func (d *daemon) outlives(asker int) {
 	ended := func() {
 		delete(d.askers, asker)
 		if names := d.Died(asker); len(names) > 0 {
-			d.log.Info("volumes go on with their old tables: who was to decide about new ones has ended", "volumes", names)
+			d.log.Info("volumes go on with their old tables: who was to decide about new ones has ended", "volumes",
+				names)
 		}
 	}
 	pidfd, err := unix.PidfdOpen(asker, 0)

@@ -87,18 +87,23 @@ func (t turn) give() { <-t }
 // take the turn to present a volume.
 func (v *volume) take(ctx context.Context) error {
 	if !v.presenting.take(ctx) {
-		return refuse(connect.CodeUnavailable, "volume %s is being attached or detached, and that takes long: try again", v.Name())
+		return refuse(connect.CodeUnavailable,
+			"volume %s is being attached or detached, and that takes long: try again", v.Name())
 	}
 	return nil
 }
 
 func newDaemon(loop *ring.Loop, devices *attach.Manager, memory budget, log *slog.Logger) *daemon {
-	d := &daemon{loop: loop, devices: devices, log: log, sums: target.NewSumCache(memory.sums), clients: &nbd.Budget{Limit: int64(memory.clients)},
-		volumes: map[*datapath.Volume]*volume{}, listening: newTurn(), listeners: map[string]*listener{}, watchers: map[*watcher]struct{}{}, askers: map[int]bool{}}
+	d := &daemon{loop: loop, devices: devices, log: log, sums: target.NewSumCache(memory.sums),
+		clients: &nbd.Budget{Limit: int64(memory.clients)},
+		volumes: map[*datapath.Volume]*volume{}, listening: newTurn(), listeners: map[string]*listener{},
+		watchers: map[*watcher]struct{}{}, askers: map[int]bool{}}
 	d.Path = datapath.New(datapath.Config{
-		Loop: loop, Note: log.Warn, OpenDisk: d.openDisk, OpenWay: d.openWay, Node: func() string { return d.node }, Returned: d.returned,
+		Loop: loop, Note: log.Warn, OpenDisk: d.openDisk, OpenWay: d.openWay, Node: func() string { return d.node },
+		Returned: d.returned,
 		Target: func(id target.ID) target.Config {
-			return target.Config{Sums: d.sums, Epoch: time.Duration(time.Now().UnixNano()) - loop.Now(), Event: func(e target.Event) { d.tell(datapath.EventOf(id, e)) }}
+			return target.Config{Sums: d.sums, Epoch: time.Duration(time.Now().UnixNano()) - loop.Now(),
+				Event: func(e target.Event) { d.tell(datapath.EventOf(id, e)) }}
 		},
 		Memory: memory.requests, Random: rand.Uint64, Date: time.Now,
 		Begun: func(v *datapath.Volume) { d.volumes[v] = &volume{Volume: v, presenting: newTurn()} },
@@ -116,8 +121,10 @@ func (d *daemon) in(f func() error) (err error) {
 	return coded(err)
 }
 
-var codes = map[datapath.Kind]connect.Code{datapath.Invalid: connect.CodeInvalidArgument, datapath.Missing: connect.CodeNotFound,
-	datapath.Impossible: connect.CodeFailedPrecondition, datapath.Busy: connect.CodeUnavailable, datapath.Lost: connect.CodeDataLoss}
+var codes = map[datapath.Kind]connect.Code{datapath.Invalid: connect.CodeInvalidArgument,
+	datapath.Missing:    connect.CodeNotFound,
+	datapath.Impossible: connect.CodeFailedPrecondition, datapath.Busy: connect.CodeUnavailable,
+	datapath.Lost: connect.CodeDataLoss}
 
 // coded is an error as the API tells it.
 func coded(err error) error {
@@ -146,15 +153,18 @@ func (d *daemon) Remove(ctx context.Context, q *connect.Request[iodpb.RemoveRequ
 		for _, e := range d.volumes[v].exports {
 			if n := e.clients(); n > 0 && !q.Msg.Force {
 				if e.kind == lending {
-					return refuse(connect.CodeFailedPrecondition, "volume %s is in use by nodes of the cluster: holdfast volume cluster show says by which", v.Name())
+					return refuse(connect.CodeFailedPrecondition, "volume %s is in use by nodes of the cluster: "+
+						"holdfast volume cluster show says by which", v.Name())
 				}
-				return refuse(connect.CodeFailedPrecondition, "volume %s is in use: %d clients of %s", v.Name(), n, e.address)
+				return refuse(connect.CodeFailedPrecondition, "volume %s is in use: %d clients of %s", v.Name(), n,
+					e.address)
 			}
 		}
 		return nil
 	}
 	err := d.in(func() error {
-		if err := d.Path.Remove(q.Msg.Volumes, used, d.withdrawing(ctx, q.Msg.Force), func(err error) { removed <- err }); err != nil {
+		if err := d.Path.Remove(q.Msg.Volumes, used, d.withdrawing(ctx, q.Msg.Force),
+			func(err error) { removed <- err }); err != nil {
 			return err
 		}
 		for _, b := range q.Msg.Volumes {
@@ -252,7 +262,8 @@ func (d *daemon) stop(successor bool) {
 	for _, v := range all {
 		stopped.Go(func() {
 			if err := d.halt(v); err != nil {
-				d.log.Error("a volume did not stop in order: its copies are compared at the next start", "volume", v.Name(), "error", err)
+				d.log.Error("a volume did not stop in order: its copies are compared at the next start", "volume",
+					v.Name(), "error", err)
 			}
 		})
 	}

@@ -15,7 +15,9 @@ import (
 )
 
 // OpenDisks implements iodpb.IodServiceHandler.
-func (d *daemon) OpenDisks(_ context.Context, q *connect.Request[iodpb.OpenDisksRequest]) (*connect.Response[iodpb.OpenDisksResponse], error) {
+func (d *daemon) OpenDisks(
+	_ context.Context, q *connect.Request[iodpb.OpenDisksRequest],
+) (*connect.Response[iodpb.OpenDisksResponse], error) {
 	opened := make(chan []*iodpb.DiskState, 1)
 	err := d.in(func() error { d.OpenAll(q.Msg.Disks, func(all []*iodpb.DiskState) { opened <- all }); return nil })
 	if err != nil {
@@ -54,15 +56,21 @@ func (d *daemon) identify(ctx context.Context, asked *iodpb.Disk, stateDir strin
 	}
 	if own, ok := disk.(*local); ok {
 		l := header.GetLock()
-		own.Own = datapath.NewOwn(d.loop, own.device, remote.Import{Epoch: l.GetEpoch(), Host: remote.Importer(l.GetHost(), l.GetBoot())})
+		own.Own = datapath.NewOwn(d.loop, own.device,
+			remote.Import{Epoch: l.GetEpoch(), Host: remote.Importer(l.GetHost(), l.GetBoot())})
 	}
 	return disk, nil
 }
 
 // CloseDisks implements iodpb.IodServiceHandler.
-func (d *daemon) CloseDisks(_ context.Context, q *connect.Request[iodpb.CloseDisksRequest]) (*connect.Response[iodpb.CloseDisksResponse], error) {
+func (d *daemon) CloseDisks(
+	_ context.Context, q *connect.Request[iodpb.CloseDisksRequest],
+) (*connect.Response[iodpb.CloseDisksResponse], error) {
 	closed := make(chan error, 1)
-	if err := d.in(func() error { d.Path.Close(q.Msg.Ids, func(err error) { closed <- err }); return nil }); err != nil {
+	if err := d.in(func() error {
+		d.Path.Close(q.Msg.Ids, func(err error) { closed <- err })
+		return nil
+	}); err != nil {
 		return nil, err
 	}
 	if err := <-closed; err != nil {

@@ -174,7 +174,8 @@ func (d *daemon) attach(ctx context.Context, v *volume, e *export) (*connect.Res
 	if err := d.in(func() error { common = d.Common(v.Volume); return nil }); err != nil {
 		return nil, err
 	}
-	device, err := d.devices.Attach(ctx, attach.Volume{ID: v.ID[:], Group: group, Name: name, Link: e.address, ReadOnly: e.readOnly, Shared: common}, v.Volume)
+	device, err := d.devices.Attach(ctx, attach.Volume{ID: v.ID[:], Group: group, Name: name, Link: e.address,
+		ReadOnly: e.readOnly, Shared: common}, v.Volume)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
@@ -203,7 +204,8 @@ func tlsOf(l *iodpb.NBDListener) (*tls.Config, error) {
 	if !pool.AppendCertsFromPEM(ca) {
 		return nil, fmt.Errorf("%s has no certificate", l.GetClientCa())
 	}
-	return serve.ForNBDPrograms(&tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool, MinVersion: tls.VersionTLS13}), nil
+	return serve.ForNBDPrograms(&tls.Config{Certificates: []tls.Certificate{pair},
+		ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool, MinVersion: tls.VersionTLS13}), nil
 }
 
 // Unexport implements iodpb.IodServiceHandler.

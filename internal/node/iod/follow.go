@@ -28,11 +28,15 @@ func (d *daemon) openWay(asked *iodpb.Disk, again bool, done func(datapath.Way, 
 	}
 	go func() {
 		defer cancel()
-		way, err := remote.Open(ctx, d.loop, remote.DiskOptions{Addresses: asked.Addresses, Name: remote.VolumeName([16]byte(asked.Way.Volume), asked.Way.Epoch), TLS: func() *tls.Config { return clientTLS(dir) }, Log: d.log})
+		way, err := remote.Open(ctx, d.loop,
+			remote.DiskOptions{Addresses: asked.Addresses, Name: remote.VolumeName([16]byte(asked.Way.Volume),
+				asked.Way.Epoch), TLS: func() *tls.Config { return clientTLS(dir) }, Log: d.log})
 		if err != nil {
-			d.log.Debug("a volume can't be reached yet", "volume", asked.Path, "addresses", asked.Addresses, "error", err)
+			d.log.Debug("a volume can't be reached yet", "volume", asked.Path, "addresses", asked.Addresses, "error",
+				err)
 		} else {
-			d.log.Log(ctx, level, "a volume of the cluster goes on", "volume", asked.Path, "at", asked.Addresses, "epoch", asked.Way.Epoch)
+			d.log.Log(ctx, level, "a volume of the cluster goes on", "volume", asked.Path, "at", asked.Addresses,
+				"epoch", asked.Way.Epoch)
 		}
 		_ = d.loop.Do(func() { done(way, err) })
 	}()

@@ -47,8 +47,8 @@ func (d *daemon) guard(ctx context.Context) {
 	}
 }
 
-// lapse: once the lease of this node is over nobody who uses a volume of the cluster may wait for it any more: I8. vold may not have noticed: with the
-// next lease it is asked to give anew what it has decided.
+// lapse: once the lease of this node is over nobody who uses a volume of the cluster may wait for it any more: I8. vold
+// may not have noticed: with the next lease it is asked to give anew what it has decided.
 func (d *daemon) lapse(ctx context.Context, over bool) {
 	var left []keeper.Item
 	_ = d.in(func() error {
@@ -62,7 +62,8 @@ func (d *daemon) lapse(ctx context.Context, over bool) {
 			return nil
 		}
 		if d.Lapse(d.withdrawing(ctx, true), func() { d.log.Info("the volumes of the cluster have ended here") }) {
-			d.log.Error("the lease of this node is over: the volumes of its cluster end here, and what was not flushed is lost")
+			d.log.Error("the lease of this node is over: the volumes of its cluster end here, " +
+				"and what was not flushed is lost")
 			d.lapsed = true
 		}
 		d.left = slices.DeleteFunc(d.left, func(i keeper.Item) bool {

@@ -36,8 +36,9 @@ func (b *bench) lease(over uint64) {
 	}
 }
 
-// TestEndOfLease: I8. Nobody asks iod for it, and whoever waits for a volume of the cluster gets an error: from a living iod that
-// waits for a decision, and from the one after a killed one. A lease of 0 alone, as after a detach, ends nothing.
+// TestEndOfLease: I8. Nobody asks iod for it, and whoever waits for a volume of the cluster gets an error: from a
+// living iod that waits for a decision, and from the one after a killed one. A lease of 0 alone, as after a detach,
+// ends nothing.
 func TestEndOfLease(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("block devices need root")
@@ -52,7 +53,8 @@ func TestEndOfLease(t *testing.T) {
 			b.wait()
 			b.serve(1)
 			link := filepath.Join(b.dir, "dev", "dg", "data")
-			do(b, b.Export, &iodpb.ExportRequest{Volume: volumeID, How: &iodpb.ExportRequest_BlockDevice{BlockDevice: &iodpb.BlockDevice{Link: link}}})
+			do(b, b.Export, &iodpb.ExportRequest{Volume: volumeID,
+				How: &iodpb.ExportRequest_BlockDevice{BlockDevice: &iodpb.BlockDevice{Link: link}}})
 			fd, err := unix.Open(link, unix.O_RDWR|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 			if err != nil {
 				t.Fatal(err)
@@ -64,11 +66,13 @@ func TestEndOfLease(t *testing.T) {
 				t.Fatalf("before the end: %v", err)
 			}
 			if killed {
-				if err := unix.Kill(supervise.Holder(filepath.Join(b.dir, keeper.IodLockName)), unix.SIGKILL); err != nil {
+				if err := unix.Kill(supervise.Holder(filepath.Join(b.dir, keeper.IodLockName)),
+					unix.SIGKILL); err != nil {
 					t.Fatal(err)
 				}
 			} else {
-				do(b, b.Prepare, &iodpb.PrepareRequest{Tables: []*tablepb.Table{b.table(2, 0, 32<<20)}, HoldLimit: 60_000})
+				do(b, b.Prepare,
+					&iodpb.PrepareRequest{Tables: []*tablepb.Table{b.table(2, 0, 32<<20)}, HoldLimit: 60_000})
 			}
 			ended := make(chan error, 1)
 			go func() { _, err := unix.Pwrite(fd, page, 0); ended <- err }()

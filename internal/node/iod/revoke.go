@@ -28,7 +28,10 @@ func (d *daemon) Revoke(ctx context.Context, q *connect.Request[iodpb.RevokeRequ
 // revoke disks, and wait until nobody uses them.
 func (d *daemon) revoke(ctx context.Context, ids []target.ID) error {
 	revoked := make(chan struct{})
-	if err := d.in(func() error { d.Path.Revoke(ids, d.withdrawing(ctx, true), func() { close(revoked) }); return nil }); err != nil {
+	if err := d.in(func() error {
+		d.Path.Revoke(ids, d.withdrawing(ctx, true), func() { close(revoked) })
+		return nil
+	}); err != nil {
 		return err
 	}
 	<-revoked

@@ -89,7 +89,9 @@ func (d *daemon) openDevice(ctx context.Context, asked *iodpb.Disk, stateDir str
 	if err != nil {
 		return nil, err
 	}
-	disk, err := remote.Open(ctx, d.loop, remote.DiskOptions{Addresses: asked.Addresses, Name: remote.Name([16]byte(asked.Id), by, "data"), TLS: func() *tls.Config { return clientTLS(stateDir) }, Log: d.log})
+	disk, err := remote.Open(ctx, d.loop,
+		remote.DiskOptions{Addresses: asked.Addresses, Name: remote.Name([16]byte(asked.Id), by, "data"),
+			TLS: func() *tls.Config { return clientTLS(stateDir) }, Log: d.log})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", asked.Path, err)
 	}
@@ -143,7 +145,8 @@ func (d *daemon) Share(ctx context.Context, q *connect.Request[iodpb.ShareReques
 		closeServer(s)
 	}
 	for _, address := range fresh {
-		s, err := remote.Serve(address, remote.ServerOptions{Loop: d.loop, Disks: d.SharedDisks, Volume: d.Lent, TLS: d.serverTLS(q.Msg.StateDir), Client: d.peer, Log: d.log})
+		s, err := remote.Serve(address, remote.ServerOptions{Loop: d.loop, Disks: d.SharedDisks, Volume: d.Lent,
+			TLS: d.serverTLS(q.Msg.StateDir), Client: d.peer, Log: d.log})
 		if err != nil {
 			faults = append(faults, err)
 			continue

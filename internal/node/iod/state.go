@@ -69,7 +69,8 @@ func (d *daemon) Trace(_ context.Context, q *connect.Request[iodpb.TraceRequest]
 		}
 		for _, v := range volumes {
 			for _, r := range v.Trace() {
-				record := &iodpb.TraceRecord{At: int64(r.At), Volume: v.ID[:], Op: r.Op.String(), Offset: r.Offset, Length: r.Length, Took: int64(r.Took)}
+				record := &iodpb.TraceRecord{At: int64(r.At), Volume: v.ID[:], Op: r.Op.String(), Offset: r.Offset,
+					Length: r.Length, Took: int64(r.Took)}
 				if r.Err != nil {
 					record.Error = r.Err.Error()
 				}

@@ -39,7 +39,8 @@ func (d *daemon) Watch(ctx context.Context, _ *connect.Request[iodpb.WatchReques
 			return nil
 		case e, ok := <-w.events:
 			if !ok {
-				return refuse(connect.CodeResourceExhausted, "something else has changed, or events come faster than they are taken: watch again")
+				return refuse(connect.CodeResourceExhausted,
+					"something else has changed, or events come faster than they are taken: watch again")
 			}
 			if err := s.Send(e); err != nil {
 				return err

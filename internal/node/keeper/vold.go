@@ -24,7 +24,8 @@ func Runs(runDir string) bool { return Process(runDir) != 0 }
 // Process returns the number of holdfast volumed; 0: it does not run.
 func Process(runDir string) int { return supervise.Holder(filepath.Join(runDir, LockName)) }
 
-// Orphans says whether iod or vold goes on without holdfast volumed. That was killed, or its successor is about to begin.
+// Orphans says whether iod or vold goes on without holdfast volumed. That was killed, or its successor is about to
+// begin.
 func Orphans(runDir string) bool {
 	return !Runs(runDir) && (Vold(runDir) != 0 || supervise.Holder(filepath.Join(runDir, IodLockName)) != 0)
 }

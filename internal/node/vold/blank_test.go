@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
 
-// TestNewVolumeIsBlank: where a volume was that is deleted, the next one does not show its file system, which has its marks in the first and in the last part. One that grows
-// into such a place does not end with them either.
+// TestNewVolumeIsBlank: where a volume was that is deleted, the next one does not show its file system, which has its
+// marks in the first and in the last part. One that grows into such a place does not end with them either.
 func TestNewVolumeIsBlank(t *testing.T) {
 	h := newHost(t)
 	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: h.files("a", "b")})

@@ -93,7 +93,8 @@ func (m ofNode) Watch(ctx context.Context, _ *connect.Request[v1.WatchViewsReque
 			m.mu.Unlock()
 			return errAway
 		}
-		view, changed, in := &v1.ClusterView{Epoch: m.view.Epoch, Cluster: m.view.Cluster, Node: m.node, Members: m.view.Members, Lease: true, Records: m.writes, Protocol: 2}, m.changed, m.in()
+		view, changed, in := &v1.ClusterView{Epoch: m.view.Epoch, Cluster: m.view.Cluster, Node: m.node,
+			Members: m.view.Members, Lease: true, Records: m.writes, Protocol: 2}, m.changed, m.in()
 		if view.Stopping = m.node == m.stopping; view.Stopping {
 			view.Lease, in = false, true
 		}

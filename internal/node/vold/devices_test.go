@@ -49,7 +49,8 @@ func TestDetachWaitsAlone(t *testing.T) {
 	defer silent.Close()
 	ended := make(chan error, 1)
 	go func() {
-		_, err := n1.volumes.Detach(t.Context(), connect.NewRequest(&v1.DetachVolumeRequest{Volume: "n2/v", Here: true}))
+		_, err := n1.volumes.Detach(t.Context(),
+			connect.NewRequest(&v1.DetachVolumeRequest{Volume: "n2/v", Here: true}))
 		ended <- err
 	}()
 	gone := func() bool { _, err := os.Lstat(device); return err != nil }

@@ -13,7 +13,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
-// BenchmarkImport of a group with many mirrored volumes, until all are served, and those that are attached are block devices.
+// BenchmarkImport of a group with many mirrored volumes, until all are served, and those that are attached are block
+// devices.
 func BenchmarkImport(b *testing.B) {
 	for _, c := range []struct{ volumes, attached int }{{200, 0}, {50, 50}} {
 		b.Run(fmt.Sprintf("%d volumes, %d attached", c.volumes, c.attached), func(b *testing.B) {
@@ -23,7 +24,8 @@ func BenchmarkImport(b *testing.B) {
 			do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: paths})
 			for i := range c.volumes {
 				name := fmt.Sprintf("v%d", i)
-				do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: name, Size: 1 << 20, Rules: &v1.VolumeRules{Mirrors: 2}})
+				do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: name, Size: 1 << 20,
+					Rules: &v1.VolumeRules{Mirrors: 2}})
 				if i < c.attached {
 					do(h, h.volumes.Attach, &v1.AttachVolumeRequest{Volume: "data/" + name})
 				}

@@ -163,14 +163,16 @@ func TestFirstMoments(t *testing.T) {
 	}
 }
 
-// TestOldVolume: another node takes a group while the vold of the one that has it is dead, and its iod is not. When the group returns there the volume
-// does not go on with what that iod knew: what was written elsewhere since is there.
+// TestOldVolume: another node takes a group while the vold of the one that has it is dead, and its iod is not. When the
+// group returns there the volume does not go on with what that iod knew: what was written elsewhere since is there.
 func TestOldVolume(t *testing.T) {
 	m, all := nodes(t, "n1", "n2")
 	n1, n2 := all["n1"], all["n2"]
 	do(n2, n2.disks.Share, &v1.ShareDisksRequest{Paths: []string{filepath.Join(n2.dir, "disk")}})
-	do(n1, n1.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Shared: true, Disks: []string{filepath.Join(n1.dir, "disk"), "n2:" + filepath.Join(n2.dir, "disk")}})
-	do(n1, n1.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "web", Size: 8 << 20, Rules: &v1.VolumeRules{Mirrors: 2}})
+	do(n1, n1.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Shared: true,
+		Disks: []string{filepath.Join(n1.dir, "disk"), "n2:" + filepath.Join(n2.dir, "disk")}})
+	do(n1, n1.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "web", Size: 8 << 20,
+		Rules: &v1.VolumeRules{Mirrors: 2}})
 	n1.io("web", "write -P 1 0 8M", "flush", "read -P 1 0 8M")
 	n1.stopVold()
 	m.members("n2")
@@ -211,7 +213,11 @@ func TestOlderView(t *testing.T) {
 	n1.until("n2 is back", shows("n1", "n2"))
 	now := m.view
 	tell(old)
-	n1.until("vold has answered to the older view", func() bool { m.mu.Lock(); defer m.mu.Unlock(); return m.answers["n1"] > 0 })
+	n1.until("vold has answered to the older view", func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.answers["n1"] > 0
+	})
 	if !shows("n1", "n2")() {
 		t.Error("n2 has left, as the older view has it")
 	}

@@ -8,20 +8,23 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
-// TestReplaceWorkingDisk: the only copy is on a disk that works, and goes to another one while it is used. The disk stays until the new one has everything.
+// TestReplaceWorkingDisk: the only copy is on a disk that works, and goes to another one while it is used. The disk
+// stays until the new one has everything.
 func TestReplaceWorkingDisk(t *testing.T) {
 	h := newHost(t)
 	paths := h.files("a", "b", "c")
 	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: []string{"only=" + paths[0]}})
 	for _, checksums := range []bool{true, false} {
 		name := map[bool]string{true: "summed", false: "plain"}[checksums]
-		do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: name, Size: 20 << 20, NoChecksums: !checksums})
+		do(h, h.volumes.Create,
+			&v1.CreateVolumeRequest{Group: "data", Name: name, Size: 20 << 20, NoChecksums: !checksums})
 		h.io("data/"+name, "write -P 1 0 20M", "flush")
 	}
 	for _, name := range []string{"plain", "summed"} {
 		do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: name, CopyRate: new(int64(20 << 20))})
 	}
-	if d := do(h, h.groups.ReplaceDisk, &v1.ReplaceDiskRequest{Group: "data", Disk: "only", Path: paths[1]}); d.Disk.GetPath() != paths[1] || len(d.Lost) > 0 {
+	if d := do(h, h.groups.ReplaceDisk, &v1.ReplaceDiskRequest{Group: "data", Disk: "only",
+		Path: paths[1]}); d.Disk.GetPath() != paths[1] || len(d.Lost) > 0 {
 		t.Errorf("replaced: %v", d)
 	}
 	if v := h.volume("plain"); v.State != v1.VolumeState_VOLUME_STATE_SYNCING || len(v.Plexes) != 2 {
@@ -52,13 +55,16 @@ func TestReplaceWorkingDisk(t *testing.T) {
 	h.io("data/summed", "read -P 1 0 20M")
 }
 
-// TestSpareTakesOver from a disk that has gone while its mirror was used, and gives it back to the one that replaces it.
+// TestSpareTakesOver from a disk that has gone while its mirror was used, and gives it back to the one that replaces
+// it.
 func TestSpareTakesOver(t *testing.T) {
 	h := newHost(t)
 	paths := h.files("a", "b", "c", "d")
-	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: []string{"left=" + paths[0], "right=" + paths[1], "spare=" + paths[2]}})
+	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data",
+		Disks: []string{"left=" + paths[0], "right=" + paths[1], "spare=" + paths[2]}})
 	do(h, h.groups.SetDisk, &v1.SetDiskRequest{Group: "data", Disk: "spare", Spare: new(true)})
-	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "web", Size: 8 << 20, Rules: &v1.VolumeRules{Mirrors: 2}})
+	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "web", Size: 8 << 20,
+		Rules: &v1.VolumeRules{Mirrors: 2}})
 	h.io("web", "write -P 1 0 8M", "flush")
 	began := time.Now()
 	h.restart(func() { h.move(paths[1], paths[1]+".away") })
@@ -82,7 +88,8 @@ func TestSpareTakesOver(t *testing.T) {
 	if !told {
 		t.Error("the group's history does not say it")
 	}
-	refuses(h, "no spare has anything", h.groups.SetDisk, &v1.SetDiskRequest{Group: "data", Disk: "left", TakeBack: true})
+	refuses(h, "no spare has anything", h.groups.SetDisk,
+		&v1.SetDiskRequest{Group: "data", Disk: "left", TakeBack: true})
 	do(h, h.groups.ReplaceDisk, &v1.ReplaceDiskRequest{Group: "data", Disk: "right", Path: paths[3]})
 	do(h, h.groups.SetDisk, &v1.SetDiskRequest{Group: "data", Disk: "right", TakeBack: true})
 	h.until("the spare is free again", func() bool { return disks() == "left right" })

@@ -69,7 +69,8 @@ func (s *shaky) back() {
 	old := s.image()
 	s.times++
 	s.run("cp", "--sparse=always", old, s.image())
-	// Which blocks of the file system are free was not flushed either: some of the disk's would be given away a second time.
+	// Which blocks of the file system are free was not flushed either: some of the disk's would be given away a second
+	// time.
 	s.run("sh", "-c", `e2fsck -fy "$0" || [ $? -eq 1 ]`, s.image())
 	if err := unix.Unmount(s.mount, unix.MNT_DETACH); err != nil {
 		s.h.t.Fatal(err)

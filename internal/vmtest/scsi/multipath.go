@@ -50,7 +50,8 @@ func Multipath(t *testing.T, name string, paths ...string) string {
 			copy(b[176:305], "mpath-"+name)
 		}
 		copy(b[dmSize:], data)
-		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, control.Fd(), uintptr(request), uintptr(unsafe.Pointer(&b[0]))); errno != 0 {
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, control.Fd(), uintptr(request),
+			uintptr(unsafe.Pointer(&b[0]))); errno != 0 {
 			t.Fatalf("device mapper, request %#x: %v (%s)", request, errno, table)
 		}
 		return le.Uint64(b[40:])

@@ -175,7 +175,8 @@ func Advise(r Record, q Question) Advice {
 	a := Advice{
 		Average: whole(l.average()), Peak: whole(peak),
 		P95: whole(growth * r.percentile(0.95)), P99: whole(growth * r.percentile(0.99)),
-		Least: whole(l.average() * wire), Asynchronous: whole(needed * wire), Synchronous: whole(max(peak, needed) * wire),
+		Least: whole(l.average() * wire), Asynchronous: whole(needed * wire),
+		Synchronous: whole(max(peak, needed) * wire),
 	}
 	carries := needed
 	if a.Bandwidth = cmp.Or(q.Bandwidth, a.Asynchronous); q.Bandwidth > 0 {

@@ -50,10 +50,12 @@ func TestBusyDayAndQuietNight(t *testing.T) {
 	a = Advise(day, Question{Outage: 60 * time.Hour, Growth: 2, Compression: 4})
 	near(t, "a long outage", float64(a.OutageBytes), 2*(30+12)*gb, 1)
 	near(t, "the least bandwidth", float64(a.Least), 2*15*gb/86400*framing/4, 1)
-	if a = Advise(day, Question{Outage: time.Hour, Bandwidth: 1000, Size: 1}); a.Drain != Never || a.FirstCopy != Never {
+	if a = Advise(day, Question{Outage: time.Hour, Bandwidth: 1000, Size: 1}); a.Drain != Never ||
+		a.FirstCopy != Never {
 		t.Errorf("a link below the average catches up in %v, and copies in %v", a.Drain, a.FirstCopy)
 	}
-	if a = Advise(steady(time.Hour, 0), Question{Outage: time.Hour, LogSize: 1 << 30}); a.Bridges != Never || a.Lag != 0 {
+	if a = Advise(steady(time.Hour, 0), Question{Outage: time.Hour, LogSize: 1 << 30}); a.Bridges != Never ||
+		a.Lag != 0 {
 		t.Errorf("without writes: %+v", a)
 	}
 }
@@ -67,7 +69,8 @@ func TestAdviceAgainstSimulation(t *testing.T) {
 			rates[i] = float64(1000 + rng.IntN(2)*rng.IntN(100000))
 		}
 		const step = 10
-		q := Question{Outage: time.Duration(1+rng.IntN(900)) * time.Second, Lag: time.Duration(1+rng.IntN(20)) * time.Second}
+		q := Question{Outage: time.Duration(1+rng.IntN(900)) * time.Second,
+			Lag: time.Duration(1+rng.IntN(20)) * time.Second}
 		a := Advise(steady(step*time.Second, rates...), q)
 		period, carries := step*len(rates), float64(a.Carries)
 		at := func(second int) float64 { return rates[second%period/step] }
@@ -236,7 +239,8 @@ func FuzzParse(f *testing.F) {
 		if a.LogSize <= 0 || a.Drain < 0 || a.Asynchronous < 0 {
 			t.Errorf("%+v", a)
 		}
-		p := Plot{Title: string(file), Curve: a.Backlog, Line: 1, Format: func(v float64) string { return fmt.Sprint(v) }}
+		p := Plot{Title: string(file), Curve: a.Backlog, Line: 1,
+			Format: func(v float64) string { return fmt.Sprint(v) }}
 		p.Text()
 		p.Title = "<a & b>"
 		if err := xml.Unmarshal(SVG("x", []string{"<"}, p), new(struct{})); err != nil {

@@ -60,7 +60,8 @@ func headerOf(cells []string) (*header, error) {
 		return nil, nil
 	}
 	if twice != "" {
-		return nil, fmt.Errorf("column %q says what another one says: keep one for the time and one for the amount", twice)
+		return nil, fmt.Errorf("column %q says what another one says: keep one for the time and one for the amount",
+			twice)
 	}
 	return h, nil
 }
@@ -93,7 +94,8 @@ func Parse(file []byte, counters Counters, zone *time.Location) (Record, error) 
 	slices.SortStableFunc(rows, func(a, b *row) int { return a.end.Compare(b.end) })
 	for i := 1; i < len(rows); i++ {
 		if rows[i].end.Equal(rows[i-1].end) {
-			return nil, fmt.Errorf("line %d has the time of line %d: give each volume a file of its own, and write times "+
+			return nil, fmt.Errorf("line %d has the time of line %d: give each volume a file of its own, "+
+				"and write times "+
 				"with seconds and a zone", rows[i].line, rows[i-1].line)
 		}
 	}
@@ -161,7 +163,8 @@ func findHeader(lines []string) (_ *header, separator rune, skip int, _ error) {
 		}
 		if cells := split(lines[i], separator); len(cells) == 2 && layoutsOf(cells[0]) != nil &&
 			!sheetDays.MatchString(cells[0]) { // those could be seconds since a start
-			return &header{at: map[string]int{"time": 0, "amount": 1}, unit: units["blocks"], width: 2}, separator, i, nil
+			return &header{at: map[string]int{"time": 0, "amount": 1}, unit: units["blocks"],
+				width: 2}, separator, i, nil
 		}
 	}
 	return nil, 0, 0, errors.New(`it has no header that names the columns: begin it with a line such as ` +
@@ -250,7 +253,8 @@ func samplesOf(rows []*row, totals, timed bool) (r Record, _ error) {
 				continue
 			}
 		case timed:
-			s.Length, s.Logged, s.Peak = duration(now.values["seconds"]), whole(now.values["logged"]), whole(now.values["peak"])
+			s.Length, s.Logged, s.Peak = duration(now.values["seconds"]), whole(now.values["logged"]),
+				whole(now.values["peak"])
 			if s.Length == 0 || s.Length > keep || i > 0 && s.Length > steps[i-1]+jitter {
 				return nil, fmt.Errorf("line %d: its seconds are 0, or reach back beyond the row before", now.line)
 			}
@@ -276,7 +280,8 @@ func samplesOf(rows []*row, totals, timed bool) (r Record, _ error) {
 func (r Record) CSV() []byte {
 	b := []byte("time,seconds,bytes,writes,logged,peak\n")
 	for _, s := range r {
-		b = fmt.Appendf(b, "%s,%.4f,%d,%d,%d,%d\n", s.End().UTC().Format("2006-01-02T15:04:05.000Z"), s.Length.Seconds(),
+		b = fmt.Appendf(b, "%s,%.4f,%d,%d,%d,%d\n", s.End().UTC().Format("2006-01-02T15:04:05.000Z"),
+			s.Length.Seconds(),
 			s.Bytes, s.Writes, s.Logged, whole(s.peak()))
 	}
 	return b

@@ -128,7 +128,9 @@ func Sum(records ...Record) Record {
 		for ; edges[i].Before(s.End()); i++ {
 			// Differences of rounded totals add up to the whole.
 			part := func(n int64) int64 {
-				until := func(t time.Time) int64 { return whole(float64(n) * float64(t.Sub(s.Start)) / float64(s.Length)) }
+				until := func(t time.Time) int64 {
+					return whole(float64(n) * float64(t.Sub(s.Start)) / float64(s.Length))
+				}
 				return until(edges[i+1]) - until(edges[i])
 			}
 			to := &sum[i]
@@ -147,7 +149,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func (r Record) Encode() []byte {
 	b, at := []byte(magic), int64(0)
 	for _, s := range r {
-		for _, n := range []int64{s.Start.UnixMilli() - at, s.Length.Milliseconds(), s.Writes, s.Bytes, s.Logged, s.Peak} {
+		for _, n := range []int64{s.Start.UnixMilli() - at, s.Length.Milliseconds(), s.Writes, s.Bytes, s.Logged,
+			s.Peak} {
 			b = binary.AppendVarint(b, n)
 		}
 		at = s.End().UnixMilli()

@@ -92,7 +92,8 @@ type Request struct {
 
 	// Err is the outcome, valid from Complete on.
 	Err error
-	// Disk names, for package target, the disk that has got the request; of one that was cut, the disk that Err is from.
+	// Disk names, for package target, the disk that has got the request; of one that was cut, the disk that Err is
+	// from.
 	Disk *[16]byte
 	// Owner is told of the completion.
 	Owner Owner

@@ -202,7 +202,8 @@ func uses(t *tablepb.Target, disk target.ID) bool {
 	return false
 }
 
-// Lend a volume to nodes, as a device: those that are named, and no others any more. leased says whether this node may act for others.
+// Lend a volume to nodes, as a device: those that are named, and no others any more. leased says whether this node may
+// act for others.
 func (p *Path) Lend(v *Volume, as block.Device, q *iodpb.Lending, leased func() bool) error {
 	if v.leaving || v.Table == nil {
 		return refuse(Impossible, "volume %s is not served", v.Name())

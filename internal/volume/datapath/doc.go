@@ -1,6 +1,7 @@
-// Package datapath is what iod decides in its loop: which disks are open and who may use them, which tables are in force, what ends when
-// another host has a disk, and which way leads to a volume that another node may serve. It opens no device and no socket, and presents
-// no volume; its caller does, and says within the loop what came of it. iod and the simulator of volumes run the same.
+// Package datapath is what iod decides in its loop: which disks are open and who may use them, which tables are in
+// force, what ends when another host has a disk, and which way leads to a volume that another node may serve. It opens
+// no device and no socket, and presents no volume; its caller does, and says within the loop what came of it. iod and
+// the simulator of volumes run the same.
 //
 //	P1  Whoever was refused waits before it asks again, longer each time: a node that has lost a volume costs it no processor.
 //	P2  The tables of one Prepare are all ready, or none is, and all volumes go on with their old ones: also when nobody decides in time, or

@@ -15,8 +15,8 @@ const (
 	seekMost  = 250 * time.Millisecond
 )
 
-// Followed is a volume of a shared group as a disk of this node, whichever node serves it. vold names the way; what comes of it is
-// found here. Without one requests wait.
+// Followed is a volume of a shared group as a disk of this node, whichever node serves it. vold names the way; what
+// comes of it is found here. Without one requests wait.
 type Followed struct {
 	*remote.Volume
 	block.Meter
@@ -38,7 +38,8 @@ type Way interface {
 	Close(done func())
 }
 
-// OpenWay tries once. done is called within the loop, and not before OpenWay has returned; a way that it brings after giveUp is closed.
+// OpenWay tries once. done is called within the loop, and not before OpenWay has returned; a way that it brings after
+// giveUp is closed.
 // again: the last one has ended as soon as it was taken.
 type OpenWay func(asked *iodpb.Disk, again bool, done func(Way, error)) (giveUp func())
 
@@ -56,7 +57,8 @@ func Follow(loop block.Loop, asked *iodpb.Disk, open OpenWay) (*Followed, error)
 	w := asked.Way
 	f := &Followed{loop: loop, open: open}
 	f.next.Fire = f.try
-	f.Volume = remote.NewVolume(loop, block.Info{Size: w.Size, BlockSize: int(w.BlockSize), ReadOnly: w.ReadOnly}, f.lost)
+	f.Volume = remote.NewVolume(loop, block.Info{Size: w.Size, BlockSize: int(w.BlockSize), ReadOnly: w.ReadOnly},
+		f.lost)
 	f.Through = w.Shared
 	return f, f.Turn(asked)
 }

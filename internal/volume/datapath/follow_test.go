@@ -41,7 +41,8 @@ type answer struct {
 func (a *answer) Completed(*block.Request) { a.done = true }
 
 func asked(epoch uint64) *iodpb.Disk {
-	return &iodpb.Disk{Path: "dg/v", Way: &iodpb.Way{Volume: make([]byte, 16), Epoch: epoch, Size: 1 << 20, BlockSize: 512}}
+	return &iodpb.Disk{Path: "dg/v",
+		Way: &iodpb.Way{Volume: make([]byte, 16), Epoch: epoch, Size: 1 << 20, BlockSize: 512}}
 }
 
 // TestRefusedMasterRests: P1.

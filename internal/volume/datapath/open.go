@@ -13,8 +13,8 @@ import (
 // DiskPatience with whoever opens or closes a disk: with the last writes of a predecessor, too.
 const DiskPatience = 10 * time.Second
 
-// OpenDisk opens the device that is asked for, and looks whether it is the disk that was meant. It may take for ever: P7. done is called within the loop,
-// and not before OpenDisk has returned.
+// OpenDisk opens the device that is asked for, and looks whether it is the disk that was meant. It may take for ever:
+// P7. done is called within the loop, and not before OpenDisk has returned.
 type OpenDisk func(asked *iodpb.Disk, done func(Disk, error))
 
 // turn of whoever opens or closes a disk: one at a time.
@@ -58,8 +58,8 @@ func (p *Path) give(id target.ID) {
 	w.begin()
 }
 
-// Open a disk for who asks, or turn to another way. A disk that says nothing has its turn until it does: whoever asks again is told that, or finds it
-// open.
+// Open a disk for who asks, or turn to another way. A disk that says nothing has its turn until it does: whoever asks
+// again is told that, or finds it open.
 func (p *Path) Open(asked *iodpb.Disk, done func(Disk, error)) {
 	id, err := IDOf(asked.Id)
 	if err != nil {
@@ -143,13 +143,14 @@ func (p *Path) replace(id target.ID, disk Disk) {
 	}
 }
 
-// supersede what was open by the same path as a disk is now: the device was prepared anew, or has another name. What nobody uses is closed, as its lock
-// is in the way.
+// supersede what was open by the same path as a disk is now: the device was prepared anew, or has another name. What
+// nobody uses is closed, as its lock is in the way.
 func (p *Path) supersede(id target.ID, path string, done func(error)) {
 	var gone []target.ID
 	for other, disk := range p.Disks {
 		own := OwnOf(disk)
-		if own == nil || other == id || own.Path() != path || own.gate != nil && own.gate.Users() > 0 || p.user(other) != nil {
+		if own == nil || other == id || own.Path() != path || own.gate != nil && own.gate.Users() > 0 ||
+			p.user(other) != nil {
 			continue
 		}
 		if !slices.ContainsFunc(p.All(), func(v *Volume) bool { return v.Uses(disk) }) {
@@ -249,7 +250,8 @@ func (p *Path) release(ids []target.ID, done func(error)) {
 	p.shut(close, func(waits map[target.ID]string) {
 		for _, id := range close {
 			if path := waits[id]; path != "" {
-				done(refuse(Busy, "disk %v (%s) still has requests that it does not answer: it is free when they end", id, path))
+				done(refuse(Busy, "disk %v (%s) still has requests that it does not answer: it is free when they end",
+					id, path))
 				return
 			}
 		}

@@ -26,7 +26,8 @@ type Config struct {
 	OpenWay  OpenWay
 	// Node is the name of this one.
 	Node func() string
-	// Returned is told of the gate before a shared disk that is back as another device: connections through it are to end; nil: nobody.
+	// Returned is told of the gate before a shared disk that is back as another device: connections through it are to
+	// end; nil: nobody.
 	Returned func(*remote.Gate)
 	// Begun and Ended are told of each volume that is made and forgotten; nil: nobody.
 	Begun, Ended func(*Volume)
@@ -151,7 +152,8 @@ func (p *Path) end(v *Volume) {
 // stopPatience with the disks of a volume at its end.
 const stopPatience = 5 * time.Second
 
-// Part with volumes, or not after all. Meanwhile they get no other tables and exports. Those that never had a table are forgotten; it returns the others.
+// Part with volumes, or not after all. Meanwhile they get no other tables and exports. Those that never had a table are
+// forgotten; it returns the others.
 func (p *Path) Part(all []*Volume, leaving bool) []*Volume {
 	for _, v := range all {
 		v.leaving = leaving
@@ -214,7 +216,8 @@ func (p *Path) stop(all []*Volume, done func(error)) {
 // Withdraw ends all ways by which a volume is presented; done is called within the loop.
 type Withdraw func(v *Volume, done func(error))
 
-// Remove volumes. used says who has one; nil: nobody. It fails at once where it can't begin, and by done if something stays.
+// Remove volumes. used says who has one; nil: nobody. It fails at once where it can't begin, and by done if something
+// stays.
 func (p *Path) Remove(ids [][]byte, used func(*Volume) error, withdraw Withdraw, done func(error)) error {
 	var gone []*Volume
 	for _, b := range ids {
@@ -255,7 +258,8 @@ func (p *Path) Remove(ids [][]byte, used func(*Volume) error, withdraw Withdraw,
 	return nil
 }
 
-// Revoke disks: another host writes there. They are cut off before anything else, and nothing can delay that; then all that uses them ends.
+// Revoke disks: another host writes there. They are cut off before anything else, and nothing can delay that; then all
+// that uses them ends.
 func (p *Path) Revoke(ids []target.ID, withdraw Withdraw, done func()) {
 	for _, id := range ids {
 		if t := p.turns[id]; t != nil {
@@ -300,7 +304,8 @@ func (p *Path) Revoke(ids []target.ID, withdraw Withdraw, done func()) {
 		left++
 		withdraw(v, func(err error) {
 			if err != nil {
-				p.Note("a volume whose disks are another host's is still presented; all its requests fail", "volume", v.Name(), "error", err)
+				p.Note("a volume whose disks are another host's is still presented; all its requests fail", "volume",
+					v.Name(), "error", err)
 			}
 			p.Halt(v, func(error) { // it can't be flushed, and must not be
 				p.Forget(v)
@@ -311,8 +316,8 @@ func (p *Path) Revoke(ids []target.ID, withdraw Withdraw, done func()) {
 	end()
 }
 
-// Lapse: the lease of this node is over, and all that it allowed ends: volumes on disks that a cluster shares, and volumes of other nodes. Nobody else
-// is needed for that. false: there is nothing of the kind.
+// Lapse: the lease of this node is over, and all that it allowed ends: volumes on disks that a cluster shares, and
+// volumes of other nodes. Nobody else is needed for that. false: there is nothing of the kind.
 func (p *Path) Lapse(withdraw Withdraw, done func()) bool {
 	var ids []target.ID
 	for id, disk := range p.Disks {

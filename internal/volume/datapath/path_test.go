@@ -67,7 +67,8 @@ func newBench(t *testing.T, disks int) *bench {
 }
 
 func (b *bench) disk(n int) *opened {
-	return &opened{loop: b.loop, Disk: volsim.NewDisk(b.loop, rand.New(rand.NewPCG(1, uint64(n))), fmt.Sprint(n), 1<<20, 512)}
+	return &opened{loop: b.loop,
+		Disk: volsim.NewDisk(b.loop, rand.New(rand.NewPCG(1, uint64(n))), fmt.Sprint(n), 1<<20, 512)}
 }
 
 // table of a volume that is a part of a disk.
@@ -161,7 +162,8 @@ func TestBatch(t *testing.T) {
 			t.Error("a write was not held")
 		}
 		end()
-		if b.loop.RunFor(10 * time.Millisecond); !a.done || a.Err != nil || !slices.Equal(generation(), []uint64{1, 1}) {
+		if b.loop.RunFor(10 * time.Millisecond); !a.done || a.Err != nil ||
+			!slices.Equal(generation(), []uint64{1, 1}) {
 			t.Errorf("nobody has decided: %t, %v, tables %v", a.done, a.Err, generation())
 		}
 	}
@@ -172,7 +174,8 @@ func TestBatch(t *testing.T) {
 		t.Error("a disk that hangs is ready")
 	}
 	id := volumeID(2)
-	if _, err := b.Resume(&iodpb.ResumeRequest{Volumes: [][]byte{id[:]}, Abort: true}); err != nil || len(b.All()) != 2 {
+	if _, err := b.Resume(&iodpb.ResumeRequest{Volumes: [][]byte{id[:]}, Abort: true}); err != nil ||
+		len(b.All()) != 2 {
 		t.Errorf("%d volumes, %v", len(b.All()), err)
 	}
 	_, err := b.Find(id[:])
@@ -185,10 +188,12 @@ func mirror(volume, disk int) *tablepb.Table {
 	const region, length = 4096, 64 << 10
 	t, d := table(volume, disk, 1, length), diskID(disk)
 	extent := func(at, length int64) *tablepb.Target {
-		return &tablepb.Target{Length: length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: d[:], Offset: at}}}
+		return &tablepb.Target{Length: length,
+			Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: d[:], Offset: at}}}
 	}
 	t.Root.Kind = &tablepb.Target_Mirror{Mirror: &tablepb.Mirror{Id: t.Volume, Region: region, Plexes: []*tablepb.Plex{{
-		State: tablepb.PlexState_PLEX_STATE_ACTIVE, Data: extent(0, length), Map: extent(length, target.MapLength(length, region))}}}}
+		State: tablepb.PlexState_PLEX_STATE_ACTIVE, Data: extent(0, length),
+		Map: extent(length, target.MapLength(length, region))}}}}
 	return t
 }
 
@@ -252,7 +257,8 @@ func TestLapse(t *testing.T) {
 	b.ask(0, block.Write)
 	b.ask(1, block.Flush)
 	over := false
-	if !b.Lapse(withdraw, func() { over = true }) || !b.loop.RunUntil(func() bool { return over }, stopPatience+time.Second) {
+	if !b.Lapse(withdraw, func() { over = true }) ||
+		!b.loop.RunUntil(func() bool { return over }, stopPatience+time.Second) {
 		t.Fatal("volumes of the cluster have not ended")
 	}
 	if a := b.ask(2, block.Write); !a.done || a.Err != nil || len(b.All()) != 1 {
@@ -274,7 +280,8 @@ func TestRemove(t *testing.T) {
 	used := errors.New("in use")
 	remove := func(by error, withdraw Withdraw) error {
 		err := errors.New("not answered")
-		if refused := b.Remove([][]byte{id[:]}, func(*Volume) error { return by }, withdraw, func(e error) { err = e }); refused != nil {
+		if refused := b.Remove([][]byte{id[:]}, func(*Volume) error { return by }, withdraw,
+			func(e error) { err = e }); refused != nil {
 			return refused
 		}
 		b.loop.RunFor(stopPatience + time.Second)

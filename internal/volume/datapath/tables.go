@@ -37,8 +37,8 @@ type batch struct {
 	settling *replica.Settling
 }
 
-// Prepare new tables. It fails at once if they can't be meant; done is told when all are ready, or why one is not. A process that asks is to decide: see
-// [Path.Died].
+// Prepare new tables. It fails at once if they can't be meant; done is told when all are ready, or why one is not. A
+// process that asks is to decide: see [Path.Died].
 func (p *Path) Prepare(q *iodpb.PrepareRequest, asker int, done func(error)) error {
 	limit := holdLimit
 	if q.HoldLimit > 0 {
@@ -68,7 +68,8 @@ func (p *Path) Prepare(q *iodpb.PrepareRequest, asker int, done func(error)) err
 			b.end(fmt.Errorf("disks have not answered within %v", limit))
 			return
 		}
-		p.Note("volumes go on with their old tables: nobody has said otherwise in time", "volumes", b.names(), "limit", limit)
+		p.Note("volumes go on with their old tables: nobody has said otherwise in time", "volumes", b.names(), "limit",
+			limit)
 		b.end(nil)
 	}
 	p.Loop.Set(&b.limit, p.Loop.Now()+limit)
@@ -213,8 +214,8 @@ func (v *Volume) resume() {
 	v.Volume.Resume(false)
 }
 
-// Died says that a process has: what it was to decide about is over, as nobody would before the limit. What it had decided its successor asks for
-// again. It returns the names of volumes that go on with their old tables.
+// Died says that a process has: what it was to decide about is over, as nobody would before the limit. What it had
+// decided its successor asks for again. It returns the names of volumes that go on with their old tables.
 func (p *Path) Died(asker int) (names []string) {
 	for _, v := range p.All() {
 		if v.batch != nil && v.batch.asker == asker {
@@ -225,8 +226,8 @@ func (p *Path) Died(asker int) (names []string) {
 	return names
 }
 
-// renew the tables of volumes that use a disk which is back as another device: what has no other copy goes on with that one. A volume that vold
-// is just changing gets it with its new table.
+// renew the tables of volumes that use a disk which is back as another device: what has no other copy goes on with that
+// one. A volume that vold is just changing gets it with its new table.
 func (p *Path) renew(old Disk) {
 	q := &iodpb.PrepareRequest{HoldLimit: uint32(renewLimit.Milliseconds())}
 	var all []*Volume

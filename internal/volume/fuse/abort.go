@@ -26,7 +26,8 @@ func Abort(device uint64) error {
 		return fmt.Errorf("fuse: abort: %w", err)
 	}
 	defer unix.Close(root)
-	// The kernel names a connection by its own form of the number, which stat's differs from as soon as the minor number needs more than eight bits.
+	// The kernel names a connection by its own form of the number, which stat's differs from as soon as the minor
+	// number needs more than eight bits.
 	connection := unix.Major(device)<<20 | unix.Minor(device)
 	fd, err := unix.Openat(root, fmt.Sprintf("%d/abort", connection), unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.ENOENT) {

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestAbort of the right connection, also where the machine has so many file systems that the device number has another form for the kernel than for stat.
+// TestAbort of the right connection, also where the machine has so many file systems that the device number has another
+// form for the kernel than for stat.
 func TestAbort(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("mounting needs root")

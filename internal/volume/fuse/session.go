@@ -40,8 +40,9 @@ const PoolMemory = 16<<20 + MaxWrite
 // NewPool of PoolMemory.
 func NewPool() *Pool { return &Pool{Limit: PoolMemory - MaxWrite} }
 
-// affords: a session that has so much in service may read another request, which may be one of the longest. It gets half of what is left at most, so that
-// sessions whose device hangs never keep all of it. Who has to wait goes on when a request of his own is done.
+// affords: a session that has so much in service may read another request, which may be one of the longest. It gets
+// half of what is left at most, so that sessions whose device hangs never keep all of it. Who has to wait goes on when
+// a request of his own is done.
 func (p *Pool) affords(memory int) bool { return memory == 0 || memory <= (p.Limit-p.used)/2 }
 
 // change what a session has in service.

@@ -241,7 +241,8 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestPool: sessions whose devices hang never take all of the memory that they share, and whoever has nothing in service can always begin.
+// TestPool: sessions whose devices hang never take all of the memory that they share, and whoever has nothing in
+// service can always begin.
 func TestPool(t *testing.T) {
 	pool := NewPool()
 	fill := func() *Session {

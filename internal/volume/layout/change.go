@@ -111,7 +111,9 @@ func (s *space) near(g *recordpb.Group, whole, part *recordpb.Volume, p *recordp
 	allowed = fitting(allowed, blockSize(g, whole))
 	var own, other []*disk
 	for _, b := range buckets(s.disks, whole.Rules.Apart) {
-		if slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool { return q != p && !pair(p, q) && b.holds(q) }) {
+		if slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool {
+			return q != p && !pair(p, q) && b.holds(q)
+		}) {
 			continue
 		}
 		for _, d := range b.disks {

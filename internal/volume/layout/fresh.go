@@ -7,7 +7,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// Fresh are the places where a volume now begins and ends and did not before: in them, a former volume's file system would be found.
+// Fresh are the places where a volume now begins and ends and did not before: in them, a former volume's file system
+// would be found.
 // old is nil for a new volume. Plexes that everything is copied to are left out.
 func Fresh(old, next *recordpb.Volume) (places []*recordpb.Subdisk) {
 	var before []*recordpb.Volume
@@ -18,7 +19,9 @@ func Fresh(old, next *recordpb.Volume) (places []*recordpb.Subdisk) {
 		for _, p := range part.Plexes {
 			var was *recordpb.Plex
 			if i < len(before) {
-				if j := slices.IndexFunc(before[i].Plexes, func(q *recordpb.Plex) bool { return q.Number == p.Number }); j >= 0 {
+				if j := slices.IndexFunc(before[i].Plexes, func(q *recordpb.Plex) bool {
+					return q.Number == p.Number
+				}); j >= 0 {
 					was = before[i].Plexes[j]
 				}
 			}
@@ -72,5 +75,6 @@ func Places(g *recordpb.Group, id []byte, name string, places []*recordpb.Subdis
 			size = max(size, d.BlockSize)
 		}
 	}
-	return &tablepb.Table{Volume: id, Name: g.Name + "/" + name, Generation: g.Generation, BlockSize: size, Root: areaTarget(places)}
+	return &tablepb.Table{Volume: id, Name: g.Name + "/" + name, Generation: g.Generation, BlockSize: size,
+		Root: areaTarget(places)}
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// TestFresh: the first and the last MiB of each column are named once, when the volume gets them, and never what it has already.
+// TestFresh: the first and the last MiB of each column are named once, when the volume gets them, and never what it has
+// already.
 func TestFresh(t *testing.T) {
 	const mib = 1 << 20
 	places := func(g *recordpb.Group, list []*recordpb.Subdisk) string {

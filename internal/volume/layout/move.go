@@ -21,14 +21,16 @@ func succeeded(part *recordpb.Volume, p *recordpb.Plex) bool {
 
 // Moving says whether Settle may find something to end.
 func Moving(g *recordpb.Group) bool {
-	return slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return d.Leaving }) || slices.ContainsFunc(g.Volumes, func(v *recordpb.Volume) bool {
-		return slices.ContainsFunc(below(v), func(part *recordpb.Volume) bool {
-			return slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.Replaces != 0 })
+	return slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return d.Leaving }) ||
+		slices.ContainsFunc(g.Volumes, func(v *recordpb.Volume) bool {
+			return slices.ContainsFunc(below(v), func(part *recordpb.Volume) bool {
+				return slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.Replaces != 0 })
+			})
 		})
-	})
 }
 
-// Settle ends the moves whose copies are complete: the former plexes go, and disks that have only waited for that. It changes g.
+// Settle ends the moves whose copies are complete: the former plexes go, and disks that have only waited for that. It
+// changes g.
 func Settle(g *recordpb.Group) {
 	for _, v := range g.Volumes {
 		for _, part := range below(v) {
@@ -42,7 +44,8 @@ func Settle(g *recordpb.Group) {
 						v.ReadPolicy = fmt.Sprintf("prefer:%d", p.Number)
 					}
 					part.Plexes, p.Replaces = slices.Delete(part.Plexes, i, i+1), 0
-				case p.Home != "" && part.Plexes[i].State == active: // the disk is back, and has everything before the spare
+				// The disk is back, and has everything before the spare.
+				case p.Home != "" && part.Plexes[i].State == active:
 					part.Plexes = slices.DeleteFunc(part.Plexes, func(q *recordpb.Plex) bool { return q == p })
 				}
 			}
@@ -57,9 +60,11 @@ func Settle(g *recordpb.Group) {
 	}
 }
 
-// Exchange puts another device in the place of a disk that works, under its name. The disk gets another one, and goes when all that it has is copied. here says which
-// disks can be used.
-func Exchange(g *recordpb.Group, name string, with *recordpb.Disk, here func(disk []byte) bool) (*recordpb.Group, error) {
+// Exchange puts another device in the place of a disk that works, under its name. The disk gets another one, and goes
+// when all that it has is copied. here says which disks can be used.
+func Exchange(
+	g *recordpb.Group, name string, with *recordpb.Disk, here func(disk []byte) bool,
+) (*recordpb.Group, error) {
 	next := proto.CloneOf(g)
 	old, err := find(next, name)
 	if err != nil {
@@ -68,7 +73,9 @@ func Exchange(g *recordpb.Group, name string, with *recordpb.Disk, here func(dis
 	with = proto.CloneOf(with)
 	with.Name, with.Domains, with.Reserve, with.Spare = old.Name, old.Domains, old.Reserve, old.Spare
 	next.Disks = append(next.Disks, with)
-	for n := 1; slices.ContainsFunc(next.Disks, func(d *recordpb.Disk) bool { return d != old && d.Name == old.Name }); n++ {
+	for n := 1; slices.ContainsFunc(next.Disks, func(d *recordpb.Disk) bool {
+		return d != old && d.Name == old.Name
+	}); n++ {
 		old.Name = fmt.Sprintf("%.55s-old%d", name, n)
 	}
 	return next, empty(next, old, with, here)
@@ -128,15 +135,22 @@ func empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) 
 	return nil
 }
 
-// move a plex: it gets a successor on some disks, apart from all others. Of one that was a successor itself and is not complete nothing is kept.
-func (s *space) move(g *recordpb.Group, whole, part *recordpb.Volume, p *recordpb.Plex, disks []*disk, home string) error {
+// move a plex: it gets a successor on some disks, apart from all others. Of one that was a successor itself and is not
+// complete nothing is kept.
+func (s *space) move(
+	g *recordpb.Group, whole, part *recordpb.Volume, p *recordpb.Plex, disks []*disk, home string,
+) error {
 	disks = fitting(slices.Clone(disks), blockSize(g, whole))
 	var free []*bucket
 	for _, b := range buckets(s.disks, rulesFor(whole, part).GetApart()) {
-		if slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool { return q != p && !pair(p, q) && b.holds(q) }) {
+		if slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool {
+			return q != p && !pair(p, q) && b.holds(q)
+		}) {
 			continue
 		}
-		if b.disks = slices.DeleteFunc(b.disks, func(d *disk) bool { return !slices.Contains(disks, d) }); len(b.disks) > 0 {
+		if b.disks = slices.DeleteFunc(b.disks, func(d *disk) bool {
+			return !slices.Contains(disks, d)
+		}); len(b.disks) > 0 {
 			free = append(free, b)
 		}
 	}
@@ -163,9 +177,12 @@ func (s *space) move(g *recordpb.Group, whole, part *recordpb.Volume, p *recordp
 	return nil
 }
 
-// Relieve plexes that are out of service where a complete copy is left: spares take their places, if the rules of the volume permit it. here says which disks can be used, due
-// whether a plex has been out of service for long enough. moved names what was done; it is empty if nothing was.
-func Relieve(g *recordpb.Group, here func(disk []byte) bool, due func(part *recordpb.Volume, p *recordpb.Plex) bool) (next *recordpb.Group, moved []string) {
+// Relieve plexes that are out of service where a complete copy is left: spares take their places, if the rules of the
+// volume permit it. here says which disks can be used, due whether a plex has been out of service for long enough.
+// moved names what was done; it is empty if nothing was.
+func Relieve(
+	g *recordpb.Group, here func(disk []byte) bool, due func(part *recordpb.Volume, p *recordpb.Plex) bool,
+) (next *recordpb.Group, moved []string) {
 	if !slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return d.Spare }) {
 		return g, nil
 	}
@@ -174,7 +191,8 @@ func Relieve(g *recordpb.Group, here func(disk []byte) bool, due func(part *reco
 	for _, v := range next.Volumes {
 		var spares []*disk
 		for _, d := range s.disks {
-			if r := d.record; r.Spare && !r.Removed && !r.Failing && !r.Leaving && here(r.Id) && permits(v.Rules.GetDisks(), r) {
+			if r := d.record; r.Spare && !r.Removed && !r.Failing && !r.Leaving && here(r.Id) &&
+				permits(v.Rules.GetDisks(), r) {
 				spares = append(spares, d)
 			}
 		}
@@ -199,7 +217,8 @@ func Relieve(g *recordpb.Group, here func(disk []byte) bool, due func(part *reco
 	return next, moved
 }
 
-// permits says whether rules for disks leave a spare to a volume. Disks that they name are those that it began with; domains bind the spare, too.
+// permits says whether rules for disks leave a spare to a volume. Disks that they name are those that it began with;
+// domains bind the spare, too.
 func permits(rules []string, d *recordpb.Disk) bool {
 	bound, inside := false, false
 	for _, r := range rules {
@@ -223,7 +242,8 @@ func GoHome(g *recordpb.Group, name string) (*recordpb.Group, error) {
 		return nil, err
 	}
 	if home.Removed || home.Failing {
-		return nil, fmt.Errorf("%w: disk %s has failed: replace it first (holdfast dg replace-disk %s %s PATH)", ErrInvalid, name, g.Name, name)
+		return nil, fmt.Errorf("%w: disk %s has failed: replace it first (holdfast dg replace-disk %s %s PATH)",
+			ErrInvalid, name, g.Name, name)
 	}
 	s := newSpace(next)
 	i := slices.IndexFunc(s.disks, func(d *disk) bool { return d.record == home })

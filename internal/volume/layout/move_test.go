@@ -88,24 +88,29 @@ func TestExchange(t *testing.T) {
 			if copies(next.Volumes[0]) != copies(v) || disksOf(next) != "a a-old1 b c d" {
 				t.Errorf("%d complete copies, not %d; disks %s", copies(next.Volumes[0]), copies(v), disksOf(next))
 			}
-			if _, err := Create(next, Spec{Name: "w", Length: gib, Rules: &recordpb.Rules{Disks: []string{"a-old1"}}}, ids()); !errors.Is(err, ErrNoSpace) {
+			if _, err := Create(next, Spec{Name: "w", Length: gib, Rules: &recordpb.Rules{Disks: []string{"a-old1"}}},
+				ids()); !errors.Is(err, ErrNoSpace) {
 				t.Errorf("a disk that leaves got something new: %v", err)
 			}
 			next = complete(t, next)
 			if got := shape(next, next.Volumes[0]); got != c.after && layout != "stripe-mirror" {
 				t.Errorf("then: %s", got)
 			}
-			if copies(next.Volumes[0]) != copies(v) || disksOf(next) != "a b c d" || next.Volumes[0].Rules.Mirrors != v.Rules.Mirrors {
-				t.Errorf("then %d complete copies, disks %s, %v", copies(next.Volumes[0]), disksOf(next), next.Volumes[0].Rules)
+			if copies(next.Volumes[0]) != copies(v) || disksOf(next) != "a b c d" ||
+				next.Volumes[0].Rules.Mirrors != v.Rules.Mirrors {
+				t.Errorf("then %d complete copies, disks %s, %v", copies(next.Volumes[0]), disksOf(next),
+					next.Volumes[0].Rules)
 			}
-			if i := slices.IndexFunc(next.Disks, func(d *recordpb.Disk) bool { return d.Name == "a" }); string(next.Disks[i].Id) != string(with.Id) {
+			if i := slices.IndexFunc(next.Disks,
+				func(d *recordpb.Disk) bool { return d.Name == "a" }); string(next.Disks[i].Id) != string(with.Id) {
 				t.Error("the old device is still there")
 			}
 		})
 	}
 }
 
-// TestExchangeTwice: the new device fails before it has everything, and another one takes its place. Nothing is left of it.
+// TestExchangeTwice: the new device fails before it has everything, and another one takes its place. Nothing is left of
+// it.
 func TestExchangeTwice(t *testing.T) {
 	g := group("a:10")
 	create(t, g, "v", gib, nil)
@@ -147,7 +152,8 @@ func TestSpares(t *testing.T) {
 	if err := errors.Join(Change(g, next), Check(next)); err != nil {
 		t.Fatal(err)
 	}
-	if got := shape(next, next.Volumes[0]); got != "b = a = sa" || !slices.Equal(moved, []string{"plex 1 of v from disk a"}) {
+	if got := shape(next, next.Volumes[0]); got != "b = a = sa" ||
+		!slices.Equal(moved, []string{"plex 1 of v from disk a"}) {
 		t.Errorf("%s: %q", got, moved)
 	}
 	if again, moved := Relieve(next, always, due); moved != nil || !proto.Equal(again, next) {
@@ -210,15 +216,18 @@ func TestSpares(t *testing.T) {
 	}
 }
 
-// TestMovesKeepCopies: whatever is moved in whatever order, no volume ever has fewer complete copies than before, and the records are sound.
+// TestMovesKeepCopies: whatever is moved in whatever order, no volume ever has fewer complete copies than before, and
+// the records are sound.
 func TestMovesKeepCopies(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := group("a:4:n1", "b:4:n1", "c:4:n2", "d:4:n2", "e:4:n3", "f:4:n3")
 		newID := ids()
 		want := map[string]int{}
 		for i := range rapid.IntRange(1, 5).Draw(t, "volumes") {
-			rules := &recordpb.Rules{Mirrors: rapid.Uint32Range(1, 2).Draw(t, "mirrors"), Columns: rapid.Uint32Range(1, 2).Draw(t, "columns")}
-			v, err := Create(g, Spec{Name: fmt.Sprint("v", i), Length: rapid.Int64Range(1, 1000).Draw(t, "MiB") << 20, Rules: rules, NoChecksums: rapid.Bool().Draw(t, "plain")}, newID)
+			rules := &recordpb.Rules{Mirrors: rapid.Uint32Range(1, 2).Draw(t, "mirrors"),
+				Columns: rapid.Uint32Range(1, 2).Draw(t, "columns")}
+			v, err := Create(g, Spec{Name: fmt.Sprint("v", i), Length: rapid.Int64Range(1, 1000).Draw(t, "MiB") << 20,
+				Rules: rules, NoChecksums: rapid.Bool().Draw(t, "plain")}, newID)
 			if err != nil {
 				continue
 			}

@@ -50,7 +50,8 @@ func snapshotsTable(g *recordpb.Group, v *recordpb.Volume) *tablepb.Snapshots {
 // Moments of a volume are those that some record needs. None is recorded by itself, so none can be left over.
 func Moments(g *recordpb.Group, v *recordpb.Volume) (list []*tablepb.Moment) {
 	for _, s := range SnapshotsOf(g, v) {
-		list = append(list, &tablepb.Moment{Id: s.Snapshot.Moment, Saved: Saved(s), Name: s.Name, Mark: s.Snapshot.Mark})
+		list = append(list, &tablepb.Moment{Id: s.Snapshot.Moment, Saved: Saved(s), Name: s.Name,
+			Mark: s.Snapshot.Mark})
 	}
 	bookmark := func(id uint64) {
 		if id != 0 && !slices.ContainsFunc(list, func(m *tablepb.Moment) bool { return m.Id == id }) {

@@ -12,8 +12,8 @@ import (
 // block or array stripe that matters, small enough to waste nothing.
 const Unit = 1 << 20
 
-// kept free at the end of a disk: what users write to the end of a volume, such as the labels of a ZFS pool, is never at the end
-// of the disk, where others would take the disk for the volume.
+// kept free at the end of a disk: what users write to the end of a volume, such as the labels of a ZFS pool, is never
+// at the end of the disk, where others would take the disk for the volume.
 const kept = Unit
 
 func roundUp(n, unit int64) int64 { return (n + unit - 1) / unit * unit }

@@ -139,7 +139,8 @@ func (l *load) advance(now *reading, date time.Time) {
 		return
 	}
 	s := advisor.Sample{Length: now.at - was.at, Writes: now.writes - was.writes, Bytes: now.bytes - was.bytes}
-	s.Start, s.Logged = date.Add(-s.Length), advisor.LogCost(s.Writes, s.Bytes)+advisor.LogCost(now.zeroes-was.zeroes, 0)
+	s.Start, s.Logged = date.Add(-s.Length),
+		advisor.LogCost(s.Writes, s.Bytes)+advisor.LogCost(now.zeroes-was.zeroes, 0)
 	if now.term != 0 { // writes share headers; what the log takes beyond them is the copy of a new volume
 		s.Logged = min(s.Logged, now.logged-was.logged)
 	}
@@ -205,7 +206,8 @@ func (s loadService) Collect(ctx context.Context, q *v1.CollectLoadRequest) (*v1
 		for _, v := range volumes {
 			switch {
 			case v.Replica != nil || v.Binding != nil && (!q.Stop || !measured(v)):
-				return refused("volume %s is replicated, and its replica always keeps a record: holdfast replica advise %s",
+				return refused("volume %s is replicated, and its replica always keeps a record: "+
+					"holdfast replica advise %s",
 					v.Name, next.Name)
 			case q.Stop:
 				delete(v.Tags, collectTag)
@@ -260,7 +262,8 @@ func (s loadService) Advise(_ context.Context, q *v1.AdviseRequest) (*v1.AdviseR
 		if answer.Size += v.Length; measured(v) {
 			records = append(records, s.loadOf(g, v.Id).record)
 		} else if len(q.Volumes) > 0 {
-			return nil, refused("nobody records the writes of %s: holdfast replica advise %s/%[1]s --collect", v.Name, c.Name)
+			return nil, refused("nobody records the writes of %s: holdfast replica advise %s/%[1]s --collect", v.Name,
+				c.Name)
 		}
 	}
 	// A replica's record goes on from those of its volumes, if all had one.

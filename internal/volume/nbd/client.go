@@ -191,8 +191,8 @@ func (c *Client) Fail(err error) {
 	c.waiting, c.last = nil, nil
 }
 
-// Overdue: somebody has waited for an answer for as long as he would ([block.Request.Until]). The connection is of no more use to him: its end,
-// and GiveBack, free his memory.
+// Overdue: somebody has waited for an answer for as long as he would ([block.Request.Until]). The connection is of no
+// more use to him: its end, and GiveBack, free his memory.
 func (c *Client) Overdue() bool {
 	for r := c.waiting; r != nil; r = r.Next {
 		if c.overdue(r) {
@@ -224,7 +224,8 @@ func (c *Client) GiveBack(err error) {
 	}
 }
 
-// Fenced: the server has said that another one has the disk. It will say so to whatever is asked, as long as the connection lasts.
+// Fenced: the server has said that another one has the disk. It will say so to whatever is asked, as long as the
+// connection lasts.
 func (c *Client) Fenced() bool { return c.fenced }
 
 // Unflushed: the server has acknowledged writes that it may still forget.

@@ -135,8 +135,8 @@ func (d *Disk) look() {
 	d.fail(fmt.Errorf("%w: no answer from %v for %v", block.ErrGone, d.o.Addresses, d.o.Patience))
 }
 
-// giveBack what somebody has waited for long enough: its memory is free when the connection has ended. What has no other copy is asked again on
-// the next one.
+// giveBack what somebody has waited for long enough: its memory is free when the connection has ended. What has no
+// other copy is asked again on the next one.
 func (d *Disk) giveBack() {
 	switch {
 	case d.stream == nil:
@@ -183,7 +183,8 @@ func (d *Disk) Abandon(why error) {
 	d.fail(fmt.Errorf("%w: %w", block.ErrGone, why))
 }
 
-// Revoke the disk: another host has it, and nothing more reaches it from here, also when its server would let us in again.
+// Revoke the disk: another host has it, and nothing more reaches it from here, also when its server would let us in
+// again.
 func (d *Disk) Revoke() {
 	d.cancel()
 	d.Abandon(block.ErrFenced)

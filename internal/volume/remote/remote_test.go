@@ -180,7 +180,8 @@ func TestServerRestarts(t *testing.T) {
 	}
 }
 
-// A disk that is back as another device may have forgotten what it had acknowledged: who had it must hear that, and can open it anew.
+// A disk that is back as another device may have forgotten what it had acknowledged: who had it must hear that, and can
+// open it anew.
 func TestDiskReturns(t *testing.T) {
 	n, l := newNode(t), loop(t)
 	d, err := n.open(l, Import{Epoch: 1}, 0)

@@ -24,7 +24,8 @@ type Shared struct {
 	Path   string
 	Device block.Device
 	Gate   *Gate
-	// Returned so many times as another device: whoever had it before must open it anew, as nobody knows what it has forgotten.
+	// Returned so many times as another device: whoever had it before must open it anew, as nobody knows what it has
+	// forgotten.
 	Returned int
 }
 

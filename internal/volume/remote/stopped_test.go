@@ -48,7 +48,8 @@ func plainServer(t *testing.T) (d *Disk, l *ring.Loop, b *balky) {
 	t.Helper()
 	l = loop(t)
 	theirs := loop(t)
-	b = &balky{loop: theirs, asked: make(chan struct{}, 1), Memory: block.Memory{Loop: theirs, Data: make([]byte, 1<<20)}}
+	b = &balky{loop: theirs, asked: make(chan struct{}, 1),
+		Memory: block.Memory{Loop: theirs, Data: make([]byte, 1<<20)}}
 	socket := filepath.Join(t.TempDir(), "socket")
 	s, err := serve.Unix(socket, serve.Config{Loop: theirs, Exports: b.exports})
 	if err != nil {

@@ -253,7 +253,8 @@ func (r *replica) writeWave(wave []change) (first error) {
 	t, requests := transfer{host: r.Host}, make([]block.Request, len(wave))
 	for i, c := range wave {
 		q := &requests[i]
-		if *q = (block.Request{Op: block.Write, Offset: c.offset, Length: int64(c.length), Data: c.data}); c.data == nil {
+		if *q = (block.Request{Op: block.Write, Offset: c.offset, Length: int64(c.length),
+			Data: c.data}); c.data == nil {
 			if q.Op = block.Zero; c.flags&flagUnmap != 0 {
 				q.Flags = block.Unmap
 			}

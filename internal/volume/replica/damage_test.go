@@ -188,7 +188,8 @@ func TestOneFlushOfTheLogAtATime(t *testing.T) {
 	a.disks[0].Log = func(q *block.Request) {
 		if next := q.Owner; q.Op == block.Flush {
 			flushes++
-			most, q.Owner = max(most, flushes), owner(func(q *block.Request) { flushes--; q.Owner = next; next.Completed(q) })
+			most, q.Owner = max(most, flushes),
+				owner(func(q *block.Request) { flushes--; q.Owner = next; next.Completed(q) })
 		}
 	}
 	w.every(ms, a.use)

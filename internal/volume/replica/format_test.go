@@ -30,7 +30,8 @@ func golden(t *testing.T, name string, b []byte) {
 }
 
 func sampleMark() mark {
-	return mark{1 << 20, 100, 1e18, 0xabcd, &era{epochs: []*replicapb.Epoch{{Id: 9, Term: 2, From: page, Primary: "a"}}}}
+	return mark{1 << 20, 100, 1e18, 0xabcd,
+		&era{epochs: []*replicapb.Epoch{{Id: 9, Term: 2, From: page, Primary: "a"}}}}
 }
 
 func sampleBatch() *batch {

@@ -44,7 +44,8 @@ func TestMalformedFrames(t *testing.T) {
 			w.lenient = true
 			w.wire(a, b).tamper = func(f *replicapb.Frame, _ []byte) {
 				m := f.ProtoReflect()
-				if rare := f.GetFollow() != nil || f.GetPass() != nil; w.rand.IntN(30) == 0 || rare && w.rand.IntN(3) == 0 {
+				if rare := f.GetFollow() != nil || f.GetPass() != nil; w.rand.IntN(30) == 0 || rare &&
+					w.rand.IntN(3) == 0 {
 					w.spoil(m.Get(m.WhichOneof(m.Descriptor().Oneofs().Get(0))).Message())
 				}
 			}

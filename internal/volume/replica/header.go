@@ -111,7 +111,8 @@ func (r *replica) keepCheckpointing() {
 	behind := func() int64 { return r.applied.offset - r.header.Applied.Offset }
 	pressing := func() bool {
 		limit := r.circle().limit(r.header.Applied.Offset)
-		return behind() >= min(checkpointUnits*r.unit, r.circle().Size/4) || complete(r.header.Repair, r.applied.offset) ||
+		return behind() >= min(checkpointUnits*r.unit, r.circle().Size/4) ||
+			complete(r.header.Repair, r.applied.offset) ||
 			behind() > 0 && (r.head.offset+2*r.unit > limit || r.table.Leaving || r.configMoved())
 	}
 	grown := func() bool { return r.space() > r.circle().Size }

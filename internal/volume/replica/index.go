@@ -9,7 +9,8 @@ const (
 	// bucketShift is the size of the ranges by which the index finds entries.
 	bucketShift = 18
 	maxVolume   = 1 << (32 + bucketShift)
-	// maxIndexed bounds a Secondary's index at about 40 MiB. A Primary gets an eighth more, so that it has room at once.
+	// maxIndexed bounds a Secondary's index at about 40 MiB. A Primary gets an eighth more, so that it has room at
+	// once.
 	maxIndexed = 1 << 18
 )
 

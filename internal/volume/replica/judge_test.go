@@ -120,7 +120,8 @@ func (w *world) isPrefix(what string, image []byte) {
 	w.images++
 	var newest *write
 	for n := range sectors {
-		if x, _ := w.origin(image[n*sector:]); judged(n) && x != nil && (newest == nil || x.submitted > newest.submitted) {
+		if x, _ := w.origin(image[n*sector:]); judged(n) && x != nil &&
+			(newest == nil || x.submitted > newest.submitted) {
 			newest = x
 		}
 	}

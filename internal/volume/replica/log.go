@@ -120,7 +120,9 @@ func trim(list []*batch, b *batch) []*batch {
 
 // cached returns the batches from an offset on, if they are in memory.
 func (r *replica) cached(offset int64) []*batch {
-	i, found := slices.BinarySearchFunc(r.cache, offset, func(b *batch, at int64) int { return cmp.Compare(b.from, at) })
+	i, found := slices.BinarySearchFunc(r.cache, offset, func(b *batch, at int64) int {
+		return cmp.Compare(b.from, at)
+	})
 	if !found {
 		return nil
 	}

@@ -59,7 +59,8 @@ func TestFreeze(t *testing.T) {
 					t.Fatalf("received %v", m)
 				}
 				w.runFor(10 * time.Second)
-				if !bytes.HasPrefix(b.disks[1].Bytes(), then) || b.state().Frozen != "backup" || a.linkTo(b).LagBytes > 0 {
+				if !bytes.HasPrefix(b.disks[1].Bytes(), then) || b.state().Frozen != "backup" ||
+					a.linkTo(b).LagBytes > 0 {
 					t.Fatalf("frozen: %v", b.state())
 				}
 			}

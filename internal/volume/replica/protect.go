@@ -134,7 +134,8 @@ func (r *replica) overrun(end int64) {
 			l.stale = true
 			r.announce("replica.stale", "the log has overflowed for %s, which gets nothing until it is resumed", l.name)
 		default:
-			r.announce("replica.overflowed", "the log has overflowed for %s, which will catch up by the change map", l.name)
+			r.announce("replica.overflowed", "the log has overflowed for %s, which will catch up by the change map",
+				l.name)
 		}
 	}
 }

@@ -111,7 +111,9 @@ func TestProtections(t *testing.T) {
 		for _, state := range []string{"connected", "disconnected", "paused"} {
 			t.Run(c.name+" "+state, func(t *testing.T) {
 				w, a, b := synchronised(t, options{log: 256 << 10, settings: c.settings})
-				pause := func(to replicapb.Activity) { a.edit(func(c *replicapb.Config) { c.Members[1].Activity = to }) }
+				pause := func(to replicapb.Activity) {
+					a.edit(func(c *replicapb.Config) { c.Members[1].Activity = to })
+				}
 				want := c.disconnected
 				switch state {
 				case "connected":

@@ -40,7 +40,8 @@ func (r *replica) offeredBy() *link {
 func (r *replica) keepRole() {
 	unled := func() bool { return r.primary() && !r.leading && !r.table.Leaving }
 	due := func() bool {
-		return !r.changing.Held() && (r.outranked() || unled() || r.offeredBy() != nil || r.header.Repair.GetReverting())
+		return !r.changing.Held() &&
+			(r.outranked() || unled() || r.offeredBy() != nil || r.header.Repair.GetReverting())
 	}
 	for r.wait(due) {
 		unlock := r.fibers.Lock(&r.changing)
@@ -151,7 +152,8 @@ func (r *replica) crowned(listenUntil time.Duration) bool {
 func (r *replica) accept(from *link) {
 	r.promote(func(h *replicapb.Header) {
 		h.Links = []*replicapb.LinkRecord{{
-			Member: from.name, Offset: r.head.offset, Writes: r.head.writes, Listed: from.synchronous() != protectionOff,
+			Member: from.name, Offset: r.head.offset, Writes: r.head.writes,
+			Listed: from.synchronous() != protectionOff,
 		}}
 	})
 }

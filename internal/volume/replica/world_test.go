@@ -585,7 +585,8 @@ func (w *world) converge() {
 			a, b := first.disks[v.Number].Bytes()[:v.Length], s.disks[v.Number].Bytes()[:v.Length]
 			for at := 0; at < len(a); at += sector {
 				if !bytes.Equal(a[at:at+sector], b[at:at+sector]) {
-					w.t.Fatalf("UNSAFE: %s at %d: %s has %x, and %s %x", v.Name, at, first.name, a[at:at+8], s.name, b[at:at+8])
+					w.t.Fatalf("UNSAFE: %s at %d: %s has %x, and %s %x", v.Name, at, first.name, a[at:at+8], s.name,
+						b[at:at+8])
 				}
 			}
 		}

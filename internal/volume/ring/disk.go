@@ -295,7 +295,8 @@ func (t *transfer) end(err error) {
 	case r == nil || r.Op != block.Read:
 		d.covers = false
 	}
-	d.habit.wrote = !d.shared && d.flight == 1 && err == nil && r != nil && r.Op == block.Write && r.Flags&block.FUA == 0
+	d.habit.wrote = !d.shared && d.flight == 1 && err == nil && r != nil && r.Op == block.Write &&
+		r.Flags&block.FUA == 0
 	took := d.loop.Now() - t.begun
 	if t.given {
 		t.given = false

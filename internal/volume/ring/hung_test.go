@@ -81,7 +81,8 @@ func TestHungDiskIsAlone(t *testing.T) {
 			var until [4]time.Duration // of each disk one is due, and one does not wait for its time then
 			if err := l.Call(func() {
 				for i := range 2 * asked {
-					r := &asking{done: answers, Request: block.Request{Op: block.Write, Offset: int64(i/2) * block.Align, Data: l.Alloc(block.Align)}}
+					r := &asking{done: answers, Request: block.Request{Op: block.Write,
+						Offset: int64(i/2) * block.Align, Data: l.Alloc(block.Align)}}
 					if r.Length, r.Owner = block.Align, r; i < len(until) { // the others have no other disk, and wait
 						until[i] = l.Now() + time.Duration(i/2)*time.Hour
 						r.Until = &until[i]

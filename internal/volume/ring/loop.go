@@ -64,7 +64,8 @@ type machine interface {
 	giveUp(o *op) bool
 	// cancel a call that waits for a client: it ends soon. False: this machine can't.
 	cancel(o *op) bool
-	// relieve calls that wait because those of a disk that hangs have taken what carries them out. It is called now and then.
+	// relieve calls that wait because those of a disk that hangs have taken what carries them out. It is called now and
+	// then.
 	relieve(hangs bool)
 	// wake the loop from any goroutine.
 	wake()

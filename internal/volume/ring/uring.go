@@ -234,7 +234,8 @@ func (u *uring) relieve(hangs bool) {
 	if extra == u.extra {
 		return
 	}
-	if most = [2]uint32{u.workers + extra}; u.register(registerMostWorkers, unsafe.Pointer(&most), uintptr(len(most))) != nil {
+	if most = [2]uint32{u.workers + extra}; u.register(registerMostWorkers, unsafe.Pointer(&most),
+		uintptr(len(most))) != nil {
 		return
 	}
 	if u.extra = extra; hangs {

@@ -58,7 +58,9 @@ func serveHung() error {
 		return err
 	}
 	h := &hung{Memory: block.Memory{Loop: loop, Data: bytes.Repeat([]byte("old!"), 1<<18), BlockSize: 4096}}
-	if err := loop.Call(func() { err = File(loop, 3, fuse.New(loop, fuse.NewPool(), fuse.Descriptor(3), h, hungState)) }); err != nil {
+	if err := loop.Call(func() {
+		err = File(loop, 3, fuse.New(loop, fuse.NewPool(), fuse.Descriptor(3), h, hungState))
+	}); err != nil {
 		return err
 	}
 	fmt.Println("serves")

@@ -360,7 +360,8 @@ func overTLS(t *testing.T, newKey func() (crypto.Signer, error)) {
 	if _, err := io.ReadFull(plain, make([]byte, 18+20)); err != nil {
 		t.Fatal(err)
 	}
-	c := tls.Client(plain, &tls.Config{ServerName: "localhost", RootCAs: ca.pool, Certificates: []tls.Certificate{{Certificate: [][]byte{clientCert.Raw}, PrivateKey: clientKey}}})
+	c := tls.Client(plain, &tls.Config{ServerName: "localhost", RootCAs: ca.pool,
+		Certificates: []tls.Certificate{{Certificate: [][]byte{clientCert.Raw}, PrivateKey: clientKey}}})
 	if err := c.Handshake(); err != nil || c.ConnectionState().Version != tls.VersionTLS13 {
 		t.Errorf("a client of another kind has version %x: %v", c.ConnectionState().Version, err)
 	}

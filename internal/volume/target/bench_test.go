@@ -96,7 +96,8 @@ func timedMirror(tb testing.TB, regions int64, region uint32, bare bool) (*Volum
 	disks := map[ID]block.Device{}
 	v := New(Config{Loop: loop, Event: func(Event) {}, Disk: func(id ID) block.Device {
 		if disks[id] == nil {
-			disks[id] = &timed{loop: loop, size: 2 * size, channels: make([]time.Duration, 8), latency: 80 * time.Microsecond, perByte: 0.5, flush: 100 * time.Microsecond}
+			disks[id] = &timed{loop: loop, size: 2 * size, channels: make([]time.Duration, 8),
+				latency: 80 * time.Microsecond, perByte: 0.5, flush: 100 * time.Microsecond}
 		}
 		return disks[id]
 	}})

@@ -30,7 +30,9 @@ func TestCrashAfterEveryWrite(t *testing.T) {
 			if w.seen["target.PlexReady"] == 0 || w.preparing || w.volume.State().Mirrors[0].Dirty > 0 {
 				return false
 			}
-			return !slices.ContainsFunc(w.table.Root.GetMirror().Plexes, func(p *tablepb.Plex) bool { return p.State != active })
+			return !slices.ContainsFunc(w.table.Root.GetMirror().Plexes, func(p *tablepb.Plex) bool {
+				return p.State != active
+			})
 		}
 		for count() < writes && !returned() {
 			switch {

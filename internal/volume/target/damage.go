@@ -22,8 +22,8 @@ func lied(all []wrongBlock, at int64, plex uint32) []wrongBlock {
 	return all
 }
 
-// mended: a plex has got what others have, for a range. Blocks that are known to have been wrong are counted and told one by one;
-// what could not be read counts as one.
+// mended: a plex has got what others have, for a range. Blocks that are known to have been wrong are counted and told
+// one by one; what could not be read counts as one.
 func (m *mirror) mended(p *plex, wrong []wrongBlock, from, length int64) {
 	e := Healed{Mirror: m.id, Plex: p.number}
 	for _, w := range wrong {
@@ -48,8 +48,8 @@ func (m *mirror) mended(p *plex, wrong []wrongBlock, from, length int64) {
 	m.core.Event(e)
 }
 
-// damage is the blocks that no plex has right, and which plexes have lied. They stay until somebody writes them, or a plex has them
-// right after all. The maps have the first ones.
+// damage is the blocks that no plex has right, and which plexes have lied. They stay until somebody writes them, or a
+// plex has them right after all. The maps have the first ones.
 type damage map[int64]uint32
 
 const (

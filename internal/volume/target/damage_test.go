@@ -24,7 +24,8 @@ func TestDamageIsCountedOnce(t *testing.T) {
 	damaged := []Damaged{{5 * page, 2 * page, 0b11}, {40 * page, page, 0b11}}
 	check := func(when string, want []Damaged, lost, healed int64) {
 		t.Helper()
-		if s := b.volume.State().Mirrors[0]; s.Lost != lost || s.Healed != healed || !reflect.DeepEqual(s.Damaged, want) {
+		if s := b.volume.State().Mirrors[0]; s.Lost != lost || s.Healed != healed ||
+			!reflect.DeepEqual(s.Damaged, want) {
 			t.Errorf("%s: %d lost, %d healed, %+v", when, s.Lost, s.Healed, s.Damaged)
 		}
 	}
@@ -96,7 +97,8 @@ func TestScrubAskedFor(t *testing.T) {
 			t.Errorf("stopped %t: asked for, and %+v", stopped, state)
 		}
 		b.loop.RunFor(time.Minute)
-		if state := b.volume.State().Mirrors[0].Scrub; state.Running || state.Done != lackSize || state.Mismatches != 1 {
+		if state := b.volume.State().Mirrors[0].Scrub; state.Running || state.Done != lackSize ||
+			state.Mismatches != 1 {
 			t.Errorf("stopped %t: %+v", stopped, state)
 		}
 		for n, p := range b.volume.mirrors[0].sums.pages {

@@ -60,7 +60,8 @@ func TestGolden(t *testing.T) {
 	old.written, old.checked, old.begun, old.damage = 0, 0, [maxPlexes]uint64{}, nil
 	stream := make([]byte, old.length())
 	old.encode(stream)
-	if want, err := os.ReadFile(filepath.Join("testdata", "image-before.txt")); err != nil || squeeze(hex.Dump(stream)) != string(want) {
+	if want, err := os.ReadFile(filepath.Join("testdata", "image-before.txt")); err != nil ||
+		squeeze(hex.Dump(stream)) != string(want) {
 		t.Errorf("an image of an older program reads otherwise: %v", err)
 	}
 

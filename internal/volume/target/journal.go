@@ -144,8 +144,8 @@ func (j *journal) append(end func(error)) {
 	})
 }
 
-// pages from j.at on that have changed are written in their places. Until a flush has made them durable they stay in memory, and count
-// as changed.
+// pages from j.at on that have changed are written in their places. Until a flush has made them durable they stay in
+// memory, and count as changed.
 func (j *journal) pages(all bool, end func(error)) {
 	s := j.s
 	if j.at == 0 {

@@ -50,7 +50,8 @@ func wrongSums(t testing.TB, disk []byte, p *tablepb.Plex, mirror []byte, size i
 func (b *bench) alone(t *testing.T, table *tablepb.Table, plex int, want []byte) {
 	t.Helper()
 	m := table.Root.GetMirror()
-	if wrong := wrongSums(t, b.disks[ID(m.Plexes[plex].Data.GetExtent().Disk)].Bytes(), m.Plexes[plex], m.Id, table.Root.Length); len(wrong) > 0 {
+	if wrong := wrongSums(t, b.disks[ID(m.Plexes[plex].Data.GetExtent().Disk)].Bytes(), m.Plexes[plex], m.Id,
+		table.Root.Length); len(wrong) > 0 {
 		t.Errorf("plex %d: %d blocks are not what its own checksums say, from %d on", plex, len(wrong), wrong[0])
 	}
 	b.crash(true)
@@ -93,8 +94,8 @@ func (b *bench) fill(t *testing.T, value uint64) []byte {
 	return want
 }
 
-// TestAwayAtTheStart: the tables change while nothing serves the volume: the first one says that a plex is away, the next first
-// one that it returns.
+// TestAwayAtTheStart: the tables change while nothing serves the volume: the first one says that a plex is away, the
+// next first one that it returns.
 func TestAwayAtTheStart(t *testing.T) {
 	b := newBench(t, 3, 2, 8<<20, 512)
 	table := summedOf(region, lackSize, 0, 1)
@@ -178,8 +179,8 @@ func sumPages(r *block.Request) bool {
 	return r.Op == block.Write && r.Offset >= 3<<20+sumsJournal
 }
 
-// TestCrashBetweenPages: a page of checksums is on one disk and not on the other one when the process dies. What is in memory
-// afterwards is what the first one has, and the other one must get it, too.
+// TestCrashBetweenPages: a page of checksums is on one disk and not on the other one when the process dies. What is in
+// memory afterwards is what the first one has, and the other one must get it, too.
 func TestCrashBetweenPages(t *testing.T) {
 	for seed := range uint64(8) { // which of the writes in flight arrive
 		b := newBench(t, seed, 2, 8<<20, 4096)
@@ -210,8 +211,8 @@ func TestCrashBetweenPages(t *testing.T) {
 	}
 }
 
-// TestForgottenPages: the flush behind pages of checksums fails on the only disk, which forgets some of them. They are written
-// again, and whoever flushes next is told, as the disk may have forgotten his data, too.
+// TestForgottenPages: the flush behind pages of checksums fails on the only disk, which forgets some of them. They are
+// written again, and whoever flushes next is told, as the disk may have forgotten his data, too.
 func TestForgottenPages(t *testing.T) {
 	for _, ofData := range []bool{false, true} { // which flush fails after the pages were written
 		for seed := range uint64(8) { // what the disk forgets
@@ -291,7 +292,8 @@ func TestFullSumCache(t *testing.T) {
 			continue
 		}
 		got := make([]byte, page)
-		if err := b.do(block.Read, at, page, got); err != nil || values[at] != 0 && !bytes.Equal(got, pattern(page, values[at])) {
+		if err := b.do(block.Read, at, page, got); err != nil || values[at] != 0 &&
+			!bytes.Equal(got, pattern(page, values[at])) {
 			t.Fatalf("%d is read wrongly: %v", at, err)
 		}
 	}
@@ -314,8 +316,8 @@ func TestBegunAnew(t *testing.T) {
 	}
 }
 
-// TestOtherWayRound: each copy was in service without the other one, by somebody's order. The one that returns lacks what the other has
-// got, and what it has itself got beside it.
+// TestOtherWayRound: each copy was in service without the other one, by somebody's order. The one that returns lacks
+// what the other has got, and what it has itself got beside it.
 func TestOtherWayRound(t *testing.T) {
 	for _, serving := range []bool{false, true} { // when it returns
 		b, table := mirrorBench(t)
@@ -344,7 +346,8 @@ func TestOtherWayRound(t *testing.T) {
 	}
 }
 
-// TestWrittenDuringAFailedFlush: who has written while somebody else's flush failed on the only disk is told by his own.
+// TestWrittenDuringAFailedFlush: who has written while somebody else's flush failed on the only disk is told by his
+// own.
 func TestWrittenDuringAFailedFlush(t *testing.T) {
 	b := newBench(t, 1, 1, 4<<20, 512)
 	b.load(tableOf(mirrorOf(1, region, mirrorSize, 0)))

@@ -62,8 +62,9 @@ type image struct {
 	copying [maxPlexes]uint32
 	// had is the sequence number of the last image that each plex has for sure: a disk with an older one was put back from a copy.
 	had [maxPlexes]uint64
-	// Older programs leave the next ones 0. written has a bit for each plex that gets this image, checked one for each of summed that
-	// was compared with the others, and begun is 1 more than the table said of each plex: another number is another plex.
+	// Older programs leave the next ones 0. written has a bit for each plex that gets this image, checked one for each
+	// of summed that was compared with the others, and begun is 1 more than the table said of each plex: another number
+	// is another plex.
 	written, checked uint32
 	begun            [maxPlexes]uint64
 	damage           damage

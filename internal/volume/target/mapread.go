@@ -167,7 +167,8 @@ func parseImage(all []byte, mirror ID, slot uint64) (*image, error) {
 	return im, im.body(stream)
 }
 
-// readJournals of the checksums of plexes that come into service and have all of them. Each goes with the pages beside it.
+// readJournals of the checksums of plexes that come into service and have all of them. Each goes with the pages beside
+// it.
 func (m *mirror) readJournals(of []*plex, done func()) {
 	if len(of) > 0 {
 		m.sums.compareAgain()

@@ -103,7 +103,8 @@ func (w *mapWriter) start() {
 	}
 	busy, awaited := w.logging()
 	for i := range w.segments {
-		if s := &w.segments[i]; len(w.pending) > 0 && len(w.pending) >= logBatch*awaited && s.busy == 0 && len(s.regions) < logEntries {
+		if s := &w.segments[i]; len(w.pending) > 0 && len(w.pending) >= logBatch*awaited && s.busy == 0 &&
+			len(s.regions) < logEntries {
 			s.log(i)
 			busy, awaited = busy+1, awaited+1
 		}
@@ -235,8 +236,8 @@ func (o *mapWrite) leg(p *plex, at int64, data []byte) {
 	l.Op, l.Flags, l.Offset, l.Length, l.Data, l.Owner, l.Until = block.Write, block.FUA, at, int64(len(data)), data, l, &o.until
 }
 
-// send what each adds for a plex to all maps that are in force. Plexes that are copied to get images, which say how old their
-// disks are.
+// send what each adds for a plex to all maps that are in force. Plexes that are copied to get images, which say how old
+// their disks are.
 func (o *mapWrite) send(each func(p *plex)) {
 	m := o.w.m
 	o.failed, o.until = 0, 0

@@ -29,7 +29,9 @@ type mend struct {
 }
 
 // mend data that was read from a plex. It calls then at once if nothing is wrong.
-func (m *mirror) mend(from int64, data []byte, plex *plex, tolerant bool, then func(rotten uint32, wrong []wrongBlock, err error)) {
+func (m *mirror) mend(
+	from int64, data []byte, plex *plex, tolerant bool, then func(rotten uint32, wrong []wrongBlock, err error),
+) {
 	if m.sums == nil || m.sums.wrong(from, from, data) < 0 {
 		then(0, nil, nil)
 		return

@@ -296,7 +296,8 @@ func (m *mirror) refuse(err error) {
 }
 
 func (m *mirror) state() MirrorState {
-	s := MirrorState{ID: m.id, Regions: m.regions, Dirty: int64(m.dirty.used), Healed: m.healed, Lost: int64(len(m.damage)), Damaged: m.damage.ranges(toldDamage), Scrub: m.scrub.state}
+	s := MirrorState{ID: m.id, Regions: m.regions, Dirty: int64(m.dirty.used), Healed: m.healed,
+		Lost: int64(len(m.damage)), Damaged: m.damage.ranges(toldDamage), Scrub: m.scrub.state}
 	s.Recovering = (m.recovery.count() - m.unwritten.count()) << m.shift
 	for _, p := range m.plexes {
 		progress := PlexProgress{Number: p.number, State: p.state, Slow: p.pace.slow}

@@ -6,7 +6,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// A disk that is dying often still does everything, ten times slower than its twin. Its plex is told of then, and read last.
+// A disk that is dying often still does everything, ten times slower than its twin. Its plex is told of then, and read
+// last.
 
 const (
 	// muchSlower is how many times as long as the best one a plex takes, for slowFor; below slowLeast nobody cares.
@@ -14,7 +15,8 @@ const (
 	muchSlower = 8
 	slowLeast  = 5 * time.Millisecond
 	slowFor    = 5 * time.Second
-	// probeEvery is the pause between reads that all plexes get, as long as somebody uses them: readers are not sent to one that seems slow.
+	// probeEvery is the pause between reads that all plexes get, as long as somebody uses them: readers are not sent to
+	// one that seems slow.
 	// Where there is a doubt it is probeSoon.
 	probeEvery = 10 * time.Second
 	probeSoon  = time.Second

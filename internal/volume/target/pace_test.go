@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// TestSlowDisk: a disk that does everything, but ten times slower than its twin, is told once and read last, whether its users
-// read or write, and whatever they prefer. When it is as before, that is told, too. A moment is not.
+// TestSlowDisk: a disk that does everything, but ten times slower than its twin, is told once and read last, whether
+// its users read or write, and whatever they prefer. When it is as before, that is told, too. A moment is not.
 func TestSlowDisk(t *testing.T) {
 	for _, op := range []block.Op{block.Read, block.Write} {
 		b, table := mirrorBench(t)

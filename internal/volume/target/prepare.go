@@ -187,7 +187,8 @@ func (p *mirrorPlan) prepare(done func(error)) {
 			p.note(done)
 			return
 		}
-		m.readJournals(slices.DeleteFunc(slices.Clone(p.plexes), func(q *plex) bool { return !p.comes(q) }), func() { p.note(done) })
+		m.readJournals(slices.DeleteFunc(slices.Clone(p.plexes), func(q *plex) bool { return !p.comes(q) }),
+			func() { p.note(done) })
 	})
 }
 
@@ -307,7 +308,8 @@ func (m *mirror) change(old, q *plex) error {
 		m.summed &^= 1 << q.number
 	}
 	switch {
-	case q.state != fresh && old.table.GetBegun() != q.table.GetBegun(): // what was copied there since has been given up
+	// What was copied there since has been given up.
+	case q.state != fresh && old.table.GetBegun() != q.table.GetBegun():
 		m.lacksAll(q.number)
 	case q.state == fresh:
 		if old.state != fresh || whereabouts(old.table) != whereabouts(q.table) {
@@ -343,7 +345,8 @@ func (m *mirror) lacksAll(number uint32) {
 	m.summed &^= 1 << number
 }
 
-// unproved plexes come into service and have no map: nothing tells how old their disks are. Those that are ACTIVE count all the same.
+// unproved plexes come into service and have no map: nothing tells how old their disks are. Those that are ACTIVE count
+// all the same.
 func (p *mirrorPlan) unproved() {
 	for _, q := range p.plexes {
 		if q.maps == nil && q.state != tablepb.PlexState_PLEX_STATE_ACTIVE && p.comes(q) {
@@ -445,8 +448,8 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 	return nil
 }
 
-// says: what differs on a plex that returns by its own map (M8): what was dirty when it left, and what it has got while those that
-// are ACTIVE now were away.
+// says: what differs on a plex that returns by its own map (M8): what was dirty when it left, and what it has got while
+// those that are ACTIVE now were away.
 func (m *mirror) says(f foundMap) {
 	lack := m.missing[f.plex.number]
 	if f.image == nil || lack == nil {

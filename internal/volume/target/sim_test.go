@@ -79,7 +79,8 @@ type user struct {
 }
 
 func newWorld(t testing.TB, seed uint64, plexes int) *world {
-	w := &world{t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 7)), seen: map[string]int{}, model: newModel(simBlocks), size: simBlocks * simBlock}
+	w := &world{t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 7)), seen: map[string]int{},
+		model: newModel(simBlocks), size: simBlocks * simBlock}
 	w.loop = volsim.NewLoop(time.Hour)
 	w.trouble = make([]trouble, plexes)
 	w.sums, w.last = seed%4 < 2, seed%6 < 3
@@ -93,7 +94,8 @@ func newWorld(t testing.TB, seed uint64, plexes int) *world {
 		d.Garbage()
 		d.Fault = func(r *block.Request) error {
 			err := w.fault(i, r)
-			if at := 8192 + w.offset(*blockFlag); *blockFlag >= 0 && (r.Op == block.Flush || r.Offset <= at && at < r.End()) {
+			if at := 8192 + w.offset(*blockFlag); *blockFlag >= 0 &&
+				(r.Op == block.Flush || r.Offset <= at && at < r.End()) {
 				value := binary.LittleEndian.Uint64(d.Bytes()[at:])
 				if r.Op == block.Write {
 					value = binary.LittleEndian.Uint64(r.Data[at-r.Offset:])
@@ -109,7 +111,8 @@ func newWorld(t testing.TB, seed uint64, plexes int) *world {
 		all = append(all, w.plex(i, tablepb.PlexState_PLEX_STATE_ACTIVE))
 	}
 	id := ID{0: 0xaa, 15: 1}
-	w.table = tableOf(&tablepb.Target{Length: w.size, Kind: &tablepb.Target_Mirror{Mirror: &tablepb.Mirror{Id: id[:], Region: simRegion, Plexes: all, Checksums: w.sums}}})
+	w.table = tableOf(&tablepb.Target{Length: w.size, Kind: &tablepb.Target_Mirror{Mirror: &tablepb.Mirror{Id: id[:],
+		Region: simRegion, Plexes: all, Checksums: w.sums}}})
 	if seed%5 == 0 {
 		w.table.Limits = &tablepb.Limits{Iops: 2000, Burst: 1}
 	}
@@ -145,7 +148,8 @@ func (w *world) marked(r *block.Request) {
 
 func (w *world) plex(i int, state tablepb.PlexState) *tablepb.Plex {
 	a := w.areas()
-	p := &tablepb.Plex{Number: uint32(i), State: state, Data: extentOf(i, 8192, w.size), Map: extentOf(i, a.maps, a.sums-a.maps)}
+	p := &tablepb.Plex{Number: uint32(i), State: state, Data: extentOf(i, 8192, w.size),
+		Map: extentOf(i, a.maps, a.sums-a.maps)}
 	if w.sums {
 		p.Sums = extentOf(i, a.sums, a.end-a.sums)
 	}
@@ -644,8 +648,10 @@ func TestMirrorUnderChaos(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, false, seen) })
 	}
 	t.Log(seen)
-	for _, k := range []string{"crash.true", "crash.false", "target.PlexFailed", "target.PlexReady", "target.Healed", "fault.read", "fault.write", "fault.flush", "ok.flush", "hang",
-		"start.away", "start.returning", "start.new", "start.reused", "start.old", "forgotten", "scrub", "start.upgrade",
+	for _, k := range []string{"crash.true", "crash.false", "target.PlexFailed", "target.PlexReady", "target.Healed",
+		"fault.read", "fault.write", "fault.flush", "ok.flush", "hang",
+		"start.away", "start.returning", "start.new", "start.reused", "start.old", "forgotten", "scrub",
+		"start.upgrade",
 		"crash.spread.true", "crash.spread.false"} {
 		if seen[k] == 0 {
 			t.Errorf("%s has never happened: the simulation proves nothing about it", k)

@@ -6,8 +6,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// What happens in the simulation while nothing serves the volume: tables change, numbers of plexes are used again, and disks come
-// back old.
+// What happens in the simulation while nothing serves the volume: tables change, numbers of plexes are used again, and
+// disks come back old.
 
 const (
 	// wide mirrors have three pages of checksums. Users have a part of each, one of them over the end of a page.
@@ -20,7 +20,8 @@ func (w *world) offset(b int) int64 {
 	if w.size != wide {
 		return int64(b) * simBlock
 	}
-	return []int64{0, sumsPerPage*page - wideBlocks/2*simBlock, 2 * sumsPerPage * page}[b/wideBlocks] + int64(b%wideBlocks)*simBlock
+	return []int64{0, sumsPerPage*page - wideBlocks/2*simBlock,
+		2 * sumsPerPage * page}[b/wideBlocks] + int64(b%wideBlocks)*simBlock
 }
 
 type areas struct{ maps, sums, end int64 }

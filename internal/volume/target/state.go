@@ -36,7 +36,8 @@ type MirrorState struct {
 	Plexes []PlexProgress
 	// Dirty regions may differ after a crash now; Regions are all.
 	Dirty, Regions int64
-	// Healed blocks since the start: rewritten from another plex. Lost blocks: no plex has them right, until somebody writes them.
+	// Healed blocks since the start: rewritten from another plex. Lost blocks: no plex has them right, until somebody
+	// writes them.
 	Healed, Lost int64
 	// Damaged are the first ranges of those.
 	Damaged []Damaged

@@ -58,7 +58,8 @@ func decodeJournal(b []byte, mirror ID, epoch *uint64, place int, entries []sumE
 		return entries, false
 	}
 	for i := range int(n) {
-		entries = append(entries, sumEntry{block: int64(le.Uint64(b[journalHeader+12*i:])), sum: le.Uint32(b[journalHeader+12*i+8:])})
+		entries = append(entries,
+			sumEntry{block: int64(le.Uint64(b[journalHeader+12*i:])), sum: le.Uint32(b[journalHeader+12*i+8:])})
 	}
 	return entries, true
 }

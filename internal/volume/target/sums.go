@@ -23,8 +23,8 @@ type sums struct {
 	overlay map[int64][]sumEntry
 	journal journal
 	zero    uint32
-	// unsure: an older program has written the maps, and could say of a plex that it had all checksums when it had not. What plexes
-	// say is compared until all have the same.
+	// unsure: an older program has written the maps, and could say of a plex that it had all checksums when it had not.
+	// What plexes say is compared until all have the same.
 	unsure bool
 	// While it is unsure: compared says that the plexes in service agree, unread whose journals could not be read.
 	compared bool
@@ -257,8 +257,8 @@ func (s *sums) write(from, to int64, data []byte) {
 	}
 }
 
-// set the checksum of a block. Where plexes may differ since a crash, their checksums may, too: then it is written although it is
-// what was read from one of them. So is 0, which a page that could not be read has, too.
+// set the checksum of a block. Where plexes may differ since a crash, their checksums may, too: then it is written
+// although it is what was read from one of them. So is 0, which a page that could not be read has, too.
 func (s *sums) set(b int64, sum uint32) {
 	s.m.sound(b*page, b*page+1)
 	p := s.pages[b/sumsPerPage]

@@ -99,8 +99,8 @@ func olderMaps(t *testing.T, disk []byte, length int64, mirror ID) {
 	}
 }
 
-// TestOldChecksumsHeal: an older program has left a plex with old checksums, and says that it has all. They are found at the first
-// start, whichever plex it is, also while it returns, and one that has rotten is mended by the other one.
+// TestOldChecksumsHeal: an older program has left a plex with old checksums, and says that it has all. They are found
+// at the first start, whichever plex it is, also while it returns, and one that has rotten is mended by the other one.
 func TestOldChecksumsHeal(t *testing.T) {
 	for old := range 2 {
 		for _, state := range []tablepb.PlexState{active, returning} {

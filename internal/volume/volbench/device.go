@@ -34,7 +34,9 @@ func deviceUntil(ctx context.Context, loop *ring.Loop, device block.Device, link
 		return err
 	}
 	state := fuse.State{Path: []string{"volbench"}}
-	if cerr := loop.Call(func() { err = serve.File(loop, m.Device, fuse.New(loop, fuse.NewPool(), m.Device, device, state)) }); cerr != nil || err != nil {
+	if cerr := loop.Call(func() {
+		err = serve.File(loop, m.Device, fuse.New(loop, fuse.NewPool(), m.Device, device, state))
+	}); cerr != nil || err != nil {
 		return errors.Join(cerr, err)
 	}
 	// A process must not wait for what it serves itself.

@@ -45,7 +45,8 @@ func main() {
 	flag.DurationVar(&o.spin, "spin", 0, "how long Holdfast's loop looks for events before it sleeps; 0: as iod does, negative: not at all")
 	serve := flag.String("serve", "", "be a server of this kind on -socket; used by the program itself")
 	socket := flag.String("socket", "", "see -serve")
-	flag.StringVar(&o.profile, "profile", "", "with -serve or -groups replica: write a CPU profile to this file at the end")
+	flag.StringVar(&o.profile, "profile", "",
+		"with -serve or -groups replica: write a CPU profile to this file at the end")
 	device := flag.String("device", "", "be who makes the block device of a server; used by the program itself")
 	flag.Parse()
 

@@ -245,7 +245,8 @@ func narrowLink(ctx context.Context, o options, out *tabwriter.Writer) error {
 		for _, data := range [][2]string{{"random", ""}, {"half repeats", "--buffer_compress_percentage=50 " +
 			"--buffer_compress_chunk=512 --buffer_pattern=0x486f6c6466617374"}} {
 			w.cut(true)
-			if err = p.write(backlog, fmt.Sprintf("--rw=write --bs=256k --size=%dM %s", o.used(), data[1])); err != nil {
+			if err = p.write(backlog,
+				fmt.Sprintf("--rw=write --bs=256k --size=%dM %s", o.used(), data[1])); err != nil {
 				break
 			}
 			var wire, rate float64
@@ -253,7 +254,8 @@ func narrowLink(ctx context.Context, o options, out *tabwriter.Writer) error {
 			if wire, rate, used, err = p.drain(backlog << 20); err != nil {
 				break
 			}
-			fmt.Fprintf(out, "%s\t%s\t%.1f\t%.1f\t%.2f\t%v\t\n", limit, data[0], wire*8e-6, rate*8e-6, rate/wideArea, used)
+			fmt.Fprintf(out, "%s\t%s\t%.1f\t%.1f\t%.2f\t%v\t\n", limit, data[0], wire*8e-6, rate*8e-6, rate/wideArea,
+				used)
 		}
 		if p.stop(); err != nil {
 			return err
@@ -330,7 +332,8 @@ func takeover(ctx context.Context, o options, out *tabwriter.Writer) error {
 		{"1 MiB in order", "--rw=write --bs=1M --iodepth=4", largestLog, 1024},
 		{"4 KiB random", "--rw=randwrite --bs=4k --iodepth=64 --norandommap", largestLog, 990},
 	} {
-		p, err := newPair(ctx, o, c.log, &replicapb.Settings{LogProtection: replicapb.LogProtection_LOG_PROTECTION_DCM}, nil)
+		p, err := newPair(ctx, o, c.log, &replicapb.Settings{LogProtection: replicapb.LogProtection_LOG_PROTECTION_DCM},
+			nil)
 		if err != nil {
 			return err
 		}
@@ -345,7 +348,8 @@ func takeover(ctx context.Context, o options, out *tabwriter.Writer) error {
 
 func (p *pair) takeOver(mib int, arguments string) (row string, _ error) {
 	register := &replicapb.Order{Kind: &replicapb.Order_Register{Register: &replicapb.Registration{Application: "bench"}}}
-	freeze := &replicapb.Order{Kind: &replicapb.Order_Send{Send: &replicapb.Message{Application: "bench", Freeze: true}}}
+	freeze := &replicapb.Order{Kind: &replicapb.Order_Send{Send: &replicapb.Message{Application: "bench",
+		Freeze: true}}}
 	var unapplied int64
 	for _, step := range []func() error{
 		func() error { return p.a.order(register) },

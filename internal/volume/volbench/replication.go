@@ -125,7 +125,8 @@ type durable struct {
 }
 
 func (d *durable) next() {
-	d.Op, d.Flags, d.Offset, d.Length, d.Owner = block.Write, d.flags, mathrand.Int64N(d.size/replicaBlock)*replicaBlock, replicaBlock, d
+	d.Op, d.Flags, d.Offset, d.Length, d.Owner = block.Write, d.flags,
+		mathrand.Int64N(d.size/replicaBlock)*replicaBlock, replicaBlock, d
 	d.since = time.Now()
 	d.v.Submit(&d.Request)
 }
@@ -145,7 +146,8 @@ func writeVolume(loop *ring.Loop, v block.Device, o options, depth int, flags bl
 	began := time.Now()
 	all := make([]*durable, depth)
 	for i := range all {
-		all[i] = &durable{v: v, flags: flags, size: int64(o.used()) << 20, end: began.Add(time.Duration(o.seconds * float64(time.Second))), done: make(chan error, 1)}
+		all[i] = &durable{v: v, flags: flags, size: int64(o.used()) << 20,
+			end: began.Add(time.Duration(o.seconds * float64(time.Second))), done: make(chan error, 1)}
 	}
 	if err := loop.Call(func() {
 		for _, d := range all {

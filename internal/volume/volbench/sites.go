@@ -51,7 +51,8 @@ func beIod(ctx context.Context, o options, runDir, profile string) error {
 		}
 		defer pprof.StopCPUProfile()
 	}
-	return iod.Run(ctx, iod.Options{RunDir: runDir, Log: slog.New(slog.DiscardHandler), Loop: ring.Options{Spin: o.spin}})
+	return iod.Run(ctx, iod.Options{RunDir: runDir, Log: slog.New(slog.DiscardHandler),
+		Loop: ring.Options{Spin: o.spin}})
 }
 
 // A site is an iod with a volume on one file, and its log on another. The benchmark plays its volume manager.

@@ -136,7 +136,8 @@ func (c oneOf) WriteRecord(ctx context.Context, group ondisk.ID, version uint64,
 // twoNodes with a disk each, and a group over both for n1 to create.
 func twoNodes(t *testing.T) (*several, map[string]*machine, *recordpb.Group) {
 	t.Helper()
-	c := &several{loop: loopOf(t), records: map[ondisk.ID]*session.Record{}, paths: map[string]string{}, epochs: map[ondisk.ID]uint64{}, down: map[string]bool{}}
+	c := &several{loop: loopOf(t), records: map[ondisk.ID]*session.Record{}, paths: map[string]string{},
+		epochs: map[ondisk.ID]uint64{}, down: map[string]bool{}}
 	sets := map[string]*machine{}
 	for i, node := range []string{"n1", "n2"} {
 		path := files(t, 1)[0]
@@ -218,7 +219,8 @@ func TestSharedGroup(t *testing.T) {
 
 	// A disk that both nodes reach by themselves.
 	c.paths["n1"], c.paths["n2"] = sets["n2"].Named[0], ""
-	if _, err := importing(t, sets["n2"], "data", diskgroup.ImportOptions{Shared: true, Cause: cause("import")}); !errors.Is(err, session.ErrUnfenced) {
+	if _, err := importing(t, sets["n2"], "data",
+		diskgroup.ImportOptions{Shared: true, Cause: cause("import")}); !errors.Is(err, session.ErrUnfenced) {
 		t.Errorf("the group was imported over it: %v", err)
 	}
 }

@@ -180,7 +180,8 @@ func TestOneDaemon(t *testing.T) {
 	if _, err := importing(t, hostIn(t, dir, 'a', paths...), "data", diskgroup.ImportOptions{}); !errors.Is(err, diskgroup.ErrUndecided) || !strings.Contains(err.Error(), ErrLocked.Error()) {
 		t.Error(err)
 	}
-	if _, err := importing(t, s, "data", diskgroup.ImportOptions{}); err == nil || !strings.Contains(err.Error(), "imported here already") {
+	if _, err := importing(t, s, "data", diskgroup.ImportOptions{}); err == nil ||
+		!strings.Contains(err.Error(), "imported here already") {
 		t.Error(err)
 	}
 	if err := g.Commit(t.Context(), comment(g, "x"), cause("change")); err != nil {
@@ -283,7 +284,8 @@ func TestDisksComeAndGo(t *testing.T) {
 	paths := files(t, 3)
 	s := host(t, 'a', paths...)
 	g := create(t, s, paths[:2]...)
-	if _, err := Init(paths[0], InitOptions{Force: true}); !errors.Is(err, ErrLocked) && !errors.Is(err, session.ErrMember) {
+	if _, err := Init(paths[0], InitOptions{Force: true}); !errors.Is(err, ErrLocked) &&
+		!errors.Is(err, session.ErrMember) {
 		t.Error(err)
 	}
 	d, err := Init(paths[2], InitOptions{})
@@ -312,7 +314,8 @@ func TestDisksComeAndGo(t *testing.T) {
 	}
 	// Its disks are free for another group, as they are or made anew.
 	again := s.Scan(t.Context()).Disk(ondisk.IDOf(next.Disks[0].Id))
-	other, err := s.Create(t.Context(), &recordpb.Group{Name: "other", Disks: []*recordpb.Disk{again.Record("disk01", s.host)}}, false, cause("create"))
+	other, err := s.Create(t.Context(),
+		&recordpb.Group{Name: "other", Disks: []*recordpb.Disk{again.Record("disk01", s.host)}}, false, cause("create"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -340,7 +343,8 @@ func TestBadDisks(t *testing.T) {
 		}
 	}
 	write("XFSB", 0)
-	if _, err := Init(path, InitOptions{}); !errors.Is(err, ErrHasData) || !strings.Contains(err.Error(), "an XFS file system") {
+	if _, err := Init(path, InitOptions{}); !errors.Is(err, ErrHasData) ||
+		!strings.Contains(err.Error(), "an XFS file system") {
 		t.Error(err)
 	}
 	if _, err := Init(path, InitOptions{Force: true}); err != nil {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestForeignEnds: what other tools have left at the end of a disk is found, and gone once a person has agreed to lose it: at the next
-// start of the machine nobody takes the disk for his own. wipefs is the judge.
+// TestForeignEnds: what other tools have left at the end of a disk is found, and gone once a person has agreed to lose
+// it: at the next start of the machine nobody takes the disk for his own. wipefs is the judge.
 func TestForeignEnds(t *testing.T) {
 	const size = 64 << 20
 	ends, err := filepath.Glob("../../../signature/testdata/*.gz")

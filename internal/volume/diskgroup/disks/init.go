@@ -59,7 +59,9 @@ func Init(path string, o InitOptions) (*session.Device, error) {
 func free(d *device, force bool) error {
 	h, err := ondisk.ReadIdentity(d, d.size)
 	if err == nil && member(h) {
-		return fmt.Errorf("%s: %w, %s, as disk %s: take it out of that (holdfast dg remove-disk %s %s), or destroy the group", d.path, session.ErrMember, h.GetGroupName(), h.GetDiskName(), h.GetGroupName(), h.GetDiskName())
+		return fmt.Errorf("%s: %w, %s, as disk %s: take it out of that (holdfast dg remove-disk %s %s), "+
+			"or destroy the group", d.path, session.ErrMember, h.GetGroupName(), h.GetDiskName(), h.GetGroupName(),
+			h.GetDiskName())
 	}
 	if err == nil && h.GroupID().IsZero() || force {
 		return nil
@@ -84,8 +86,8 @@ func free(d *device, force bool) error {
 	return nil
 }
 
-// format writes zeros over everything that is read later, by this program or by others, and then the header: a disk whose making was
-// interrupted is none. A host's own record is a new file, and has none of that.
+// format writes zeros over everything that is read later, by this program or by others, and then the header: a disk
+// whose making was interrupted is none. A host's own record is a new file, and has none of that.
 func format(d *device, h *ondisk.Header) error {
 	if h.Layout.Public.Length > 0 {
 		if err := d.zero(ondisk.Span{Length: h.Layout.Public.Offset}, d.tail()); err != nil {
@@ -104,7 +106,8 @@ func format(d *device, h *ondisk.Header) error {
 	return nil
 }
 
-// wipe headers and marks, and what volumes have left at the end: what remains is nothing of ours, and may be prepared again.
+// wipe headers and marks, and what volumes have left at the end: what remains is nothing of ours, and may be prepared
+// again.
 func wipe(d *device, l ondisk.Layout) error {
 	return d.zero(ondisk.Span{Length: l.Slots[0].Offset}, d.tail())
 }
