@@ -219,6 +219,9 @@ func (h *history) add(u *user, end int64) {
 			a.stable = a.stable && (!h.refused[a.value] || h.w.mirrored())
 		}
 		b := &h.blocks[u.first+i]
+		if a.maybe && !h.w.shared && h.session != u.f { // the next one who writes alone may find it there
+			b.before = append(slices.Clone(b.left()), a.value)
+		}
 		b.all = append(b.all, porcupine.Operation{Input: a, Call: u.call, Return: end, ClientId: u.f.d.i})
 	}
 }
