@@ -55,7 +55,8 @@ func TestScriptLife(t *testing.T) {
 			"open": "echo open >>$D/log", "close": "echo close >>$D/log",
 			"online":  "test -s $D/pid && exit 0\nsetsid sleep 1000 </dev/null >/dev/null 2>&1 &\necho $! >$D/pid",
 			"offline": "test -s $D/pid || exit 0\nkill $(cat $D/pid)\nrm $D/pid\nexit 1",
-			"monitor": "test -s $D/pid && grep -qs sleep /proc/$(cat $D/pid)/cmdline && exit 110\nexit 100",
+			// Its command line would be empty for a moment at each exec.
+			"monitor": "test -s $D/pid && grep -qs '^State:.[^ZX]' /proc/$(cat $D/pid)/status && exit 110\nexit 100",
 			"clean":   "echo clean $2 >>$D/log\nrm -f $D/pid",
 		})
 		for range 2 {
