@@ -118,9 +118,9 @@ func TestDiskReturns(t *testing.T) {
 				t.Fatalf("a disk that is away can be read: %s", out)
 			}
 			h.becomes("v", c.away)
-			if why := strings.Join(h.volume("v").Conditions, "\n"); !strings.Contains(why, "disk shaky is missing") {
-				t.Errorf("it is said that %q", why)
-			}
+			h.until("the disk is reported missing", func() bool { // the copy is taken out first, and the scan follows
+				return strings.Contains(strings.Join(h.volume("v").Conditions, "\n"), "disk shaky is missing")
+			})
 			s.back()
 			h.becomes("v", c.afterward)
 			h.io("v", "read -P 1 1M 7M", "write -P 3 0 1M", "flush", "read -P 3 0 1M")
