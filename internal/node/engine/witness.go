@@ -39,6 +39,8 @@ type points struct {
 	behind map[uint64]behind
 	asked  map[string]time.Duration
 	wake   time.Duration
+	// looked is the view in which this node, as the leader, has last looked at the points.
+	looked uint64
 	// Paths of lock disks have changed: the driver has to know.
 	moved bool
 }
@@ -119,6 +121,7 @@ func (e *Engine) pointsOn() {
 	e.lookWhoIsNeeded()
 	e.takeSides()
 	e.askStatements()
+	e.lookForShunned()
 	p.wake = p.withheld
 	for _, v := range p.votes() {
 		v.client.Tick(e.now)
@@ -437,6 +440,15 @@ func (e *Engine) shunned(node string) bool {
 			return s.GetNode() == node && s.GetRaftId() == m.GetRaftId() && s.GetSuspected() && s.GetStays() >= stays
 		})
 	})
+}
+
+// lookForShunned in each view, not only every ten seconds. The leader of a side that has lost may have had the points
+// suspect the winners, and the next split can come at once.
+func (e *Engine) lookForShunned() {
+	if p, epoch := &e.points, e.s.GetView().GetEpoch(); e.IsLeader() && p.looked != epoch {
+		p.looked = epoch
+		p.client.Look(e.now)
+	}
 }
 
 // askStatements: a leader asks the points to suspect whom guard finds silent,
