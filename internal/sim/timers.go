@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -82,7 +83,8 @@ func roughly(o *Options, r *rand.Rand) (all []Fault) {
 		all = append(all, Fault{at, again},
 			Fault{cut, fmt.Sprintf("cut %s for %s", n, between(r, time.Second, 8*time.Second).Round(time.Millisecond))})
 	}
-	return all
+	// The last round can reach into the time after the healing, whose checks count on a cluster without faults.
+	return slices.DeleteFunc(all, func(f Fault) bool { return f.At >= o.Chaos })
 }
 
 // gentleFrom: a cluster starts until then, and machines that start later than others wait for them are given up.
