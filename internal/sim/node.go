@@ -231,7 +231,11 @@ func (n *node) pausedReasons(what string) int { return n.paused[""] + n.paused[w
 // woke: from now on whoever has to end what should have ended has the time for
 // it; an engine that wakes may do what it had decided before.
 func (n *node) woke() {
-	n.wokeUntil = max(n.wokeUntil, n.c.now+timers.Stop(n.c.longestPeerinact())+timers.Margin(n.c.longestPeerinact()))
+	inact := n.c.longestPeerinact()
+	if n.guard != nil { // it may have slept through a change, and then stops at the pace that it knows
+		inact = max(inact, n.guard.Configured().GetPeerinact().AsDuration())
+	}
+	n.wokeUntil = max(n.wokeUntil, n.c.now+timers.Stop(inact)+timers.Margin(inact))
 	n.c.after(0, n.c.check.allProcesses)
 }
 
