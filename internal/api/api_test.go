@@ -233,7 +233,8 @@ func TestVerdicts(t *testing.T) {
 				s.GroupStatus[name] = &statepb.GroupStatus{Instances: map[string]*statepb.Instance{"": {NoTarget: true,
 					Waiting: "no node can run it"}}, Nodes: map[string]*statepb.GroupOnNode{
 					"n1": {Probed: true, Faulted: true,
-						Resources: map[string]*v1.ResourceStatus{name + "-app": {State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}}}}}
+						Resources: map[string]*v1.ResourceStatus{name + "-app": {
+							State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}}}}}
 			}
 		}, "failed: 3 groups are faulted: mail, shop, web; quorum survives the loss of any one node"},
 		"held offline": {func(s *statepb.State, _ *api.Local) {

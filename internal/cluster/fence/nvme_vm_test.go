@@ -39,7 +39,8 @@ func nvmeHosts(t *testing.T, hosts int) (devices []string) {
 	}
 	for i := range hosts {
 		put(t, "/dev/nvme-fabrics",
-			fmt.Sprintf("transport=loop,nqn=%s,hostnqn=nqn.2020-01.org.example:host%d,hostid=00000000-0000-4000-8000-00000000000%d", nqn, i, i+1))
+			fmt.Sprintf("transport=loop,nqn=%s,hostnqn=nqn.2020-01.org.example:host%d,"+
+				"hostid=00000000-0000-4000-8000-00000000000%d", nqn, i, i+1))
 		pattern := fmt.Sprintf("/dev/nvme%dn*", i)
 		for range 500 {
 			if found, _ := filepath.Glob(pattern); len(found) > 0 {

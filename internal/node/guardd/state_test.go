@@ -104,7 +104,8 @@ func TestLeasePageSurvivesGuard(t *testing.T) {
 		until       time.Duration
 		over, reads bool
 	}{{guardclient.Boottime() + time.Hour, false, false}, {math.MaxInt64, false, false}, {0, false, false}, {0, true,
-		true}, {guardclient.Detached, false, false}, {2, false, true}, {1234 * time.Second, false, guardclient.Boottime() > 1235*time.Second}} {
+		true}, {guardclient.Detached, false, false}, {2, false, true},
+		{1234 * time.Second, false, guardclient.Boottime() > 1235*time.Second}} {
 		first.set(x.until, x.over)
 		if over, err := l.Over(); err != nil || over != x.reads {
 			t.Errorf("a lease until %v, over %t: iod reads %t, %v", x.until, x.over, over, err)
