@@ -32,6 +32,8 @@ type Own struct {
 	user *remote.User
 	// Returned so many times as another device.
 	Returned int
+	// replaced by another device. The kernel would answer with I/O errors, which would count against the disk.
+	replaced bool
 }
 
 // NewOwn disk, on which an import stood last.
@@ -52,6 +54,8 @@ func (o *Own) own() *Own { return o }
 // Submit implements [block.Device].
 func (o *Own) Submit(r *block.Request) {
 	switch {
+	case o.replaced:
+		o.loop.Complete(r, block.ErrGone)
 	case o.user != nil:
 		o.user.Submit(r)
 	case o.gate != nil:

@@ -132,14 +132,18 @@ func (p *Path) follow(id target.ID, asked *iodpb.Disk) (Disk, error) {
 func (p *Path) replace(id target.ID, disk Disk) {
 	old := p.Disks[id]
 	if p.Disks[id] = disk; old != nil {
-		if was, is := OwnOf(old), OwnOf(disk); was != nil && is != nil && was.gate != nil {
+		was, is := OwnOf(old), OwnOf(disk)
+		if was != nil {
+			was.replaced = true
+		}
+		if was != nil && is != nil && was.gate != nil {
 			is.Returned = was.Returned + 1
 			if is.Share(); p.Returned != nil {
 				p.Returned(was.gate)
 			}
 		}
 		p.replaced = append(p.replaced, old)
-		p.renew(old)
+		p.renew(old, p.All())
 	}
 }
 

@@ -358,3 +358,35 @@ func TestTurns(t *testing.T) {
 		t.Errorf("a disk that was revoked while it was opened: %v", answers["late"])
 	}
 }
+
+// A disk returns as another device. One of its volumes can't get ready, since its other disk hangs.
+func TestOneVolumeDoesNotKeepOthersFromAReturnedDisk(t *testing.T) {
+	b := newBench(t, 2)
+	old := NewOwn(b.loop, b.disks[0], remote.Import{})
+	b.Disks[diskID(0)] = old
+	both := table(0, 0, 1, 128<<10)
+	both.Root.Kind = &tablepb.Target_Concat{Concat: &tablepb.Concat{Parts: []*tablepb.Target{
+		table(0, 1, 1, 64<<10).Root, table(0, 0, 1, 64<<10).Root}}}
+	b.load(both, table(1, 0, 1, 64<<10))
+	b.disks[1].Hung = true
+	b.ask(0, block.Read)
+
+	b.disks[0].Fault = func(*block.Request) error { return block.ErrIO } // the kernel's word for a device that has gone
+	b.replace(diskID(0), NewOwn(b.loop, b.disk(0), remote.Import{}))
+	b.loop.RunFor(renewLimit + 2*renewAgain)
+	if a := b.ask(1, block.Read); !a.done || a.Err != nil {
+		t.Errorf("a volume that needs only the disk that is back: answered %v, %v", a.done, a.Err)
+	}
+	late := &answer{Request: block.Request{Op: block.Read, Length: 4096, Data: make([]byte, 4096)}}
+	late.Owner = late
+	old.Submit(&late.Request)
+	if b.loop.RunFor(time.Second); !errors.Is(late.Err, block.ErrGone) {
+		t.Errorf("the old device answers %v, which would count against the disk", late.Err)
+	}
+
+	b.disks[1].Hung = false
+	b.disks[1].Kick()
+	if b.loop.RunFor(renewLimit + 2*renewAgain); !b.disks[0].closed {
+		t.Error("both disks answer, and the old device is still in use")
+	}
+}

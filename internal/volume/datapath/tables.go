@@ -226,13 +226,14 @@ func (p *Path) Died(asker int) (names []string) {
 	return names
 }
 
-// renew the tables of volumes that use a disk which is back as another device: what has no other copy goes on with that
-// one. A volume that vold is just changing gets it with its new table.
-func (p *Path) renew(old Disk) {
+// renew the tables of those volumes that use a disk which is back as another device: what has no other copy goes on
+// with that one. A volume that vold is just changing gets it with its new table. After a failure each volume tries
+// alone, so that one which lacks other disks does not hold up the rest.
+func (p *Path) renew(old Disk, volumes []*Volume) {
 	q := &iodpb.PrepareRequest{HoldLimit: uint32(renewLimit.Milliseconds())}
 	var all []*Volume
-	for _, v := range p.All() {
-		if v.batch == nil && !v.leaving && v.Table != nil && v.Uses(old) {
+	for _, v := range volumes {
+		if p.volumes[v.ID] == v && v.batch == nil && !v.leaving && v.Table != nil && v.Uses(old) {
 			q.Tables = append(q.Tables, v.Table)
 			all = append(all, v)
 		}
@@ -240,7 +241,11 @@ func (p *Path) renew(old Disk) {
 	ready := func(err error) {
 		if err != nil {
 			p.Note("volumes do not go on with a disk that is back yet", "path", old.Path(), "error", err)
-			again := &block.Timer{Fire: func() { p.renew(old) }}
+			again := &block.Timer{Fire: func() {
+				for i := range all {
+					p.renew(old, all[i:i+1])
+				}
+			}}
 			p.Loop.Set(again, p.Loop.Now()+renewAgain)
 			return
 		}
