@@ -215,10 +215,14 @@ func (r *replica) handOver(l *link) bool {
 	return r.stepDown(func(h *replicapb.Header) { h.Offer = offer })
 }
 
+// awaitAcceptance of the offer, and record the new Primary: whoever asks next must not hear of the old one.
 func (r *replica) awaitAcceptance(l *link) error {
 	if !r.waitFor(answerPatience, func() bool { return l.hello.GetRole() == primary }) {
 		return errors.New("this site has offered its role and refuses writes, but " + l.name + " has not answered: " +
 			"it accepts as soon as it is connected; if it is lost, take over here")
+	}
+	if r.outranked() {
+		r.learnTerm()
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
@@ -67,6 +69,15 @@ func TestOldPrimaryKeepsItsBranchAndGetsDifferences(t *testing.T) {
 		t.Errorf("%d bytes were sent, and 32 KiB differ", carried)
 	}
 	b.must(migrateTo(a))
+}
+
+func TestMigrateAnswersOnceTheNewPrimaryIsRecorded(t *testing.T) {
+	w, a, b := synchronised(t, options{})
+	var shown *replicapb.Header
+	a.volumes[0].Order(migrateTo(b), func(*replicapb.Answer, error) { shown = proto.CloneOf(a.core().header) })
+	if !w.reaches(10*time.Second, func() bool { return shown != nil }) || shown.Primary != b.name || shown.Offer != nil {
+		t.Errorf("at its answer the old Primary has recorded %v", shown)
+	}
 }
 
 func TestTwoPrimariesOfOneTerm(t *testing.T) {
