@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,7 +70,7 @@ func (s *site) untilNew(node string, is func([]string) bool, before []int) error
 			return err
 		}
 		for _, pid := range now {
-			if pid > before[len(before)-1] {
+			if !slices.Contains(before, pid) { // a later process may have a lower number
 				return nil
 			}
 		}
