@@ -70,9 +70,11 @@ func TestProgramsBesideYield(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The first group has no name: a process that no session leader has started reads an empty file.
 	_, noGroups := os.Stat("/proc/self/autogroup")
-	if before, after := strings.Fields(string(usual)), strings.Fields(string(low)); before[0] == after[0] &&
-		before[0] != "19" || noGroups == nil && before[1] == after[1] {
+	nice, group, _ := strings.Cut(string(usual), "\n")
+	lowNice, lowGroup, _ := strings.Cut(string(low), "\n")
+	if nice == lowNice && nice != "19" || noGroups == nil && group == lowGroup {
 		t.Errorf("a step has the priority %q, and beside others %q", usual, low)
 	}
 }
