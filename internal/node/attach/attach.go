@@ -76,8 +76,9 @@ type Options struct {
 type Manager struct {
 	o Options
 
-	mu      sync.Mutex
-	devices map[string]*Device // by their file
+	mu        sync.Mutex
+	devices   map[string]*Device // by their file
+	additions []addition         // that wait for a helper
 
 	pool *fuse.Pool // of the sessions; nil: there was none yet. Of the loop
 }
@@ -322,7 +323,7 @@ func (d *Device) configureLoop(ctx context.Context, device block.Device) (err er
 	if d.kept.ReadOnly || device.Info().ReadOnly {
 		mode = "ro"
 	}
-	d.kept.Device, err = d.manager.help(ctx, d.mounted.Root, "add", d.kept.File, fmt.Sprint(device.Info().BlockSize),
+	d.kept.Device, err = d.manager.addLoop(ctx, d.mounted.Root, d.kept.File, fmt.Sprint(device.Info().BlockSize),
 		mode, fmt.Sprint(d.manager.o.Dirty))
 	return err
 }

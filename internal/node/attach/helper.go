@@ -10,7 +10,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,12 +40,18 @@ const rootFD = 3
 // (rule A1). It writes the device's path to out, and returns its exit status.
 //
 //	add FILE BLOCKSIZE ro|rw [DIRTY]   a loop device on the file, unless there is one
+//	add-all FILE BLOCKSIZE ... ...     the same for several, with roots from descriptor 3 on; it writes JSON lines
 //	resize DEVICE FILE                 after the volume has grown
 //	remove DEVICE FILE check|force     the loop device, if it is still there
 //	resize-nbd DEVICE BACKEND SIZE
 //	remove-nbd DEVICE check|force
 func Helper(args []string, out, errOut io.Writer) int {
 	_ = keeper.Unprotect() // it can be done again
+	if len(args) > 0 && args[0] == "add-all" {
+		signal.Ignore(unix.SIGPIPE) // iod's death must not end it between two steps of a device
+		addAll(args[1:], out)
+		return 0
+	}
 	device, err := help(args)
 	var use *blockdev.UseError
 	switch {
@@ -72,12 +80,7 @@ func help(args []string) (string, error) {
 	l := blockdev.Loop{Device: arg(1), Backing: arg(2)}
 	switch op, name := arg(0), arg(1); op {
 	case "add":
-		size, err := strconv.Atoi(arg(2))
-		if err != nil {
-			return "", err
-		}
-		dirty, _ := strconv.Atoi(arg(4)) // an older iod gives none
-		return add(name, blockdev.LoopOptions{BlockSize: size, ReadOnly: arg(3) == "ro", Dirty: dirty})
+		return add(rootFD, args[1:])
 	case "resize":
 		// Older kernels take the size that they last heard of.
 		if f, err := fuse.OpenFile(rootFD, state(l.Backing), unix.O_RDONLY); err == nil {
@@ -107,42 +110,6 @@ func help(args []string) (string, error) {
 	return "", fmt.Errorf("%q is nothing that can be done to a device", arg(0))
 }
 
-// add is repeated by a new iod when the former one has died meanwhile: the first helper then goes on, and the second finds its device.
-func add(name string, o blockdev.LoopOptions) (string, error) {
-	lock, err := lockFile(name)
-	if err != nil {
-		return "", err
-	}
-	defer lock.Close()
-	all, err := blockdev.Loops()
-	if err != nil {
-		return "", err
-	}
-	ours, err := fuse.DeviceOf(rootFD)
-	if err != nil {
-		return "", err
-	}
-	for _, l := range all {
-		if l.Backing != name {
-			continue
-		}
-		if fs, err := l.FileSystem(); err == nil && fs == ours {
-			return l.Device, nil
-		}
-		_ = l.Remove(true) // of a session that has ended; if it is still mounted, it goes then
-	}
-	flags := unix.O_RDWR
-	if o.ReadOnly {
-		flags = unix.O_RDONLY
-	}
-	f, err := fuse.OpenFile(rootFD, state(name), flags|unix.O_DIRECT)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	return blockdev.AddLoop(f, o)
-}
-
 // state of the session of a file, which is given by its absolute path.
 func state(file string) fuse.State {
 	return fuse.State{Path: strings.Split(strings.TrimPrefix(file, "/"), "/")}
@@ -164,18 +131,33 @@ func lockFile(path string) (*os.File, error) {
 	return f, nil
 }
 
+// helper prepares the process, and a buffer for its errors.
+func (m *Manager) helper(args ...string) (*exec.Cmd, *bytes.Buffer) {
+	cmd := exec.Command(m.o.Helper[0], slices.Concat(m.o.Helper[1:], args)...)
+	errOut := &bytes.Buffer{}
+	cmd.Stderr, cmd.SysProcAttr = errOut, &unix.SysProcAttr{Setsid: true}
+	return cmd, errOut
+}
+
+// duplicate the descriptor of a volume's root, for a helper.
+func duplicate(root int) (*os.File, error) {
+	fd, err := unix.FcntlInt(uintptr(root), unix.F_DUPFD_CLOEXEC, 3)
+	if err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), "root"), nil
+}
+
 // help runs the helper. If ctx ends before it does, it goes on alone. Root is its descriptor 3, unless it is below 0.
 func (m *Manager) help(ctx context.Context, root int, args ...string) (string, error) {
-	cmd := exec.Command(m.o.Helper[0], append(m.o.Helper[1:len(m.o.Helper):len(m.o.Helper)], args...)...)
-	var out, errOut bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errOut
-	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true}
+	cmd, errOut := m.helper(args...)
+	var out bytes.Buffer
+	cmd.Stdout = &out
 	if root >= 0 {
-		fd, err := unix.FcntlInt(uintptr(root), unix.F_DUPFD_CLOEXEC, 3)
+		f, err := duplicate(root)
 		if err != nil {
 			return "", err
 		}
-		f := os.NewFile(uintptr(fd), "root")
 		defer f.Close()
 		cmd.ExtraFiles = []*os.File{f}
 	}

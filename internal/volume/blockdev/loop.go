@@ -128,14 +128,17 @@ type Loop struct {
 
 // Loops of this machine that [AddLoop] has made, sorted by device. Nothing is asked of their files, so it never waits.
 func Loops() ([]Loop, error) {
-	paths, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
+	disks, err := os.ReadDir("/sys/block") // a pattern would list the directory of each device, at thrice the cost
 	if err != nil {
 		return nil, err
 	}
 	var all []Loop
-	for _, path := range paths {
-		backing, err := os.ReadFile(path)
-		device := "/dev/" + strings.Split(path, "/")[3]
+	for _, disk := range disks {
+		if !strings.HasPrefix(disk.Name(), "loop") {
+			continue
+		}
+		backing, err := os.ReadFile("/sys/block/" + disk.Name() + "/loop/backing_file")
+		device := "/dev/" + disk.Name()
 		if err != nil || !IsVolume(device) {
 			continue // somebody else's, or given back meanwhile
 		}

@@ -17,9 +17,9 @@ import (
 // lent is the address of what iod serves to nodes of the cluster.
 const lent = "cluster"
 
-// presentAtOnce volumes get their sockets and block devices: a device is made by a process of its own, which mostly
-// waits.
-const presentAtOnce = 8
+// presentAtOnce volumes get their sockets and block devices: devices that are asked for together share a process, which
+// mostly waits.
+const presentAtOnce = 64
 
 // present what iod serves: each volume on an NBD socket for root, those that are attached as block devices, and those
 // that other machines reach on their listeners. The caller has g.change.
