@@ -265,6 +265,9 @@ func New(now time.Duration, wallMs int64, cfg Config) (*Engine, error) {
 // Step takes one input. now is CLOCK_BOOTTIME and never goes back; wallMs is
 // the time of day, which only goes into texts.
 func (e *Engine) Step(now time.Duration, wallMs int64, in Input) {
+	if _, _, peerinact := e.timers(); now-e.now > peerinact {
+		e.doubtLease()
+	}
 	e.now, e.wall = max(e.now, now), wallMs
 	e.take(in)
 	e.finish()

@@ -36,6 +36,8 @@ type groupsInfo struct {
 	// Calls that wait for guard's answer, by group, and what guard knows.
 	held      map[string][]agent.Call
 	protected map[string]bool
+	// Guard's answer about them is from before a pause of this process.
+	doubted map[string]bool
 	// Nothing of them runs any more, but guard has yet to answer that it protects them. Told before
 	// that, it would forget them, and its answer would be taken for the protection of what is started next.
 	goneLater map[string]bool
@@ -276,8 +278,8 @@ func (e *Engine) takeActions() time.Duration {
 		case !e.mayAct():
 			g.runtime.Done(e.now, e.wall, agent.Done{Token: c.Token, Result: agent.Result{Err: "this node has no lease"}})
 			a.Wake = e.now
-		case !g.protected[c.Group]:
-			if _, asked := g.protected[c.Group]; !asked {
+		case !g.protected[c.Group] || g.doubted[c.Group]:
+			if _, asked := g.protected[c.Group]; !asked || g.doubted[c.Group] {
 				e.protect(c.Group)
 			}
 			g.held[c.Group] = append(g.held[c.Group], c)
@@ -313,9 +315,14 @@ func (e *Engine) takeActions() time.Duration {
 	return a.Wake
 }
 
+// doubtLease after a pause: it may have ended, and guard's word of that may be overtaken by the death of what guard has
+// killed. So the next start in each group asks guard again, whose answer comes behind that word.
+func (e *Engine) doubtLease() { e.groups.doubted = maps.Clone(e.groups.protected) }
+
 // protect a group: guard is asked to.
 func (e *Engine) protect(name string) {
 	e.groups.protected[name] = false
+	delete(e.groups.doubted, name)
 	delete(e.groups.goneLater, name)
 	e.out.Gone = slices.DeleteFunc(e.out.Gone, func(n string) bool { return n == name }) // the driver would say it after this
 	e.out.Protect = append(e.out.Protect, name)

@@ -48,7 +48,7 @@ func newSolo(t *testing.T) *solo {
 		Types:   []*v1.ResourceType{{Name: "T", Operations: v1.Operations_OPERATIONS_ON_OFF, SupportedActions: []string{"rotate", "fail"}}},
 		Groups: []*v1.Group{{
 			Name: "web", SystemList: []string{"n1"}, AutoStartList: []string{"n1"},
-			Resources: []*v1.Resource{{Name: "r", Type: "T"}},
+			Resources: []*v1.Resource{{Name: "r", Type: "T", Limits: &v1.Limits{RestartLimit: proto.Uint32(1)}}},
 		}},
 	})
 	if err != nil {
@@ -194,6 +194,36 @@ func TestProtectionEndsWithTheGroup(t *testing.T) {
 			w.until("online r")
 		} else {
 			w.until("gone web")
+		}
+	}
+}
+
+// A machine wakes, and its guard kills the service. The agent's word of that overtakes guard's word of the lease.
+func TestNoRestartAfterAPauseBeforeGuardHasAnswered(t *testing.T) {
+	for _, leased := range []bool{true, false} {
+		w := newSolo(t)
+		w.until("protect web")
+		w.protected()
+		w.until("online r")
+		w.done("online r", 0)
+		w.until("monitor r")
+		w.done("monitor r", v1.ResourceState_RESOURCE_STATE_ONLINE)
+
+		w.now += time.Hour
+		w.until("monitor r")
+		w.done("monitor r", v1.ResourceState_RESOURCE_STATE_OFFLINE)
+		w.until("clean r")
+		w.done("clean r", 0)
+		w.offline = true
+		w.until("protect web")
+		if !leased {
+			w.lease(false)
+		}
+		if slices.Contains(w.asked, "online r") {
+			t.Fatal("started before guard has answered")
+		}
+		if w.protected(); slices.Contains(w.asked, "online r") != leased {
+			t.Errorf("with a lease: %v; asked: %v", leased, w.asked)
 		}
 	}
 }
