@@ -8,7 +8,9 @@ mount -t devtmpfs dev /dev
 for module in /modules/*; do insmod "$module"; done
 ip address add "$address" dev eth0
 ip link set eth0 up
-(head -c 24 /dev/input/event0 >/dev/null && poweroff -f) & # the power button
+for keys in /dev/input/event*; do
+	(dd if="$keys" of=/dev/null bs=24 count=1 && poweroff -f) & # one of them is the power button
+done
 read -r boot </proc/sys/kernel/random/boot_id
 boot=${boot%%-*}
 

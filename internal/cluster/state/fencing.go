@@ -52,6 +52,13 @@ func private(t *v1.ResourceType, r *v1.Resource) bool {
 		if start, ok := strings.CutSuffix(word, "*"); ok {
 			return strings.HasPrefix(r.GetAttributes()[name], start)
 		}
+		if word == "" { // of bundled types: the attribute is set on no node
+			set := r.GetAttributes()[name] != ""
+			for _, on := range r.GetNodeAttributes() {
+				set = set || on.GetValues()[name] != ""
+			}
+			return !set
+		}
 		return slices.Contains(strings.Split(r.GetAttributes()[name], ","), word)
 	})
 }

@@ -158,6 +158,9 @@ func (r *Runtime) monitored(x *resource, now time.Duration, res Result) {
 	}
 	x.heard, x.gone, x.unsure = true, found == offline, found == unknown
 	r.timedOut(x, now, res.TimedOut)
+	if res.Repaired != "" {
+		r.tell(now, x, "resource.repaired", fmt.Sprintf("%s on %s: %s", x.name, r.node, res.Repaired))
+	}
 	x.stale = x.stale && found != offline
 	x.traces = found == online || found == faulted || x.traces && found != offline
 	if found == unknown {

@@ -87,6 +87,10 @@ func (r *Runtime) mayStart(x *resource) bool {
 	return x.mayRun() && r.allowed(x) && x.g.unprobed == 0 && x.supplied() && x.burden() == nil
 }
 
+func (r *Runtime) mayRepair(x *resource) bool {
+	return x.settled() && x.state == online && x.want == v1.Want_WANT_ONLINE && x.faultsManaged() && r.allowed(x)
+}
+
 // mayStop is A3.
 func (r *Runtime) mayStop(x *resource) bool {
 	return x.want == v1.Want_WANT_OFFLINE && r.allowed(x) && x.leavesAfter() == nil
@@ -294,6 +298,7 @@ func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
 		if x.periodic() {
 			c.Deep = x.deepens()
 		}
+		c.MayRepair = r.mayRepair(x)
 		x.asked = x.wantsWatch()
 		c.Watch, c.DiskGroups = x.asked, x.g.diskGroups()
 		x.urgent = false

@@ -155,6 +155,9 @@ type Call struct {
 	Watch bool
 	// Deep, of a monitor: the second level is due.
 	Deep bool
+	// MayRepair, of a monitor: the resource is online and shall stay so, and nothing forbids acting on it. The agent
+	// may restart a part of it.
+	MayRepair bool
 	// DiskGroups, of a monitor, are those that the group is believed to have imported on this node.
 	DiskGroups []string
 	// Name and Arguments of an action.
@@ -186,6 +189,8 @@ type Result struct {
 	LastWords, Log string
 	// KilledAfter, of an offline that had to kill the service, names the limit: "StopWait (30s)".
 	KilledAfter string
+	// Repaired, of a monitor, says which part of the resource it has restarted, and why.
+	Repaired string
 	// Unguarded, of a monitor, says what else on this node may start the service, and how to prevent that.
 	Unguarded string
 	// Wait so long after online or offline before the first monitor.

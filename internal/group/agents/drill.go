@@ -43,6 +43,7 @@ var drills = map[string]func(ctx context.Context, a map[string]string, d *findin
 	"Replica":         drillVolumes,
 	"ReplicaPrimary":  drillVolumes,
 	"SystemdUnit":     drillSystemdUnit,
+	"VirtualMachine":  drillMachine,
 	"Volume":          drillVolumes,
 	"VolumeDaemon":    drillVolumeDaemon,
 }

@@ -63,6 +63,7 @@ type Host struct {
 	bus       *systemBus
 	cards     *cardBoard
 	records   records
+	guests    guestLinks
 	named     named
 	look      func(context.Context, Target) (v1.ResourceState, error)
 	mayStart  func(context.Context) error

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/guest/vitals"
 )
 
 // record is what is remembered of a service in the run directory, so that the next host finds it.
@@ -33,6 +34,8 @@ type record struct {
 	Stage stage `json:"stage,omitempty"`
 	// Card that is the active one of several.
 	Card string `json:"card,omitempty"`
+	// Health of the inside of a virtual machine.
+	Health vitals.State `json:"health,omitzero"`
 }
 
 // stage is how far a resource has got that is online because it was brought online, and for no other reason.

@@ -198,6 +198,8 @@ var Table = []Code{
 		"If the resource is healthy, raise `monitorTimeout`. Otherwise find out what hangs."},
 	{"resource.offline", one(information), "A resource is offline on a node.", ""},
 	{"resource.online", one(information), "A resource is online on a node.", ""},
+	{"resource.repaired", one(warning), "The application in a guest failed its health check, and was restarted.",
+		"Find the cause in the guest. After `RestartAttempts`, the whole guest restarts."},
 	{"resource.restarted", one(warning), "A resource has failed and is restarted in place.",
 		"Find out why it failed: after some restarts it counts as faulted."},
 	{"resource.unable-to-offline", one(failure),

@@ -1,0 +1,349 @@
+package agents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sys/unix"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
+)
+
+// machine is a resource of type VirtualMachine. QEMU is the service's main process, so guard ends it with the lease.
+type machine struct {
+	place
+	a      map[string]string
+	config qemu.Config
+}
+
+func (h *Host) machineOf(k key, a map[string]string) machine {
+	config, _ := qemu.Parse(k.resource, a, words) // a start has checked them, and a stop needs only the volumes
+	return machine{place: place{h: h, group: k.group, resource: k.resource}, a: a, config: config}
+}
+
+// dir has QEMU's sockets. It exists while anything of the guest may be left, attached volumes included.
+func (m machine) dir() string { return filepath.Join(m.h.runDir, "guests", fileName(m.resource)) }
+
+func (m machine) socket(name string) string { return filepath.Join(m.dir(), name) }
+
+func (m machine) guest() guest {
+	return guest{place: m.place, a: m.a, dial: func(ctx context.Context) (guestAgent, error) {
+		return qmp.DialAgent(ctx, m.socket(qemu.AgentSocket))
+	}}
+}
+
+func runMachine(ctx context.Context, h *Host, call agent.Call) agent.Result {
+	m := h.machineOf(key{call.Group, call.Resource}, call.Attributes)
+	var err error
+	switch call.Entry {
+	case agent.Monitor:
+		return m.monitor(ctx, call)
+	case agent.Online:
+		err = m.online(ctx)
+	case agent.Offline:
+		return m.offline(ctx)
+	case agent.Clean:
+		err = m.remove(ctx)
+	case agent.Action:
+		return agent.Result{Output: m.logTail()}
+	}
+	if err != nil {
+		return failed(err)
+	}
+	return agent.Result{}
+}
+
+func (m machine) online(ctx context.Context) error {
+	if m.record().Main.alive() {
+		return nil
+	}
+	if err := m.remove(ctx); err != nil {
+		return err
+	}
+	if errs := m.check(ctx); len(errs) > 0 {
+		return errors.Join(errs...)
+	}
+	if err := m.boot(ctx); err != nil {
+		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), killTime)
+		defer cancel()
+		return errors.Join(err, m.remove(undo))
+	}
+	return nil
+}
+
+func (m machine) boot(ctx context.Context) error {
+	if err := m.attach(ctx, nil); err != nil {
+		return err
+	}
+	if err := m.launch(ctx); err != nil {
+		return err
+	}
+	// From here on the guest outlives the engine. The next one faults a guest that was never let run.
+	if err := errors.Join(m.settle(), m.execute(ctx, "cont")); err != nil {
+		return err
+	}
+	return m.guest().awaitBoot(ctx, func() error {
+		state, err := m.status(ctx)
+		if !m.record().Main.running() {
+			return errors.New(m.ending(ctx))
+		}
+		if why := brokenStates[state]; why != "" && err == nil {
+			return errors.New(why)
+		}
+		return nil
+	})
+}
+
+// attach the volumes for this node alone. change may be nil.
+func (m machine) attach(ctx context.Context, change func(*v1.AttachVolumeRequest)) error {
+	if err := os.MkdirAll(m.dir(), 0o700); err != nil {
+		return err
+	}
+	for _, name := range m.config.Volumes {
+		q := &v1.AttachVolumeRequest{Volume: name, Here: true}
+		if change != nil {
+			change(q)
+		}
+		if _, err := m.h.volumeManager().volumes.Attach(ctx, connect.NewRequest(q)); err != nil {
+			return faultOf("Volumes", "%s: %w", name, plain(err))
+		}
+	}
+	return nil
+}
+
+// launch QEMU on attached volumes, with its processors stopped. The next engine kills it, until settle.
+func (m machine) launch(ctx context.Context, more ...string) error {
+	emulator, err := m.emulator()
+	if err != nil {
+		return err
+	}
+	site := qemu.Site{KVM: m.usesKVM(), VhostNet: qemu.HasVhostNet()}
+	if log, err := m.openLog(); err == nil {
+		site.Log, _ = m.logFile(), log.Close()
+	}
+	for _, name := range m.config.Volumes {
+		v, err := m.volume(ctx, name)
+		if err != nil {
+			return err
+		}
+		site.Devices = append(site.Devices, v.Device)
+	}
+	r := record{Starting: true}
+	if err := errors.Join(os.MkdirAll(m.dir(), 0o700), m.save(r)); err != nil {
+		return err
+	}
+	// Attaching takes time, and guard may have stopped everything meanwhile.
+	if m.h.mayStart != nil {
+		if err := m.h.mayStart(ctx); err != nil {
+			return err
+		}
+	}
+	argv := append(append([]string{emulator}, m.config.Arguments(site)...), more...)
+	child, err := m.start(launch{service: true, dir: m.dir(), argv: argv}, false)
+	if err != nil {
+		return err
+	}
+	defer child.release()
+	st, err := readStat(child.pid)
+	if err != nil {
+		return err
+	}
+	r.Main, r.Session = st.process, st.session
+	if err := errors.Join(m.h.watcher.child(r.Main, m.key()), m.save(r)); err != nil {
+		return err
+	}
+	for _, err := m.status(ctx); err != nil; _, err = m.status(ctx) {
+		if m.endsWithin(ctx, 10*time.Millisecond) {
+			return fmt.Errorf("%s: %s", m.ending(ctx), lastLines(m.logTail()))
+		} else if ctx.Err() != nil {
+			return err
+		}
+	}
+	for _, card := range m.config.Cards {
+		if err := card.Plug(); err != nil {
+			return faultOf("Networks", "%w", err)
+		}
+	}
+	return nil
+}
+
+// settle makes a launched QEMU a service that outlives the engine.
+func (m machine) settle() error {
+	r := m.record()
+	r.Starting = false
+	return m.save(r)
+}
+
+func (m machine) endsWithin(ctx context.Context, d time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	return m.record().Main.waitGone(ctx) == nil
+}
+
+// qmp returns the connection that all calls share. Its events become notices.
+func (m machine) qmp(ctx context.Context) (*qmp.Client, error) {
+	return m.h.guests.of(m.key()).connect(ctx, m.h.ctx, m.socket(qemu.MonitorSocket), func(what string) {
+		m.h.notice(m.key(), what)
+	})
+}
+
+// answerTime is how long QEMU, libvirt or a guest may take for one answer.
+const answerTime = 5 * time.Second
+
+func (m machine) execute(ctx context.Context, command string) error {
+	c, err := m.qmp(ctx)
+	if err != nil {
+		return err
+	}
+	return c.Execute(ctx, command, nil, nil)
+}
+
+func (m machine) status(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	c, err := m.qmp(ctx)
+	if err != nil {
+		return "", err
+	}
+	return c.Status(ctx)
+}
+
+// brokenStates are the run states from which a guest does not return by itself.
+var brokenStates = map[string]string{
+	"guest-panicked": "the guest's kernel has panicked",
+	"watchdog":       "the guest's watchdog has expired",
+	"io-error":       "a disk of the guest fails or is full",
+	"internal-error": "QEMU has stopped the guest after an internal error",
+	"shutdown":       "the guest has shut down",
+	"prelaunch":      "the guest was never let run",
+}
+
+func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
+	main := m.record().Main
+	if !main.alive() {
+		return m.ended(ctx)
+	}
+	watched := m.watch(call.Watch, []process{main})
+	state, err := m.status(ctx)
+	var r agent.Result
+	switch {
+	case err != nil && m.endsWithin(ctx, time.Second):
+		return m.ended(ctx)
+	case err != nil:
+		r = m.guest().unanswered(err)
+	case brokenStates[state] != "":
+		return faulty(brokenStates[state])
+	case state == "running":
+		r = m.guest().monitor(ctx, call)
+	default:
+		r = m.guest().paused(state)
+	}
+	if !main.alive() {
+		return m.ended(ctx)
+	}
+	r.WatchedPartly = watched
+	return r
+}
+
+// ended is the result of a monitor that misses QEMU.
+func (m machine) ended(ctx context.Context) agent.Result {
+	m.watch(false, nil)
+	why := m.ending(ctx)
+	left, err := m.members()
+	if err != nil {
+		return failed(err)
+	}
+	r := leftovers(found(false, false, why), len(left))
+	if missing(m.dir()) {
+		return r
+	}
+	r.NothingLeft = false
+	for _, name := range m.config.Volumes {
+		// No other node could start the guest.
+		if v, err := m.volume(ctx, name); err == nil && v.Device != "" {
+			return faulty(why)
+		}
+	}
+	return r
+}
+
+func (m machine) ending(ctx context.Context) string {
+	main := m.record().Main
+	if main.Pid == 0 {
+		return "the guest does not run"
+	}
+	m.endsWithin(ctx, time.Second)
+	m.h.watcher.bury(main)
+	switch status, known := m.h.watcher.exitOf(main); {
+	case !known:
+		return "QEMU has ended"
+	case status.Exited() && status.ExitStatus() == 0:
+		return "the guest was switched off"
+	default:
+		return "QEMU " + describeExit(status)
+	}
+}
+
+// pressAgain is the time between two presses of the power button: a guest that is booting misses them.
+const pressAgain = 5 * time.Second
+
+func (m machine) offline(ctx context.Context) agent.Result {
+	wait := stopWait(ctx, m.a)
+	patient, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for m.record().Main.alive() && patient.Err() == nil {
+		// A guest that stands still sees no button, and only a migration knows whether it may be let run.
+		if state, err := m.status(patient); err == nil && state != "running" {
+			wait = 0
+			break
+		}
+		_ = m.execute(patient, "system_powerdown") // the kill follows if that fails
+		m.endsWithin(patient, pressAgain)
+	}
+	return stoppedWithin("StopWait", wait, m.record().Main.alive(), m.remove(ctx))
+}
+
+// remove switches the guest off, and gives up its volumes.
+func (m machine) remove(ctx context.Context) error {
+	// After TERM, QEMU writes what it has cached of its images' tables.
+	main := m.record().Main
+	if main.alive() && main.signal(unix.SIGTERM) == nil {
+		m.endsWithin(ctx, leftoverGrace)
+	}
+	if err := m.end(ctx, []process{main}); err != nil {
+		return err
+	}
+	m.h.guests.forget(m.key())
+	if missing(m.dir()) {
+		return nil
+	}
+	for _, name := range m.config.Volumes {
+		if err := m.detach(ctx, name); err != nil {
+			return faultOf("Volumes", "%s: %w", name, plain(err))
+		}
+	}
+	return os.RemoveAll(m.dir())
+}
+
+func (m machine) detach(ctx context.Context, volume string) (err error) {
+	if err := m.h.withVold(ctx); err != nil {
+		return err
+	}
+	// Force is for a program such as udev that has the device open.
+	for _, force := range []bool{false, true} {
+		q := &v1.DetachVolumeRequest{Volume: volume, Here: true, Force: force}
+		_, err = m.h.volumeManager().volumes.Detach(ctx, connect.NewRequest(q))
+		if err == nil || connect.CodeOf(err) == connect.CodeNotFound {
+			return nil
+		}
+	}
+	return err
+}
