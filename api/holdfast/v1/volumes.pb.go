@@ -3370,7 +3370,9 @@ type VolumeInfo struct {
 	Users  []*VolumeUser `protobuf:"bytes,17,rep,name=users,proto3" json:"users,omitempty"`
 	Limits *VolumeLimits `protobuf:"bytes,18,opt,name=limits,proto3" json:"limits,omitempty"`
 	// Set while the volume gets another layout.
-	Relayout      *RelayoutInfo `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
+	Relayout *RelayoutInfo `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
+	// It is attached and served, but its block device is not there yet. vold goes on trying.
+	DevicePending bool `protobuf:"varint,19,opt,name=device_pending,json=devicePending,proto3" json:"device_pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3543,6 +3545,13 @@ func (x *VolumeInfo) GetRelayout() *RelayoutInfo {
 		return x.Relayout
 	}
 	return nil
+}
+
+func (x *VolumeInfo) GetDevicePending() bool {
+	if x != nil {
+		return x.DevicePending
+	}
+	return false
 }
 
 // VolumeLimits of what all users of a volume get together. Who is over them waits; flushes never do.
@@ -6814,7 +6823,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xe3\x05\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\x8a\x06\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -6840,7 +6849,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04lost\x18\x10 \x01(\x03R\x04lost\x12-\n" +
 	"\x05users\x18\x11 \x03(\v2\x17.holdfast.v1.VolumeUserR\x05users\x121\n" +
 	"\x06limits\x18\x12 \x01(\v2\x19.holdfast.v1.VolumeLimitsR\x06limits\x125\n" +
-	"\brelayout\x18< \x01(\v2\x19.holdfast.v1.RelayoutInfoR\brelayout\x1a7\n" +
+	"\brelayout\x18< \x01(\v2\x19.holdfast.v1.RelayoutInfoR\brelayout\x12%\n" +
+	"\x0edevice_pending\x18\x13 \x01(\bR\rdevicePending\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +

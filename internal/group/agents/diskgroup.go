@@ -108,13 +108,21 @@ func (v volumes) online(ctx context.Context, name string) agent.Result {
 	}
 }
 
-// unserved says why a group serves none of the volumes that it should; nil: it serves one, or has none.
-func (v volumes) unserved(ctx context.Context, name string) (why error) {
+func (v volumes) unserved(ctx context.Context, name string) error {
 	all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name}))
 	if err != nil {
 		return plain(err)
 	}
-	for _, x := range all.Msg.Volumes {
+	return unserved(all.Msg.Volumes)
+}
+
+// unserved says why resources can't use a group yet: it serves none of the volumes that it should, or a volume lacks
+// its block device.
+func unserved(all []*v1.VolumeInfo) (why error) {
+	if i := slices.IndexFunc(all, (*v1.VolumeInfo).GetDevicePending); i >= 0 {
+		return fmt.Errorf("volume %s has no block device yet; the log of vold says why", all[i].Name)
+	}
+	for _, x := range all {
 		if x.Role != "" { // a cache that is served helps no application
 			continue
 		}

@@ -75,12 +75,15 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 	return errors.Join(faults...)
 }
 
-// lacksDevice: iod serves a volume that should have a block device, and has none.
+// lacksDevice: a volume's device is pending.
 func (g *group) lacksDevice(state *iodpb.StateResponse) bool {
-	return slices.ContainsFunc(g.Config().Volumes, func(v *recordpb.Volume) bool {
-		return v.Attached && volumeState(state, v.Id) != nil && offered(g.Config(), v) == nil &&
-			presented(state, v.Id, g.m.linkOf(g.Config(), v)) == nil
-	})
+	return slices.ContainsFunc(g.Config().Volumes, func(v *recordpb.Volume) bool { return g.devicePending(v, state) })
+}
+
+// devicePending: iod serves a volume that should have a block device, and has none.
+func (g *group) devicePending(v *recordpb.Volume, state *iodpb.StateResponse) bool {
+	return v.Attached && volumeState(state, v.Id) != nil && offered(g.Config(), v) == nil &&
+		presented(state, v.Id, g.m.linkOf(g.Config(), v)) == nil
 }
 
 // socketOf a volume: by its names, or where these are too long for a socket's path by its identity.
