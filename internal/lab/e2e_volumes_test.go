@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"os"
@@ -184,4 +185,30 @@ resources:
 	counters["n2"] = s.count("n2")
 	allWrite(s.Nodes())
 	s.awaitCLI("n2", "healthy", "volume", "show", "data/shared")
+}
+
+// The kernel flushes a device as it comes and goes. When a copy has just been lost, that flush waits for vold, which
+// must not wait for the device until its call of iod runs out of time.
+func TestDevicesComeAndGoWhileACopyIsLost(t *testing.T) {
+	s := newSite(t, Options{Sample: "volumes"})
+	for _, node := range []string{"n1", "n2"} {
+		s.cli(node, "disk", "init", "--create", "128M", filepath.Join(s.Dir(), "disk-"+node))
+	}
+	s.cli("n2", "disk", "share", filepath.Join(s.Dir(), "disk-n2"))
+	s.cli("n1", "dg", "create", "flushed", "--shared", filepath.Join(s.Dir(), "disk-n1"),
+		"n2:"+filepath.Join(s.Dir(), "disk-n2"))
+	for _, name := range []string{"flushed/comes", "flushed/goes"} {
+		s.cli("n1", "volume", "create", name, "--size", "16M", "--mirrors", "2")
+	}
+	s.cli("n1", "volume", "attach", "flushed/goes")
+	_, err := s.Output(s.ctx, "n1", "dd", "if=/dev/zero", "of=/dev/holdfast/flushed/goes", "bs=4k", "count=1",
+		"oflag=direct")
+	s.must(err)
+	_, err = s.Kill("n2")
+	s.must(err)
+	ctx, cancel := context.WithTimeout(s.ctx, 14*time.Second) // less than vold's patience with iod
+	defer cancel()
+	hurried := &site{t: t, Lab: s.Lab, ctx: ctx}
+	hurried.cli("n1", "volume", "attach", "flushed/comes")
+	hurried.cli("n1", "volume", "detach", "flushed/goes")
 }

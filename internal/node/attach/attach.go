@@ -259,7 +259,11 @@ func (d *Device) addLoop(ctx context.Context, device block.Device) (err error) {
 		return err
 	}
 	if err := d.serveFUSE(func(loop block.Loop) (*fuse.Session, error) {
-		return fuse.New(loop, d.manager.pool, d.mounted.Device, device, state(d.kept.File)), nil
+		s := fuse.New(loop, d.manager.pool, d.mounted.Device, device, state(d.kept.File))
+		// The kernel flushes the file as it makes the loop device. If a copy has just failed, the volume's flush waits
+		// for vold, which waits for this device.
+		s.Unused = true
+		return s, nil
 	}); err != nil {
 		return errors.Join(err, d.mounted.Close())
 	}
@@ -273,7 +277,7 @@ func (d *Device) addLoop(ctx context.Context, device block.Device) (err error) {
 		return errors.Join(err, d.drop())
 	}
 	resendable := false
-	err = d.manager.o.Loop.Call(func() { resendable = d.session.Resendable() })
+	err = d.manager.o.Loop.Call(func() { resendable, d.session.Unused = d.session.Resendable(), false })
 	if !resendable {
 		d.manager.o.Log.Warn("a block device fails if iod is killed", "device", d.kept.Device, "error", fuse.ErrNoResend)
 	}

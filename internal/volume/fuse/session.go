@@ -89,6 +89,8 @@ type Session struct {
 	again  block.Timer
 	out    [outHeaderSize + entryOutSize]byte // answers without data are made here
 
+	// Unused: nobody has written through the file, so a flush has nothing to cover. The first write ends that.
+	Unused bool
 	// Released, unless nil, is called when a file description of the file has been closed: maybe the last.
 	Released func()
 	// Ended, unless nil, is called when the session has ended and the device has no request of it any more.
@@ -309,7 +311,8 @@ func (s *Session) data(h header, body []byte, payload int) {
 	}
 	s.calls++
 	s.hold(len(c.buf))
-	if refused != nil {
+	s.Unused = s.Unused && (r.Op == block.Read || r.Op == block.Flush)
+	if refused != nil || s.Unused && r.Op == block.Flush {
 		s.loop.Complete(r, refused)
 		return
 	}

@@ -168,6 +168,42 @@ func TestDataGoesThrough(t *testing.T) {
 	}
 }
 
+// flushCounter counts the flushes that reach a device.
+type flushCounter struct {
+	block.Device
+	flushes int
+}
+
+func (c *flushCounter) Submit(r *block.Request) {
+	if r.Op == block.Flush {
+		c.flushes++
+	}
+	c.Device.Submit(r)
+}
+
+func TestOnlyAnUnusedFileIsNotFlushed(t *testing.T) {
+	fsync := ask(opFsync, 2, 3, uint64(1), uint32(0), uint32(0))
+	for name, c := range map[string]struct {
+		unused  bool
+		before  []byte
+		flushes int
+	}{
+		"read":    {true, read(4, 0, 512), 0},
+		"written": {true, write(4, 0, strings.Repeat(" ", 512), 0), 1},
+		"zeroed":  {true, fallocate(4, 0, 512, fallocZeroRange|fallocKeepSize), 1},
+		"in use":  {false, read(4, 0, 512), 1},
+	} {
+		l, m, k, _ := testSession(t)
+		device := &flushCounter{Device: m}
+		s := New(l, NewPool(), k, device, State{Path: []string{"data", "vol"}})
+		s.Unused, k.asks = c.unused, [][]byte{c.before, fsync}
+		err := s.Serve()
+		if l.settle(); err != nil || len(k.answers) != 2 || device.flushes != c.flushes {
+			t.Errorf("%s: %d answers, %d flushes, %v", name, len(k.answers), device.flushes, err)
+		}
+	}
+}
+
 // TestGolden: a session may be resumed by another version of this program, so what the kernel was once told must stay true.
 func TestGolden(t *testing.T) {
 	l, _, k, s := testSession(t)

@@ -20,6 +20,8 @@ const (
 	startPatience = 3 * time.Second
 	// holdLimit is how long I/O waits for a change to be decided, before it goes on as it was.
 	holdLimit = 5 * time.Second
+	// flushPatience is how often the manager looks whether the flush of a device that goes waits for it.
+	flushPatience = 250 * time.Millisecond
 	// atOnce volumes are started, or get copies back, so that hundreds keep within that.
 	atOnce = 32
 )
@@ -115,7 +117,29 @@ func (d *dataPath) remove(ctx context.Context, volumes [][]byte, force bool) err
 	if len(volumes) == 0 {
 		return nil
 	}
-	return tell(ctx, d, &iodpb.RemoveRequest{Volumes: volumes, Force: force})
+	return d.takeAway(ctx, &iodpb.RemoveRequest{Volumes: volumes, Force: force}, force, volumes...)
+}
+
+// takeAway devices of volumes. Unless forced, a device is flushed first. If a copy fails then, the flush waits for a
+// decision, and that for the lock which the caller has. So the call is given up, as after its time limit, and repeated.
+func (d *dataPath) takeAway(ctx context.Context, q proto.Message, force bool, volumes ...[]byte) error {
+	if force {
+		return tell(ctx, d, q)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	holdsWrites := func(e *iodpb.Event) bool {
+		return (e.GetPlexFailed() != nil || e.GetMapFailed() != nil) &&
+			slices.ContainsFunc(volumes, func(id []byte) bool { return bytes.Equal(id, e.Volume) })
+	}
+	d.m.Go(func() {
+		for d.m.Sleep(ctx, flushPatience) {
+			if events, _ := d.waiting(ctx); slices.ContainsFunc(events, holdsWrites) {
+				cancel()
+			}
+		}
+	})
+	return tell(ctx, d, q)
 }
 
 // closeDisks that are given back.
@@ -154,7 +178,7 @@ func (d *dataPath) unexport(ctx context.Context, volume []byte, e *iodpb.ExportS
 	if e == nil {
 		return nil
 	}
-	return tell(ctx, d, &iodpb.UnexportRequest{Volume: volume, Name: e.Name, Force: force})
+	return d.takeAway(ctx, &iodpb.UnexportRequest{Volume: volume, Name: e.Name, Force: force}, force, volume)
 }
 
 func volumeState(s *iodpb.StateResponse, id []byte) *iodpb.VolumeState {
