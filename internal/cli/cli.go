@@ -104,6 +104,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 	)
 	root.AddCommand(a.snapshotsCommand(), a.replicaCommand())
 	root.AddCommand(a.guestCommand())
+	root.AddCommand(a.importCommand())
 	root.AddCommand(a.metricsCommand(), a.mapCommand(), a.doctorCommand(), a.supportBundleCommand())
 	root.AddCommand(a.pathCommand(), a.vxdmpadmCommand())
 	root.AddCommand(a.fieldCommands()...)

@@ -205,15 +205,19 @@ func (a *app) diffCommand() *cobra.Command {
 }
 
 func (a *app) exportCommand() *cobra.Command {
-	var output string
+	var output, format string
 	var hide bool
+	var report reportFlags
 	c := &cobra.Command{
 		Use: "export", Short: "Print the configuration as documents that apply takes", Args: args(0, 0),
 		PreRunE: func(c *cobra.Command, _ []string) error {
 			if output != "yaml" && output != "json" {
 				return usage("-o %s: use yaml or json", output).hint(c)
 			}
-			return nil
+			if format != "holdfast" && (format != "vcs" || c.Flags().Changed("output")) {
+				return usage("--format %s: use holdfast, or vcs without -o", format).hint(c)
+			}
+			return report.check(c)
 		},
 		RunE: a.run(func(ctx context.Context, c *client, _ []string) error {
 			m, err := call(ctx, c, c.config.Export, &v1.ExportRequest{HideSecrets: hide})
@@ -222,6 +226,9 @@ func (a *app) exportCommand() *cobra.Command {
 			}
 			if n := m.GetSource().GetNote(); n != "" {
 				fmt.Fprintln(a.Err, n)
+			}
+			if format == "vcs" {
+				return a.exportVCS(m.GetConfiguration(), report)
 			}
 			if output == "json" {
 				a.output = "json"
@@ -233,6 +240,8 @@ func (a *app) exportCommand() *cobra.Command {
 	}
 	c.Flags().BoolVar(&hide, "hide-secrets", false, "hide passwords and addresses of webhooks, as for a guest")
 	c.Flags().StringVarP(&output, "output", "o", "yaml", "yaml (documents) or json")
+	c.Flags().StringVar(&format, "format", "holdfast", "holdfast, or vcs for a main.cf with a report of what it lacks")
+	report.add(c)
 	return c
 }
 

@@ -11,7 +11,7 @@ import (
 // Scripts find commands by the end of the heading, so each ends alike.
 var sections = []struct{ title, commands string }{
 	{"Status", "status explain map events simulate operation doctor metrics support-bundle"},
-	{"Configuration", "setup upgrade apply diff export user notifier"},
+	{"Configuration", "setup upgrade apply diff export import user notifier"},
 	{"Service", "group resource type package signal guest"},
 	{"Cluster", "cluster node link quorum lockdisk fence"},
 	{"Storage", "disk dg volume plex volset snapshot replica path task inspect"},

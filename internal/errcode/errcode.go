@@ -32,6 +32,8 @@ const (
 	ExitTimedOut    = 5
 	ExitNotFound    = 6
 	ExitUnreachable = 7
+	ExitWarnings    = 8
+	ExitSevere      = 9
 	ExitGivenUp     = 10
 )
 
@@ -45,6 +47,8 @@ var Statuses = map[int]string{
 	ExitTimedOut:    "The wait timed out. The operation continues; the message says how to follow it.",
 	ExitNotFound:    "The named node, group, resource, type or operation does not exist.",
 	ExitUnreachable: "No daemon answers, or the daemon refuses this user.",
+	ExitWarnings:    "`import` and `export --format vcs` only: the result is written, and its report has warnings.",
+	ExitSevere:      "The same, with severe findings: a service would lack something that it needs.",
 	ExitGivenUp:     "clusterd only: the node needs an administrator; see its log. Guard does not restart clusterd.",
 }
 

@@ -41,11 +41,7 @@ func ImportScripts(in ScriptImport) (t *v1.ResourceType, notes []string, err err
 	if st, err := os.Stat(dir); err != nil || !st.IsDir() {
 		return nil, nil, fmt.Errorf("%s is no directory with the programs online, offline and monitor", dir)
 	}
-	t = &v1.ResourceType{
-		Name: filepath.Base(dir), Operations: v1.Operations_OPERATIONS_ON_OFF, Limits: &v1.Limits{},
-		Description: "By the scripts in " + dir + ".",
-		Agent:       &v1.ResourceType_Script{Script: &v1.ScriptAgent{Directory: dir, BareValues: in.BareValues}},
-	}
+	t = scriptType(dir, in.BareValues)
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	file, err := in.typesFile(dir)
 	if err != nil {
@@ -100,6 +96,14 @@ func ImportScripts(in ScriptImport) (t *v1.ResourceType, notes []string, err err
 		}
 	}
 	return t, notes, nil
+}
+
+func scriptType(dir string, bareValues bool) *v1.ResourceType {
+	return &v1.ResourceType{
+		Name: filepath.Base(dir), Operations: v1.Operations_OPERATIONS_ON_OFF, Limits: &v1.Limits{},
+		Description: "By the scripts in " + dir + ".",
+		Agent:       &v1.ResourceType_Script{Script: &v1.ScriptAgent{Directory: dir, BareValues: bareValues}},
+	}
 }
 
 // typesFile is the file that defines the type; empty: none.

@@ -1,0 +1,118 @@
+package serviceguard
+
+import "github.com/holdfast-ha/holdfast/internal/foreign"
+
+var note, warning, severe = foreign.Note.Topic, foreign.Warning.Topic, foreign.Severe.Topic
+
+// Each topic says what became of something, what it meant, and what comes nearest.
+var (
+	unknownKeyword = warning("This keyword is not known to the importer, and is left out",
+		"It may come from another version or platform",
+		"Look it up in your version's manual, and for its like in docs/reference/packages.md")
+	timeout = note("Holdfast chooses its own timeout for a lost node, between 300 ms and 2 s",
+		"A node that was silent for so many microseconds had failed", "Set timers.peerinact for a fixed time")
+	longTimeout = warning("This long timeout is left out: Holdfast takes a node for lost after at most 2 s",
+		"Somebody raised it above the default, perhaps because nodes or networks pause",
+		"If they still do, set timers.peerinact, up to 60s")
+	wholeCapacity = note("The capacity is rounded up to a whole number", "It had decimals",
+		"Multiply capacities and weights by 1000 to keep them")
+	noCapacity = warning("Weights are left out, because no node has such a capacity",
+		"They kept a node from running too much", "Import the cluster's file together with the packages")
+	guessedSubnet = warning("The files give no netmask for this subnet, so the importer guesses %[1]s",
+		"Serviceguard took the mask from the network card",
+		"Compare with ip address on a node, and import again with --subnet %[1]s or the right prefix")
+	crossSubnet = severe("The address would be added on every node, so the package is frozen",
+		"In a cluster across subnets, it was added only on the nodes named here",
+		"Give each subnet a package for its address, with those nodes, that depends on this package with "+
+			"location: same_node. Then run holdfast group unfreeze")
+	toolkit = severe("This module's scripts and parameters are left out, and the package is frozen",
+		"A toolkit or a replication module started, stopped and watched the application",
+		"Write a group with the bundled type or the OCF agent for the application (holdfast type list), or add an "+
+			"external script. Then run holdfast group unfreeze")
+	genericResource = warning("The monitor of this generic resource must report to Holdfast",
+		"A script set it with cmsetresource", "Let the script call holdfast signal set instead")
+	ems = warning("The EMS resource is left out, so its loss no longer moves the package",
+		"The Event Monitoring Service of HP-UX watched it",
+		"Add a generic resource with beforeStart, and set it with holdfast signal set")
+	sharedGroup = severe("The shared disk group is left out, and the package is frozen",
+		"Cluster Volume Manager activated it on several nodes",
+		"Write a group with a CVMVolDg resource in place of the package (docs/tasks/volumes-cluster.md)")
+	softwareRAID = severe("The md array is left out, and the package is frozen", "The control script assembled it",
+		"Assemble it in an external pre-script. Then run holdfast group unfreeze")
+	noType = warning("The file system has no type, so the importer assumes ext4", "mount found the type itself",
+		"Compare with blkid, and correct type")
+	mountFlag = warning("Flags of mount other than -o and -r are left out", "They were given to the mount command",
+		"Write them as options in mountOpt")
+	volumeMonitor = note("This monitor of Serviceguard is left out", "It failed the package when its disks were lost",
+		"Holdfast's Mount fails when its file system turns read-only after an error")
+	installation = warning("$%[1]s is taken to be %[2]s, and its programs must stay when you remove Serviceguard",
+		"cmcluster.conf set it", "Move the programs to a directory of their own, and correct the paths")
+	externalScript = warning("The script gets start, stop and its PEV_ variables as before, but none of the shell "+
+		"functions of Serviceguard", "Scripts from the template read cmcluster.conf and $SG_UTILS, for sg_log and "+
+		"sg_source_pkg_env", "If it has those lines, remove them, and replace sg_log by echo")
+	unstartedService = warning("The service is left out: no control script has a SERVICE_CMD for it",
+		"A script may have started it with cmrunserv", "Add it under services, with its command")
+
+	needsScript = severe("This needs a script that the importer can write. Without it the package is frozen",
+		"%[1]s", "Import again with --scripts DIRECTORY")
+	customerCommands = warning("The customer defined functions are now an external script",
+		"The control script ran them between the addresses and the services",
+		"Read the script, and copy it to the same path on every node")
+	ownControl = warning("An external script now calls the run and halt scripts",
+		"Scripts of your own started and halted the package",
+		"Copy it to the same path on every node. The scripts must work without cmmodnet and cmrunserv")
+	volumeGroups = warning("An external pre-script now activates the LVM volume groups",
+		"Serviceguard activated the volume groups on the node of the package",
+		"Read the script, and copy it to the same path on every node")
+)
+
+var (
+	// silent keywords say nothing that has to be kept.
+	silent foreign.Topic
+	users  = warning("Access policies are left out, so only root can manage the cluster",
+		"These users had a role in Serviceguard",
+		"Run holdfast user add NAME --role ROLE, with --group for a package's administrator")
+	noEffect = note("Holdfast does not need this parameter", "It tuned how Serviceguard did its work", "Nothing to do")
+)
+
+var clusterTopics = foreign.ByName(map[string]foreign.Topic{
+	"qs_host": warning("The quorum server is left out: Holdfast does not speak its protocol",
+		"It broke the tie when the cluster split into halves",
+		"Run an arbiter on that host, and add it with holdfast quorum add (docs/tasks/quorum.md)"),
+	"cluster_lock_lun first_cluster_lock_vg second_cluster_lock_vg": warning("The cluster lock is left out",
+		"It broke the tie when the cluster split into halves", "When Serviceguard no longer uses the disk, run "+
+			"holdfast lockdisk format and holdfast quorum add (docs/tasks/quorum.md)"),
+	"user_name": users,
+	"configured_io_timeout_extension": warning("Holdfast does not wait for the I/O of a lost node to drain",
+		"It delayed failover, for NFS or distant storage", "Give the nodes fence devices (docs/tasks/fencing.md)"),
+	"ip_monitor": warning("A monitored subnet counts as up while its card has a link",
+		"Serviceguard also polled peers or targets", "For polling, use a group with a Subnet resource and NetworkHosts"),
+	"generic_resource_name": warning("The cluster's own generic resource is left out",
+		"Serviceguard ran its monitor on all nodes",
+		"Run the monitor as a service of a multi-node package, and let it call holdfast signal set"),
+	"auto_start_timeout network_polling_interval heartbeat_interval network_failure_detection " +
+		"network_auto_failback max_configured_packages forced_pr_disable root_disk_monitor load_balancing": noEffect,
+	"hostname_address_family qs_addr qs_polling_interval qs_timeout_extension first_cluster_lock_pv " +
+		"second_cluster_lock_pv site_name network_interface subnet polling_target volume_group ops_volume_group " +
+		"user_host user_role generic_resource_type generic_resource_cmd generic_resource_scope " +
+		"generic_resource_restart generic_resource_halt_timeout root_disk_monitor_interval " +
+		"root_disk_monitor_exclude_nodes": silent,
+})
+
+var packageTopics = foreign.ByName(map[string]foreign.Topic{
+	"user_name": users,
+	"email_id": warning("This address gets no mail", "It was told when the package started, halted or failed",
+		"Add a notifier with groups: (docs/tasks/notifiers.md)"),
+	"script_log_file": note("Output of scripts and services goes to the log of each resource",
+		"The package had a log file of its own", "See docs/tasks/logs.md"),
+	"fs_umount_opt": note("Options of umount are left out", "They were given to the umount command",
+		"Holdfast ends the processes that use the file system, and tries again"),
+	"kill_processes_accessing_raw_devices": warning("Processes that were started outside the package are not "+
+		"killed for using its volumes", "They were, at a halt", "Kill them in an external script"),
+	"local_lan_failover_allowed net_switching_enabled": note("Addresses do not move to a standby card",
+		"HP-UX switched cards by itself", "Use a bond"),
+	"module_version package_description operation_sequence log_level user_host user_role vgchange_cmd " +
+		"cvm_activation_cmd vxvol_cmd vxvm_dg_retry deactivation_retry_count enable_threaded_vgchange " +
+		"concurrent_vgchange_operations concurrent_fsck_operations concurrent_mount_and_umount_operations " +
+		"resource_polling_interval resource_start resource_up_value service_halt_on_maintenance": silent,
+})
