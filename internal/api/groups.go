@@ -102,7 +102,13 @@ func (s *groupServer) Migrate(ctx context.Context, req *connect.Request[v1.Migra
 	if m.GetNode() == "" {
 		return nil, fail(CodeBadRequest, "", "name the node to move group %s to", m.GetGroup())
 	}
-	op, err := s.begin(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_MIGRATE, Group: m.GetGroup(), Node: m.GetNode()})
+	if b := m.GetBandwidth(); b != 0 && (b < 1<<20 || b > 1<<40) {
+		return nil, fail(CodeBadRequest, "", "the bandwidth must be between 1M and 1T per second, not %d bytes", b)
+	}
+	op, err := s.begin(ctx, &v1.Operation{
+		Kind: v1.OperationKind_OPERATION_KIND_GROUP_MIGRATE, Group: m.GetGroup(), Node: m.GetNode(),
+		Bandwidth: m.GetBandwidth(),
+	})
 	if err != nil {
 		return nil, err
 	}

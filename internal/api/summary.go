@@ -327,6 +327,9 @@ func (l *look) progress(op *v1.Operation) string {
 			groups = append(groups, l.GetGroups()[name])
 		}
 	}
+	if op.GetKind() == v1.OperationKind_OPERATION_KIND_GROUP_MIGRATE {
+		return op.GetMessage() // nothing starts or stops
+	}
 	var parts []string
 	for _, g := range groups {
 		for _, n := range l.placesOf(g) {

@@ -112,6 +112,7 @@ node, even one where it failed. Otherwise the command says why it stays offline.
 
 func (a *app) migrateCommand() *cobra.Command {
 	o := &operationFlags{}
+	var bandwidth sizeValue
 	c := a.withOutput(&cobra.Command{
 		Use: "migrate GROUP --to NODE", Short: "Move a group to another node while it runs", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
 		Long: `Move a running group, such as a virtual machine, to another node. Its type must support
@@ -123,7 +124,9 @@ migrate. If the migration fails, the group keeps running where it is.`,
 			if o.dry {
 				return a.preview(ctx, c, &v1.SimulateStep{Step: &v1.SimulateStep_Migrate{Migrate: &v1.GroupOnNodeName{Group: args[0], Node: o.node}}})
 			}
-			m, err := call(ctx, c, c.groups.Migrate, &v1.MigrateGroupRequest{Group: args[0], Node: o.node})
+			m, err := call(ctx, c, c.groups.Migrate, &v1.MigrateGroupRequest{
+				Group: args[0], Node: o.node, Bandwidth: uint64(bandwidth),
+			})
 			if err != nil {
 				return err
 			}
@@ -131,6 +134,8 @@ migrate. If the migration fails, the group keeps running where it is.`,
 		}),
 	})
 	a.nodeFlag(c, &o.node, "to", "to this node")
+	c.Flags().Var(&bandwidth, "bandwidth",
+		"most bytes per second, such as 100M (default: MigrateBandwidth of the resource)")
 	dryFlag(c, &o.dry)
 	o.waiting.flags(c)
 	return c

@@ -39,6 +39,9 @@ func (c *checker) ownTypes() {
 		if t.GetBundled() {
 			c.fault(p.Field("bundled"), "is said of types that are part of Holdfast only", "remove the line")
 		}
+		if t.GetHandOver() {
+			c.fault(p.Field("handOver"), "is said of types that are part of Holdfast only", "remove the line")
+		}
 		c.rules(p, t.ProtoReflect())
 		c.agent(p, t)
 		c.declarations(p, t)

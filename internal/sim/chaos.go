@@ -24,6 +24,7 @@ type Options struct {
 	Power             bool // some groups require that a lost node is switched off
 	Rich              bool // groups are of all kinds, and depend on each other
 	Guests            bool // every other group can be moved while it runs, and is, again and again
+	HandOver          bool // guests arrive paused, and are handed over
 	// Which side of a split should win.
 	Preferred     v1.PreferredFencing
 	PreferredSite string
@@ -146,6 +147,7 @@ func (o *Options) moves() (all []Fault) {
 	if o.Guests = r.IntN(4) == 0; !o.Guests {
 		return nil
 	}
+	o.HandOver = newRand(o.Seed, "handover").IntN(2) == 0
 	for at := 3 * time.Second; at < o.Chaos; at += between(r, 500*time.Millisecond, 4*time.Second) {
 		all = append(all, Fault{at, fmt.Sprintf("migrate %s %s", aGroup(o, r), aNode(o, r))})
 	}

@@ -318,6 +318,13 @@ func (k *checker) settled() string {
 			return fmt.Sprintf("operation %d (%s of %s%s) still runs: %s", op.GetId(), op.GetKind(), op.GetGroup(), op.GetNode(), op.GetMessage())
 		}
 	}
+	for _, n := range c.nodes {
+		for _, name := range sortedKeys(n.host.procs) {
+			if s := n.host.procs[name]; s.held || s.sending != nil {
+				return fmt.Sprintf("group %s has left a paused copy on %s (L5)", s.group, n.name)
+			}
+		}
+	}
 	if c.o.Rich {
 		return k.richSettled(ref)
 	}

@@ -32,6 +32,10 @@ type cluster struct {
 	tenant Tenant
 	failed *Failure
 
+	// runs counts how often each resource has begun to run, anywhere. atStep is told how far a guest has got.
+	runs   map[string]int
+	atStep func(step string)
+
 	undos       int
 	pendingUndo map[int]func()
 	heals       int // raised when everything is healed: older undos of the network are void
@@ -102,7 +106,7 @@ func prefer(o Options, cfg *v1.Configuration) {
 // newClusterOf a configuration, in a calm world if the options say so.
 func newClusterOf(o Options, config *v1.Configuration) *cluster {
 	c := &cluster{World: newWorld(o.Seed), o: o, tenant: nobody{}, byName: map[string]*node{}, pendingUndo: map[int]func(){}, asked: map[uint64]asked{}}
-	c.recv = c
+	c.recv, c.runs = c, map[string]int{}
 	prefer(o, config)
 	c.config, c.calm = config, o.Calm
 	c.check = newChecker(c)
@@ -144,6 +148,7 @@ func configuration(o Options, r interface {
 			{Name: "Sim", Attributes: simAttributes, Operations: v1.Operations_OPERATIONS_ON_OFF},
 			{Name: "SimNIC", Operations: v1.Operations_OPERATIONS_NONE},
 			{Name: "SimGuest", Operations: v1.Operations_OPERATIONS_ON_OFF, Migrate: true, Attributes: simAttributes,
+				HandOver: o.HandOver, IntentionalOffline: true,
 				Agent: &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: "sim", Agent: "guest"}}},
 		},
 	}

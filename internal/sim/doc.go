@@ -32,6 +32,7 @@
 //	point-slow P for D         it takes half of peerinact to answer
 //	unreach N P for D          nothing passes between a node and a coordination point
 //	die R N                    a process of a resource ends by itself
+//	move R N                   somebody moves a guest there behind the cluster's back
 //	agents N KIND [R] for D    entry points go wrong: flaky=P, or one of the kinds in behaviours
 //
 // Administrators are a part of the chaos:
@@ -62,6 +63,7 @@
 //	N8  the cluster's clock goes back, or faster than the time
 //	N9  a lease ends though guards, machines and the network are well, whatever disks and engines do and however the timers change
 //	N10 what was to go on when its node was detached is stopped by clusterd, which did not hear of that
+//	N11 a paused copy of a guest goes on although the guest has run since it was paused
 //
 // And at the end of the second phase:
 //
@@ -69,6 +71,7 @@
 //	L2  each group that can be online is online, on exactly one node, and all nodes know it
 //	L3  all trigger programs have been run, and agents know of the signals
 //	L4  without faults nothing moves to and fro
+//	L5  no paused copy of a guest is left
 //
 // And in the third phase, while engines are replaced at random:
 //

@@ -27,6 +27,8 @@ type service struct {
 	behaviour       behaviour
 	// The call of another machine that moves it here; nil: none does. Whoever stops it here ends that, too.
 	incoming *call
+	// Of a guest that is handed over (handover.go).
+	guest
 }
 
 // behaviour is how a resource's entry points go wrong. The zero value is a
@@ -80,7 +82,10 @@ func (h *host) alive(group string) bool {
 func persistent(resource string) bool { return strings.HasPrefix(resource, "nic") }
 
 func (h *host) set(s *service, alive bool, why string) {
-	s.incoming = nil
+	s.incoming, s.guest = nil, guest{}
+	if alive && !s.alive {
+		h.n.c.runs[s.resource]++
+	}
 	if s.alive == alive {
 		return
 	}
@@ -159,10 +164,20 @@ func (h *host) run(x agent.Call) {
 		default:
 			c.answer(took, agent.Result{})
 		}
+	case agent.Await:
+		c.await(s, b)
 	case agent.Migrate:
-		c.migrate(s, b, acts, took)
+		if x.HandOver {
+			c.send(s, b, took)
+		} else {
+			c.migrate(s, b, acts, took)
+		}
 	case agent.Receive:
-		c.answer(took, agent.Result{})
+		if x.HandOver {
+			c.receive(s, b, acts, took)
+		} else {
+			c.answer(took, agent.Result{})
+		}
 	case agent.Clean:
 		c.at(acts, func() {
 			if !b.cleanFails {
@@ -211,10 +226,11 @@ func (c *call) monitor(s *service, b behaviour, looks, took time.Duration) {
 		c.hang()
 		return
 	}
-	state := v1.ResourceState_RESOURCE_STATE_UNKNOWN
+	state, held, left := v1.ResourceState_RESOURCE_STATE_UNKNOWN, false, false
 	c.at(looks, func() {
+		held, left = s.held, s.left
 		switch {
-		case b.monitorUnknown:
+		case b.monitorUnknown, s.sending != nil:
 		case s.alive || persistent(s.resource) || c.Attributes["Monitor"] == "true":
 			state = v1.ResourceState_RESOURCE_STATE_ONLINE
 		default:
@@ -222,7 +238,10 @@ func (c *call) monitor(s *service, b behaviour, looks, took time.Duration) {
 		}
 	})
 	c.at(took, func() {
-		c.end(agent.Result{State: state, Watched: c.Watch && state == v1.ResourceState_RESOURCE_STATE_ONLINE})
+		c.end(agent.Result{
+			State: state, Watched: c.Watch && state == v1.ResourceState_RESOURCE_STATE_ONLINE,
+			Held: held, Intentional: left,
+		})
 	})
 }
 
@@ -301,7 +320,7 @@ func (h *host) kill(group, why string) {
 func (h *host) machineEnded() {
 	h.left, h.calls = nil, map[uint64]*call{}
 	for _, name := range sortedKeys(h.procs) {
-		h.procs[name].incoming = nil
+		h.procs[name].incoming, h.procs[name].guest = nil, guest{}
 		if s := h.procs[name]; s.alive {
 			s.alive = false
 			h.n.c.check.processes(s.group)

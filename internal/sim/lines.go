@@ -36,7 +36,7 @@ func (c *cluster) do(line string) error {
 	case "break": // for tests of the simulator itself
 		c.fail("N6", "broken on purpose")
 		return nil
-	case "crash", "boot", "kill", "pause", "disk", "die", "agents", "start":
+	case "crash", "boot", "kill", "pause", "disk", "die", "move", "agents", "start":
 		return c.doNode(verb, args, length, undo)
 	case "point-down", "point-slow", "unreach":
 		return c.doPoint(verb, args, undo)
@@ -69,7 +69,7 @@ func (c *cluster) doNode(verb string, args []string, length time.Duration, undo 
 	if len(args) == 2 && (args[0] == "engine" || args[0] == "guard") {
 		process, args = args[0], args[1:]
 	}
-	if verb == "die" && len(args) == 2 {
+	if (verb == "die" || verb == "move") && len(args) == 2 {
 		args = []string{args[1], args[0]}
 	}
 	if len(args) == 0 {
@@ -107,12 +107,16 @@ func (c *cluster) doNode(verb string, args []string, length time.Duration, undo 
 		return nil
 	case "disk":
 		return n.diskFault(args, undo)
+	case "move":
+		return n.moveByHand(args)
 	case "die":
 		s := n.host.procs[args[0]]
-		if s == nil || !s.alive || persistent(args[0]) {
+		if s == nil || !s.alive && s.guest == (guest{}) || persistent(args[0]) {
 			return fmt.Errorf("%s does not run on %s", args[0], n.name)
 		}
+		arrived := s.arrived
 		n.host.set(s, false, "died")
+		s.arrived = arrived
 		return nil
 	case "agents":
 		return n.agentsFault(args, undo)
@@ -436,7 +440,7 @@ func (c *cluster) doAdmin(verb string, args []string) error {
 	case "flush":
 		return c.ask(&pb.Command{Change: &pb.Command_Flush{Flush: &pb.Flush{Group: arg(0)}}})
 	case "probe":
-		return c.ask(&pb.Command{Change: &pb.Command_Probe{Probe: &pb.Probe{Group: arg(0)}}})
+		return c.ask(&pb.Command{Change: &pb.Command_Probe{Probe: &pb.Probe{Group: arg(0), Node: arg(1)}}})
 	case "silence":
 		return c.silence(arg(0), arg(1))
 	case "set":

@@ -19,7 +19,8 @@ import (
 // everything that the cluster did. Their world is calm: nothing but the lines
 // of a script goes wrong. go test ./internal/sim -rewrite writes them anew.
 //
-//	cluster nodes=3 [links=2] [groups=1] [peerinact=1s] [points=1 [lockdisks=1]] [spare=1 [sparedisks=1]] [prefer=SITE] [guests] [auto]
+//	cluster nodes=3 [links=2] [groups=1] [peerinact=1s] [points=1 [lockdisks=1]] [spare=1 [sparedisks=1]]
+//	        [prefer=SITE] [guests [handover]] [auto]
 //	                                                      a cluster that has started; the last half of the nodes is at site b, the others at a
 //	do                                                    each line of input is one of the package comment, or "wait D"
 //	where                                                 who is a member, who leads, where each group runs
@@ -66,6 +67,7 @@ func newScript(t *testing.T, d *datadriven.TestData) *script {
 		}
 	}
 	o.Guests, o.Auto = d.HasArg("guests"), d.HasArg("auto")
+	o.HandOver = d.HasArg("handover")
 	s := &script{c: newClusterOf(o, scriptConfiguration(o))}
 	s.c.runUntil(3 * time.Second)
 	s.where()

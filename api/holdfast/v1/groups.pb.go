@@ -1208,7 +1208,9 @@ type ResourceType struct {
 	// Exceptions to shared_data, by attribute: "FSType=tmpfs", or "MountOpt=ro" if ro is one of several words separated by commas.
 	PrivateIf []string `protobuf:"bytes,17,rep,name=private_if,json=privateIf,proto3" json:"private_if,omitempty"`
 	// Its resources can be moved to another node while they run, by migrate of a script agent, or migrate_to and migrate_from of an OCF agent.
-	Migrate       bool `protobuf:"varint,18,opt,name=migrate,proto3" json:"migrate,omitempty"`
+	Migrate bool `protobuf:"varint,18,opt,name=migrate,proto3" json:"migrate,omitempty"`
+	// Of bundled types with migrate: a resource arrives paused, and runs there only when the cluster's log says so.
+	HandOver      bool `protobuf:"varint,80,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1378,6 +1380,13 @@ func (x *ResourceType) GetPrivateIf() []string {
 func (x *ResourceType) GetMigrate() bool {
 	if x != nil {
 		return x.Migrate
+	}
+	return false
+}
+
+func (x *ResourceType) GetHandOver() bool {
+	if x != nil {
+		return x.HandOver
 	}
 	return false
 }
@@ -3063,7 +3072,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x11_imf_monitor_freqB\x1b\n" +
 	"\x19_imf_register_retry_limitB\x19\n" +
 	"\x17_level_two_monitor_freqB\x1c\n" +
-	"\x1a_alert_on_monitor_timeouts\"\xac\b\n" +
+	"\x1a_alert_on_monitor_timeouts\"\xc9\b\n" +
 	"\fResourceType\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12U\n" +
 	"\n" +
@@ -3100,7 +3109,8 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\n" +
 	"private_if\x18\x11 \x03(\tR\tprivateIf\x128\n" +
 	"\amigrate\x18\x12 \x01(\bB\x1e\xa2\xbb\x18\x1a\n" +
-	"\x13SupportedOperations\x12\x036.2R\amigrateB\a\n" +
+	"\x13SupportedOperations\x12\x036.2R\amigrate\x12\x1b\n" +
+	"\thand_over\x18P \x01(\bR\bhandOverB\a\n" +
 	"\x05agentB\x14\n" +
 	"\x12_fault_propagationB\x0e\n" +
 	"\f_num_threadsB\x12\n" +

@@ -370,6 +370,66 @@ func (ResourceActivity) EnumDescriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{5}
 }
 
+// Transit is what a node has of a resource that moves while it runs.
+type Transit int32
+
+const (
+	Transit_TRANSIT_UNSPECIFIED Transit = 0
+	// A whole copy, paused. It runs only by an order to receive it.
+	Transit_TRANSIT_HELD Transit = 1
+	// The node can't take it. It has not run there, and will not by this order.
+	Transit_TRANSIT_DECLINED Transit = 2
+	// The node could not take it over, and it may have run there.
+	Transit_TRANSIT_LOST Transit = 3
+	// It has come without an order: somebody has moved or started it.
+	Transit_TRANSIT_UNASKED Transit = 4
+)
+
+// Enum value maps for Transit.
+var (
+	Transit_name = map[int32]string{
+		0: "TRANSIT_UNSPECIFIED",
+		1: "TRANSIT_HELD",
+		2: "TRANSIT_DECLINED",
+		3: "TRANSIT_LOST",
+		4: "TRANSIT_UNASKED",
+	}
+	Transit_value = map[string]int32{
+		"TRANSIT_UNSPECIFIED": 0,
+		"TRANSIT_HELD":        1,
+		"TRANSIT_DECLINED":    2,
+		"TRANSIT_LOST":        3,
+		"TRANSIT_UNASKED":     4,
+	}
+)
+
+func (x Transit) Enum() *Transit {
+	p := new(Transit)
+	*p = x
+	return p
+}
+
+func (x Transit) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Transit) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_holdfast_v1_objects_proto_enumTypes[6].Descriptor()
+}
+
+func (Transit) Type() protoreflect.EnumType {
+	return &file_api_holdfast_v1_objects_proto_enumTypes[6]
+}
+
+func (x Transit) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Transit.Descriptor instead.
+func (Transit) EnumDescriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{6}
+}
+
 // Verdict is what a script's exit code says about a fault.
 type Verdict int32
 
@@ -423,11 +483,11 @@ func (x Verdict) String() string {
 }
 
 func (Verdict) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_holdfast_v1_objects_proto_enumTypes[6].Descriptor()
+	return file_api_holdfast_v1_objects_proto_enumTypes[7].Descriptor()
 }
 
 func (Verdict) Type() protoreflect.EnumType {
-	return &file_api_holdfast_v1_objects_proto_enumTypes[6]
+	return &file_api_holdfast_v1_objects_proto_enumTypes[7]
 }
 
 func (x Verdict) Number() protoreflect.EnumNumber {
@@ -436,7 +496,7 @@ func (x Verdict) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict.Descriptor instead.
 func (Verdict) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{7}
 }
 
 // AdminWait is the situation in which a resource of which faults are not managed waits for an administrator.
@@ -486,11 +546,11 @@ func (x AdminWait) String() string {
 }
 
 func (AdminWait) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_holdfast_v1_objects_proto_enumTypes[7].Descriptor()
+	return file_api_holdfast_v1_objects_proto_enumTypes[8].Descriptor()
 }
 
 func (AdminWait) Type() protoreflect.EnumType {
-	return &file_api_holdfast_v1_objects_proto_enumTypes[7]
+	return &file_api_holdfast_v1_objects_proto_enumTypes[8]
 }
 
 func (x AdminWait) Number() protoreflect.EnumNumber {
@@ -499,7 +559,7 @@ func (x AdminWait) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AdminWait.Descriptor instead.
 func (AdminWait) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{8}
 }
 
 // Want is what the cluster wants of a group on a node.
@@ -540,11 +600,11 @@ func (x Want) String() string {
 }
 
 func (Want) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_holdfast_v1_objects_proto_enumTypes[8].Descriptor()
+	return file_api_holdfast_v1_objects_proto_enumTypes[9].Descriptor()
 }
 
 func (Want) Type() protoreflect.EnumType {
-	return &file_api_holdfast_v1_objects_proto_enumTypes[8]
+	return &file_api_holdfast_v1_objects_proto_enumTypes[9]
 }
 
 func (x Want) Number() protoreflect.EnumNumber {
@@ -553,7 +613,7 @@ func (x Want) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Want.Descriptor instead.
 func (Want) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 // Severity of an event.
@@ -596,11 +656,11 @@ func (x Severity) String() string {
 }
 
 func (Severity) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_holdfast_v1_objects_proto_enumTypes[9].Descriptor()
+	return file_api_holdfast_v1_objects_proto_enumTypes[10].Descriptor()
 }
 
 func (Severity) Type() protoreflect.EnumType {
-	return &file_api_holdfast_v1_objects_proto_enumTypes[9]
+	return &file_api_holdfast_v1_objects_proto_enumTypes[10]
 }
 
 func (x Severity) Number() protoreflect.EnumNumber {
@@ -609,7 +669,7 @@ func (x Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Severity.Descriptor instead.
 func (Severity) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 // OperationKind is what an administrator asked for.
@@ -670,11 +730,11 @@ func (x OperationKind) String() string {
 }
 
 func (OperationKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_holdfast_v1_objects_proto_enumTypes[10].Descriptor()
+	return file_api_holdfast_v1_objects_proto_enumTypes[11].Descriptor()
 }
 
 func (OperationKind) Type() protoreflect.EnumType {
-	return &file_api_holdfast_v1_objects_proto_enumTypes[10]
+	return &file_api_holdfast_v1_objects_proto_enumTypes[11]
 }
 
 func (x OperationKind) Number() protoreflect.EnumNumber {
@@ -683,7 +743,7 @@ func (x OperationKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OperationKind.Descriptor instead.
 func (OperationKind) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 // OperationState of an operation.
@@ -723,11 +783,11 @@ func (x OperationState) String() string {
 }
 
 func (OperationState) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_holdfast_v1_objects_proto_enumTypes[11].Descriptor()
+	return file_api_holdfast_v1_objects_proto_enumTypes[12].Descriptor()
 }
 
 func (OperationState) Type() protoreflect.EnumType {
-	return &file_api_holdfast_v1_objects_proto_enumTypes[11]
+	return &file_api_holdfast_v1_objects_proto_enumTypes[12]
 }
 
 func (x OperationState) Number() protoreflect.EnumNumber {
@@ -736,7 +796,7 @@ func (x OperationState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OperationState.Descriptor instead.
 func (OperationState) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
 // SignalState of a simple signal.
@@ -776,11 +836,11 @@ func (x SignalState) String() string {
 }
 
 func (SignalState) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_holdfast_v1_objects_proto_enumTypes[12].Descriptor()
+	return file_api_holdfast_v1_objects_proto_enumTypes[13].Descriptor()
 }
 
 func (SignalState) Type() protoreflect.EnumType {
-	return &file_api_holdfast_v1_objects_proto_enumTypes[12]
+	return &file_api_holdfast_v1_objects_proto_enumTypes[13]
 }
 
 func (x SignalState) Number() protoreflect.EnumNumber {
@@ -789,7 +849,7 @@ func (x SignalState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SignalState.Descriptor instead.
 func (SignalState) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
 // FenceResult is how a fence operation stands.
@@ -843,11 +903,11 @@ func (x FenceResult) String() string {
 }
 
 func (FenceResult) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_holdfast_v1_objects_proto_enumTypes[13].Descriptor()
+	return file_api_holdfast_v1_objects_proto_enumTypes[14].Descriptor()
 }
 
 func (FenceResult) Type() protoreflect.EnumType {
-	return &file_api_holdfast_v1_objects_proto_enumTypes[13]
+	return &file_api_holdfast_v1_objects_proto_enumTypes[14]
 }
 
 func (x FenceResult) Number() protoreflect.EnumNumber {
@@ -856,7 +916,7 @@ func (x FenceResult) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FenceResult.Descriptor instead.
 func (FenceResult) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{14}
 }
 
 // Timers of the links between nodes. Unset fields follow peerinact.
@@ -975,9 +1035,11 @@ type Cluster struct {
 	// as root. New clusters have it; a document that leaves it out does not change it.
 	RestrictGroupAdministrators *bool `protobuf:"varint,30,opt,name=restrict_group_administrators,json=restrictGroupAdministrators,proto3,oneof" json:"restrict_group_administrators,omitempty"`
 	// What restricted administrators of groups may configure.
-	GroupGrants   []*GroupGrant `protobuf:"bytes,31,rep,name=group_grants,json=groupGrants,proto3" json:"group_grants,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	GroupGrants []*GroupGrant `protobuf:"bytes,31,rep,name=group_grants,json=groupGrants,proto3" json:"group_grants,omitempty"`
+	// Live migrations that leave a node at once, and that arrive at one. Others wait for their turn.
+	MigrationsPerNode *uint32 `protobuf:"varint,80,opt,name=migrations_per_node,json=migrationsPerNode,proto3,oneof" json:"migrations_per_node,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -1148,6 +1210,13 @@ func (x *Cluster) GetGroupGrants() []*GroupGrant {
 		return x.GroupGrants
 	}
 	return nil
+}
+
+func (x *Cluster) GetMigrationsPerNode() uint32 {
+	if x != nil && x.MigrationsPerNode != nil {
+		return *x.MigrationsPerNode
+	}
+	return 0
 }
 
 // GroupGrant lets the administrators of groups add and change resources.
@@ -2463,7 +2532,9 @@ type ResourceStatus struct {
 	MonitorUnsure bool `protobuf:"varint,16,opt,name=monitor_unsure,json=monitorUnsure,proto3" json:"monitor_unsure,omitempty"`
 	// Of UNKNOWN: no monitor has been able to tell anything since the node came, and nothing was started. So no attributes are in force,
 	// and corrected ones count at once.
-	Untouched     bool `protobuf:"varint,17,opt,name=untouched,proto3" json:"untouched,omitempty"`
+	Untouched bool `protobuf:"varint,17,opt,name=untouched,proto3" json:"untouched,omitempty"`
+	// What the node has of it around a live migration.
+	Transit       Transit `protobuf:"varint,80,opt,name=transit,proto3,enum=holdfast.v1.Transit" json:"transit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2615,6 +2686,13 @@ func (x *ResourceStatus) GetUntouched() bool {
 		return x.Untouched
 	}
 	return false
+}
+
+func (x *ResourceStatus) GetTransit() Transit {
+	if x != nil {
+		return x.Transit
+	}
+	return Transit_TRANSIT_UNSPECIFIED
 }
 
 // Event is something that happened. Numbers have no gaps; the replicated state keeps the last 1,000, and each node
@@ -2957,7 +3035,9 @@ type Operation struct {
 	// For NODE_STOP: what runs goes on, without the cluster (live application detach).
 	Detach bool `protobuf:"varint,14,opt,name=detach,proto3" json:"detach,omitempty"`
 	// For offline: without waiting for PreOffline, and over a halt that was aborted.
-	Force         bool `protobuf:"varint,15,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,15,opt,name=force,proto3" json:"force,omitempty"`
+	// For GROUP_MIGRATE: most bytes per second. 0: as the resource says.
+	Bandwidth     uint64 `protobuf:"varint,80,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3097,6 +3177,13 @@ func (x *Operation) GetForce() bool {
 	return false
 }
 
+func (x *Operation) GetBandwidth() uint64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
+}
+
 // FenceOperation is one attempt to switch a lost node off. The log keeps the last 256.
 type FenceOperation struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -3230,7 +3317,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\vpeertrouble\x12\x031.6(<J\x035msR\vpeertrouble\x12Z\n" +
 	"\tpeerinact\x18\x03 \x01(\v2\x19.google.protobuf.DurationB!\xa2\xbb\x18\x1d\n" +
 	"\tpeerinact\x12\x031.6\x1a\x021s(<J\x05200msR\tpeerinact\x12%\n" +
-	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xde\f\n" +
+	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xb8\r\n" +
 	"\aCluster\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04uuid\x18\x02 \x01(\tR\x04uuid\x12+\n" +
@@ -3263,13 +3350,15 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"Statistics\x12\x039.5R\vmeasureLoad\x12G\n" +
 	"\x1drestrict_group_administrators\x18\x1e \x01(\bH\x02R\x1brestrictGroupAdministrators\x88\x01\x01\x12C\n" +
-	"\fgroup_grants\x18\x1f \x03(\v2\x17.holdfast.v1.GroupGrantB\a\xa2\xbb\x18\x03X\xe8\aR\vgroupGrants\x1a>\n" +
+	"\fgroup_grants\x18\x1f \x03(\v2\x17.holdfast.v1.GroupGrantB\a\xa2\xbb\x18\x03X\xe8\aR\vgroupGrants\x12@\n" +
+	"\x13migrations_per_node\x18P \x01(\rB\v\xa2\xbb\x18\a\x1a\x012 \x01( H\x03R\x11migrationsPerNode\x88\x01\x01\x1a>\n" +
 	"\x10MeterWeightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x14\n" +
 	"\x12_trigger_argumentsB\x11\n" +
 	"\x0f_resource_limitB \n" +
-	"\x1e_restrict_group_administrators\"\x95\x01\n" +
+	"\x1e_restrict_group_administratorsB\x16\n" +
+	"\x14_migrations_per_node\"\x95\x01\n" +
 	"\n" +
 	"GroupGrant\x12&\n" +
 	"\x06groups\x18\x01 \x03(\tB\x0e\xa2\xbb\x18\n" +
@@ -3406,7 +3495,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1d.holdfast.v1.User.GroupsEntryR\x06groups\x1aL\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xf4\x06\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xa4\a\n" +
 	"\x0eResourceStatus\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.holdfast.v1.ResourceStateR\x05state\x129\n" +
 	"\bactivity\x18\x02 \x01(\x0e2\x1d.holdfast.v1.ResourceActivityR\bactivity\x12*\n" +
@@ -3431,7 +3520,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x12monitor_average_ms\x18\x0e \x01(\rR\x10monitorAverageMs\x12,\n" +
 	"\x12monitor_longest_ms\x18\x0f \x01(\rR\x10monitorLongestMs\x12%\n" +
 	"\x0emonitor_unsure\x18\x10 \x01(\bR\rmonitorUnsure\x12\x1c\n" +
-	"\tuntouched\x18\x11 \x01(\bR\tuntouched\x1a7\n" +
+	"\tuntouched\x18\x11 \x01(\bR\tuntouched\x12.\n" +
+	"\atransit\x18P \x01(\x0e2\x14.holdfast.v1.TransitR\atransit\x1a7\n" +
 	"\tInfoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -3468,7 +3558,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	" \x03(\tR\vwouldChange\"7\n" +
 	"\tRejection\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb6\x03\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xd4\x03\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.holdfast.v1.OperationKindR\x04kind\x12\x14\n" +
@@ -3486,7 +3576,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06action\x18\f \x01(\tR\x06action\x12\x1c\n" +
 	"\targuments\x18\r \x03(\tR\targuments\x12\x16\n" +
 	"\x06detach\x18\x0e \x01(\bR\x06detach\x12\x14\n" +
-	"\x05force\x18\x0f \x01(\bR\x05force\"\x9f\x02\n" +
+	"\x05force\x18\x0f \x01(\bR\x05force\x12\x1c\n" +
+	"\tbandwidth\x18P \x01(\x04R\tbandwidth\"\x9f\x02\n" +
 	"\x0eFenceOperation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +
@@ -3536,7 +3627,13 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x19RESOURCE_ACTIVITY_OFFLINE\x10\x05\x12\x1b\n" +
 	"\x17RESOURCE_ACTIVITY_CLEAN\x10\x06\x12 \n" +
 	"\x1cRESOURCE_ACTIVITY_RESTARTING\x10\a\x12\x1f\n" +
-	"\x1bRESOURCE_ACTIVITY_MIGRATING\x10\b*\xa4\x01\n" +
+	"\x1bRESOURCE_ACTIVITY_MIGRATING\x10\b*q\n" +
+	"\aTransit\x12\x17\n" +
+	"\x13TRANSIT_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fTRANSIT_HELD\x10\x01\x12\x14\n" +
+	"\x10TRANSIT_DECLINED\x10\x02\x12\x10\n" +
+	"\fTRANSIT_LOST\x10\x03\x12\x13\n" +
+	"\x0fTRANSIT_UNASKED\x10\x04*\xa4\x01\n" +
 	"\aVerdict\x12\x17\n" +
 	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fVERDICT_NOWHERE\x10\x01\x12\x14\n" +
@@ -3606,7 +3703,7 @@ func file_api_holdfast_v1_objects_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_objects_proto_rawDescData
 }
 
-var file_api_holdfast_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
+var file_api_holdfast_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
 var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FailFastAction)(0),         // 0: holdfast.v1.FailFastAction
@@ -3615,110 +3712,112 @@ var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(Role)(0),                   // 3: holdfast.v1.Role
 	(ResourceState)(0),          // 4: holdfast.v1.ResourceState
 	(ResourceActivity)(0),       // 5: holdfast.v1.ResourceActivity
-	(Verdict)(0),                // 6: holdfast.v1.Verdict
-	(AdminWait)(0),              // 7: holdfast.v1.AdminWait
-	(Want)(0),                   // 8: holdfast.v1.Want
-	(Severity)(0),               // 9: holdfast.v1.Severity
-	(OperationKind)(0),          // 10: holdfast.v1.OperationKind
-	(OperationState)(0),         // 11: holdfast.v1.OperationState
-	(SignalState)(0),            // 12: holdfast.v1.SignalState
-	(FenceResult)(0),            // 13: holdfast.v1.FenceResult
-	(*Timers)(nil),              // 14: holdfast.v1.Timers
-	(*Cluster)(nil),             // 15: holdfast.v1.Cluster
-	(*GroupGrant)(nil),          // 16: holdfast.v1.GroupGrant
-	(*Notifier)(nil),            // 17: holdfast.v1.Notifier
-	(*ProgramNotifier)(nil),     // 18: holdfast.v1.ProgramNotifier
-	(*MailNotifier)(nil),        // 19: holdfast.v1.MailNotifier
-	(*SnmpNotifier)(nil),        // 20: holdfast.v1.SnmpNotifier
-	(*WebhookNotifier)(nil),     // 21: holdfast.v1.WebhookNotifier
-	(*FenceDevice)(nil),         // 22: holdfast.v1.FenceDevice
-	(*FenceLevel)(nil),          // 23: holdfast.v1.FenceLevel
-	(*CoordinationPoint)(nil),   // 24: holdfast.v1.CoordinationPoint
-	(*ArbiterPoint)(nil),        // 25: holdfast.v1.ArbiterPoint
-	(*LockDiskPoint)(nil),       // 26: holdfast.v1.LockDiskPoint
-	(*Link)(nil),                // 27: holdfast.v1.Link
-	(*Node)(nil),                // 28: holdfast.v1.Node
-	(*Configuration)(nil),       // 29: holdfast.v1.Configuration
-	(*User)(nil),                // 30: holdfast.v1.User
-	(*ResourceStatus)(nil),      // 31: holdfast.v1.ResourceStatus
-	(*Event)(nil),               // 32: holdfast.v1.Event
-	(*Decision)(nil),            // 33: holdfast.v1.Decision
-	(*Rejection)(nil),           // 34: holdfast.v1.Rejection
-	(*Operation)(nil),           // 35: holdfast.v1.Operation
-	(*FenceOperation)(nil),      // 36: holdfast.v1.FenceOperation
-	nil,                         // 37: holdfast.v1.Cluster.MeterWeightEntry
-	nil,                         // 38: holdfast.v1.FenceDevice.ParametersEntry
-	nil,                         // 39: holdfast.v1.FenceDevice.PlugsEntry
-	nil,                         // 40: holdfast.v1.LockDiskPoint.PathsEntry
-	nil,                         // 41: holdfast.v1.Node.CapacityEntry
-	nil,                         // 42: holdfast.v1.Node.LimitsEntry
-	nil,                         // 43: holdfast.v1.Node.ReservedCapacityEntry
-	nil,                         // 44: holdfast.v1.User.GroupsEntry
-	nil,                         // 45: holdfast.v1.ResourceStatus.InfoEntry
-	nil,                         // 46: holdfast.v1.ResourceStatus.AttributesEntry
-	(*durationpb.Duration)(nil), // 47: google.protobuf.Duration
-	(*ResourceType)(nil),        // 48: holdfast.v1.ResourceType
-	(*Group)(nil),               // 49: holdfast.v1.Group
+	(Transit)(0),                // 6: holdfast.v1.Transit
+	(Verdict)(0),                // 7: holdfast.v1.Verdict
+	(AdminWait)(0),              // 8: holdfast.v1.AdminWait
+	(Want)(0),                   // 9: holdfast.v1.Want
+	(Severity)(0),               // 10: holdfast.v1.Severity
+	(OperationKind)(0),          // 11: holdfast.v1.OperationKind
+	(OperationState)(0),         // 12: holdfast.v1.OperationState
+	(SignalState)(0),            // 13: holdfast.v1.SignalState
+	(FenceResult)(0),            // 14: holdfast.v1.FenceResult
+	(*Timers)(nil),              // 15: holdfast.v1.Timers
+	(*Cluster)(nil),             // 16: holdfast.v1.Cluster
+	(*GroupGrant)(nil),          // 17: holdfast.v1.GroupGrant
+	(*Notifier)(nil),            // 18: holdfast.v1.Notifier
+	(*ProgramNotifier)(nil),     // 19: holdfast.v1.ProgramNotifier
+	(*MailNotifier)(nil),        // 20: holdfast.v1.MailNotifier
+	(*SnmpNotifier)(nil),        // 21: holdfast.v1.SnmpNotifier
+	(*WebhookNotifier)(nil),     // 22: holdfast.v1.WebhookNotifier
+	(*FenceDevice)(nil),         // 23: holdfast.v1.FenceDevice
+	(*FenceLevel)(nil),          // 24: holdfast.v1.FenceLevel
+	(*CoordinationPoint)(nil),   // 25: holdfast.v1.CoordinationPoint
+	(*ArbiterPoint)(nil),        // 26: holdfast.v1.ArbiterPoint
+	(*LockDiskPoint)(nil),       // 27: holdfast.v1.LockDiskPoint
+	(*Link)(nil),                // 28: holdfast.v1.Link
+	(*Node)(nil),                // 29: holdfast.v1.Node
+	(*Configuration)(nil),       // 30: holdfast.v1.Configuration
+	(*User)(nil),                // 31: holdfast.v1.User
+	(*ResourceStatus)(nil),      // 32: holdfast.v1.ResourceStatus
+	(*Event)(nil),               // 33: holdfast.v1.Event
+	(*Decision)(nil),            // 34: holdfast.v1.Decision
+	(*Rejection)(nil),           // 35: holdfast.v1.Rejection
+	(*Operation)(nil),           // 36: holdfast.v1.Operation
+	(*FenceOperation)(nil),      // 37: holdfast.v1.FenceOperation
+	nil,                         // 38: holdfast.v1.Cluster.MeterWeightEntry
+	nil,                         // 39: holdfast.v1.FenceDevice.ParametersEntry
+	nil,                         // 40: holdfast.v1.FenceDevice.PlugsEntry
+	nil,                         // 41: holdfast.v1.LockDiskPoint.PathsEntry
+	nil,                         // 42: holdfast.v1.Node.CapacityEntry
+	nil,                         // 43: holdfast.v1.Node.LimitsEntry
+	nil,                         // 44: holdfast.v1.Node.ReservedCapacityEntry
+	nil,                         // 45: holdfast.v1.User.GroupsEntry
+	nil,                         // 46: holdfast.v1.ResourceStatus.InfoEntry
+	nil,                         // 47: holdfast.v1.ResourceStatus.AttributesEntry
+	(*durationpb.Duration)(nil), // 48: google.protobuf.Duration
+	(*ResourceType)(nil),        // 49: holdfast.v1.ResourceType
+	(*Group)(nil),               // 50: holdfast.v1.Group
 }
 var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
-	47, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
-	47, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
-	47, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
-	14, // 3: holdfast.v1.Cluster.timers:type_name -> holdfast.v1.Timers
-	47, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
+	48, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
+	48, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
+	48, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
+	15, // 3: holdfast.v1.Cluster.timers:type_name -> holdfast.v1.Timers
+	48, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
 	2,  // 5: holdfast.v1.Cluster.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	47, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
-	22, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
-	17, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
-	37, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
-	47, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
+	48, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	23, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
+	18, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
+	38, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
+	48, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
 	0,  // 11: holdfast.v1.Cluster.fail_fast_action:type_name -> holdfast.v1.FailFastAction
-	16, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
-	9,  // 13: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
-	47, // 14: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
-	18, // 15: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
-	19, // 16: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
-	20, // 17: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
-	21, // 18: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
-	47, // 19: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
+	17, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
+	10, // 13: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
+	48, // 14: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
+	19, // 15: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
+	20, // 16: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
+	21, // 17: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
+	22, // 18: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
+	48, // 19: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
 	1,  // 20: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
-	47, // 21: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
-	38, // 22: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
-	39, // 23: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
-	47, // 24: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
-	25, // 25: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
-	26, // 26: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
-	40, // 27: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
-	27, // 28: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
-	23, // 29: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
-	41, // 30: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
-	42, // 31: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
-	43, // 32: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
-	47, // 33: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
-	15, // 34: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
-	28, // 35: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
-	48, // 36: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
-	49, // 37: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
+	48, // 21: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
+	39, // 22: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
+	40, // 23: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
+	48, // 24: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
+	26, // 25: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
+	27, // 26: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
+	41, // 27: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
+	28, // 28: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
+	24, // 29: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
+	42, // 30: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
+	43, // 31: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
+	44, // 32: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
+	48, // 33: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
+	16, // 34: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
+	29, // 35: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
+	49, // 36: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
+	50, // 37: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
 	3,  // 38: holdfast.v1.User.role:type_name -> holdfast.v1.Role
-	44, // 39: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
+	45, // 39: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
 	4,  // 40: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
 	5,  // 41: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
-	6,  // 42: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
-	7,  // 43: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
-	45, // 44: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
-	46, // 45: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
-	9,  // 46: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
-	33, // 47: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
-	34, // 48: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
-	10, // 49: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
-	11, // 50: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
-	13, // 51: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
-	3,  // 52: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	7,  // 42: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
+	8,  // 43: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
+	46, // 44: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
+	47, // 45: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
+	6,  // 46: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
+	10, // 47: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
+	34, // 48: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
+	35, // 49: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
+	11, // 50: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
+	12, // 51: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
+	14, // 52: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
+	3,  // 53: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_objects_proto_init() }
@@ -3745,7 +3844,7 @@ func file_api_holdfast_v1_objects_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_objects_proto_rawDesc), len(file_api_holdfast_v1_objects_proto_rawDesc)),
-			NumEnums:      14,
+			NumEnums:      15,
 			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,

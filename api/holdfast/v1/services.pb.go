@@ -5390,9 +5390,11 @@ func (x *SwitchGroupResponse) GetOperation() *Operation {
 }
 
 type MigrateGroupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Node  string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// Most bytes per second. 0: as the resource says.
+	Bandwidth     uint64 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5439,6 +5441,13 @@ func (x *MigrateGroupRequest) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *MigrateGroupRequest) GetBandwidth() uint64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
 }
 
 type MigrateGroupResponse struct {
@@ -13473,10 +13482,11 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1c\n" +
 	"\tpropagate\x18\x03 \x01(\bR\tpropagate\"K\n" +
 	"\x13SwitchGroupResponse\x124\n" +
-	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"?\n" +
+	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"]\n" +
 	"\x13MigrateGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"L\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1c\n" +
+	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\"L\n" +
 	"\x14MigrateGroupResponse\x124\n" +
 	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"\x93\x01\n" +
 	"\x12FreezeGroupRequest\x12\x14\n" +

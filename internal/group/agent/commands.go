@@ -134,6 +134,10 @@ func (r *Runtime) Probe(now time.Duration, groupName, resourceName string) {
 // Notify tells what process notification has seen.
 func (r *Runtime) Notify(now time.Duration, n Notice) {
 	r.each(n.Group, n.Resource, func(x *resource) {
+		if n.Progress != "" {
+			r.progressed(x, n.Progress)
+			return
+		}
 		if n.What != "" {
 			x.notice = n.What
 		}

@@ -52,6 +52,7 @@
 //	A9  what is reported is bounded, and said again only when it has changed
 //	A10 while a group moves to or from another node as it runs, nothing of it is started, stopped or cleaned here: of the one
 //	    that moves, migrate is called once by an order, and receive where it has come (migrate.go)
+//	    A copy that is handed over runs only by receive, and online is not called by an order whose receive has failed
 //	A11 what is still up though guard has stopped everything, a mounted file system say, is taken offline without an order, in any
 //	    later incarnation too, and what it requires is not started before
 package agent

@@ -56,7 +56,7 @@ func times(n uint32, d time.Duration) time.Duration {
 // limits are the effective v1.Limits of a resource: its own over its type's over the field's defaults.
 type limits struct {
 	monitorInterval, offlineMonitorInterval, confInterval, infoInterval time.Duration
-	timeouts                                                            [Receive + 1]time.Duration
+	timeouts                                                            [Await + 1]time.Duration
 	onlineWait, offlineWait, onlineRetry, restart, tolerance            uint32
 	faultOnMonitorTimeouts, alertOnMonitorTimeouts, cleanRetry          uint32
 	migrateWait                                                         uint32
@@ -113,6 +113,7 @@ func effectiveLimits(typ, own *v1.Limits) limits {
 	l.timeouts = [...]time.Duration{
 		Migrate:     migrate,
 		Receive:     migrate,
+		Await:       after(migrate, time.Minute), // the source gives up first, and says why
 		Monitor:     positive(func(l *v1.Limits) *durationpb.Duration { return l.MonitorTimeout }, time.Minute),
 		Online:      positive(func(l *v1.Limits) *durationpb.Duration { return l.OnlineTimeout }, 5*time.Minute),
 		Offline:     positive(func(l *v1.Limits) *durationpb.Duration { return l.OfflineTimeout }, 5*time.Minute),

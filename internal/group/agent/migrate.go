@@ -2,6 +2,7 @@ package agent
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -15,7 +16,8 @@ import (
 // adrift: nobody here decides whether the group shall run. Nothing is started, stopped or cleaned, and faults are only shown.
 func (g *group) adrift() bool {
 	switch g.Migration.GetStep() {
-	case statepb.MigrationStep_MIGRATION_STEP_AWAIT, statepb.MigrationStep_MIGRATION_STEP_SEND, statepb.MigrationStep_MIGRATION_STEP_SENT:
+	case statepb.MigrationStep_MIGRATION_STEP_AWAIT, statepb.MigrationStep_MIGRATION_STEP_SEND,
+		statepb.MigrationStep_MIGRATION_STEP_SENT, statepb.MigrationStep_MIGRATION_STEP_SEEK:
 		return true
 	}
 	return false
@@ -67,6 +69,9 @@ func (r *Runtime) monitoredSent(x *resource, now time.Duration, found v1.Resourc
 	case found != unknown && now >= x.deadline:
 		x.probed, x.message = true, "it stays here: "+cmp.Or(x.failure, "migrate had no effect")
 		r.becomeOnline(x, now) // if it is broken, the next monitor says so
+		if found == faulted {
+			r.look(x, now)
+		}
 	default:
 		r.lookAgainSoon(x, now)
 	}
@@ -83,7 +88,9 @@ func (r *Runtime) wasReceived(x *resource, now time.Duration, failure string) {
 
 // local: stop and clean are only about this node, as Pacemaker calls them on both after a migration. A script may ask a manager
 // that knows the guest wherever it runs, and would stop it there.
-func (x *resource) local() bool { return x.typ.GetOcf() != nil }
+func (x *resource) local() bool {
+	return x.typ.GetOcf() != nil || x.typ.GetBundled() || x.typ.GetHandOver()
+}
 
 // landed: another order than that of a migration counts from now on. Where it was awaited something may have come, whole or
 // in part: nobody knows before it has been looked at, and what is not online is cleaned.
@@ -96,6 +103,8 @@ func (r *Runtime) landed(now time.Duration, g *group, before statepb.MigrationSt
 		case before == statepb.MigrationStep_MIGRATION_STEP_SENT:
 			x.remains = g.Want == v1.Want_WANT_OFFLINE && x.local()
 		case before != statepb.MigrationStep_MIGRATION_STEP_AWAIT || x.phase != steady || x.uncleaned:
+		case x.typ.GetHandOver():
+			x.remains = g.Want == v1.Want_WANT_OFFLINE // nothing can have begun to run
 		case g.Migration.GetStep() != statepb.MigrationStep_MIGRATION_STEP_RECEIVE && !g.adrift():
 			r.breakOff(x, now)
 			x.leftover = x.local()
@@ -109,5 +118,39 @@ func (r *Runtime) recallMigration(x *resource) {
 		x.phase, x.sentBy, x.failure = sent, x.g.Intent, "the engine was started anew meanwhile"
 		return
 	}
+	if x.g.Migration.GetHandOver() && (x.g.adrift() || x.g.Migration.GetStep() == stepReceive) {
+		x.awaitedBy = x.g.KnownIntent
+		return // a copy that is held must not be cleaned
+	}
 	x.leftover = x.leftover || x.local()
+}
+
+// seek has what may have been moved by hand looked at, before the order is confirmed.
+func (r *Runtime) seek(now time.Duration, g *group) {
+	for _, x := range g.resources {
+		if x.migrates(statepb.MigrationStep_MIGRATION_STEP_SEEK) && x.adminWait == 0 && x.phase == steady {
+			if x.call != 0 && x.entry == Monitor {
+				r.dropCall(x) // it may have looked already
+			}
+			x.heard = false
+			r.count(x)
+			r.look(x, now)
+		}
+	}
+}
+
+// cameUnasked: what can be moved was offline, and runs. The order that took it offline is not about this guest, which
+// may be the only one: the planner decides.
+func (x *resource) cameUnasked() {
+	g := x.g
+	if x.state == offline && x.typ.GetMigrate() && g.Want == v1.Want_WANT_OFFLINE && g.KnownIntent == g.Intent &&
+		x.want == v1.Want_WANT_OFFLINE && g.onlyMoves(x) {
+		g.voidOffline = max(g.voidOffline, g.Intent)
+		x.transit, x.transitBy = v1.Transit_TRANSIT_UNASKED, g.Intent
+	}
+}
+
+// onlyMoves: nothing else of the group is brought online and offline with x.
+func (g *group) onlyMoves(x *resource) bool {
+	return !slices.ContainsFunc(g.resources, func(o *resource) bool { return o != x && o.managed() && o.stoppable() })
 }

@@ -52,6 +52,12 @@ func (r *Runtime) Done(now time.Duration, wallMs int64, d Done) {
 		r.breakOff(x, now)
 	case u.entry == Online:
 		r.broughtOnline(x, now, d.Result)
+	case u.entry == Await:
+		r.wasAwaited(x, now, d)
+	case u.entry == Migrate && d.Held:
+		r.handedOver(x, now)
+	case u.entry == Receive && x.typ.GetHandOver():
+		r.tookOver(x, now, d, u.intent)
 	case u.entry == Migrate:
 		r.wasSent(x, now, d.Wait, d.failure(x, Migrate))
 	case u.entry == Receive:
@@ -78,6 +84,12 @@ func (r *Runtime) unfinished(x *resource, now time.Duration, u *underWay) {
 	switch u.entry {
 	case Monitor, Online, Offline, Clean, Receive:
 		x.urgent, x.due = true, now
+	case Await:
+		if x.phase == awaiting {
+			r.awaitBrokenOff(x, now)
+		} else {
+			x.urgent, x.due = true, now
+		}
 	case Migrate:
 		if x.phase == sending {
 			r.wasSent(x, now, 0, "moving it was broken off")
@@ -157,6 +169,9 @@ func (r *Runtime) monitored(x *resource, now time.Duration, res Result) {
 		found = unknown
 	}
 	x.heard, x.gone, x.unsure = true, found == offline, found == unknown
+	if found != unknown {
+		x.held = found == offline && res.Held
+	}
 	r.timedOut(x, now, res.TimedOut)
 	if res.Repaired != "" {
 		r.tell(now, x, "resource.repaired", fmt.Sprintf("%s on %s: %s", x.name, r.node, res.Repaired))
@@ -395,6 +410,7 @@ func (r *Runtime) foundOnline(x *resource, now time.Duration, first bool) {
 		x.message = "came online by itself"
 	}
 	x.stopped = ""
+	x.cameUnasked()
 	if x.state != online {
 		x.calmSince = now
 	}

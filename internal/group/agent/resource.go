@@ -37,6 +37,8 @@ const (
 	sent
 	// receiving: what has come from another node is to be taken over, or that is under way. Then it is appearing.
 	receiving
+	// awaiting: await is to be called, or under way.
+	awaiting
 )
 
 // then is what happens to a resource after it has been cleaned.
@@ -162,6 +164,12 @@ type resource struct {
 	// node, and offline is to be called for what it has left.
 	sentBy, receivedBy uint64
 	remains            bool
+	// held: a paused copy is here. awaitedBy is the order by which await was last called.
+	held      bool
+	awaitedBy uint64
+	// transit is what has become of the order transitBy.
+	transit   v1.Transit
+	transitBy uint64
 	// recheck: an administrator has ended its wait, and nothing is done before it has been looked at.
 	recheck bool
 	// uncleaned: it has to be cleaned, but not now (the group is frozen, or there is no lease).
@@ -269,7 +277,7 @@ func (x *resource) active() bool {
 	if !x.managed() || x.persistent() {
 		return false
 	}
-	return x.phase != steady || x.awaited() || x.uncleaned || x.unable || x.adminWait != 0 || x.recheck ||
+	return x.phase != steady || x.awaited() || x.held || x.uncleaned || x.unable || x.adminWait != 0 || x.recheck ||
 		x.state == online || x.probed && x.state == unknown
 }
 
@@ -351,6 +359,6 @@ func (x *resource) reset() {
 	x.timedOut, x.watched, x.intentional, x.remains = false, false, false, false
 	x.attempts, x.cleanFails, x.tolerated, x.hung, x.timeouts, x.doubts, x.unwatched, x.tries = 0, 0, 0, 0, 0, 0, 0, 0
 	x.adminWait, x.verdict, x.confidence, x.info, x.changed = 0, 0, 0, nil, nil
-	x.infoDue = never
+	x.infoDue, x.held = never, false
 	x.notice, x.note, x.stopped = "", "", ""
 }

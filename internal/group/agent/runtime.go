@@ -58,6 +58,8 @@ type underWay struct {
 	// x is nil once the resource has been forgotten.
 	x     *resource
 	since time.Duration
+	// intent is the order that was current when it began.
+	intent uint64
 	// Of an action, and of attr_changed.
 	act     *act
 	changed []string
@@ -127,6 +129,9 @@ func (r *Runtime) desireGroup(now time.Duration, d Group) {
 	}
 	if before != 0 && !sameOrder {
 		r.landed(now, g, before)
+	}
+	if !sameOrder {
+		r.seek(now, g)
 	}
 	if !sameConfig || !sameOrder {
 		r.touch(g)
@@ -206,6 +211,7 @@ func (r *Runtime) recall(x *resource, known *v1.ResourceStatus) {
 	case known.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_NONE && x.g.KnownIntent == x.g.Intent:
 		x.sentBy, x.receivedBy = x.g.Intent, x.g.Intent // whatever this order says of a migration has been done
 	}
+	x.recallTransit(known.GetTransit())
 	if a := known.GetAttributes(); len(a) > 0 {
 		x.attributes = maps.Clone(a)
 	}

@@ -36,6 +36,7 @@ type status struct {
 	confidence       int
 	verdict          v1.Verdict
 	adminWait        v1.AdminWait
+	transit          v1.Transit
 	info             *info
 	attributes       *info
 	monitors         monitorTimes
@@ -96,7 +97,7 @@ func (s *status) proto() *v1.ResourceStatus {
 		Message: s.message, Restarts: s.restarts, ChangedMs: s.changedMs, Confidence: uint32(s.confidence),
 		Verdict: s.verdict, AdminWait: s.adminWait, Intentional: s.intentional, Info: s.info.get(), Attributes: s.attributes.get(),
 		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
-		MonitorLongestMs: uint32(s.monitors.longest),
+		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit,
 	}
 }
 
@@ -105,7 +106,7 @@ func (s *status) knownAs(k *v1.ResourceStatus) bool {
 	return k.GetState() == s.state && k.GetActivity() == s.activity && k.GetUnableToOffline() == s.unable &&
 		k.GetMonitorTimedOut() == s.timedOut && k.GetMonitorUnsure() == s.unsure && k.GetMessage() == s.message && k.GetRestarts() == s.restarts &&
 		k.GetConfidence() == uint32(s.confidence) && k.GetVerdict() == s.verdict && k.GetAdminWait() == s.adminWait &&
-		k.GetIntentional() == s.intentional && k.GetUntouched() == s.untouched &&
+		k.GetIntentional() == s.intentional && k.GetUntouched() == s.untouched && k.GetTransit() == s.transit &&
 		maps.Equal(k.GetInfo(), s.info.get()) &&
 		maps.Equal(k.GetAttributes(), s.attributes.get()) &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
@@ -144,13 +145,14 @@ func (x *resource) bareStatus(mayAct bool) status {
 		s.state, s.message = unknown, x.problem
 		return s
 	}
+	s.transit = x.inTransit()
 	switch x.phase {
 	case steady:
 		s.unsure = x.doubts > 1 && !x.timedOut && x.state == online && x.adminWait == 0 // one alone is no news
 		switch {
 		case x.awaited() && !mayAct:
 			s.activity, s.message = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE, "waits for this node's lease"
-		case x.awaited(), x.unreceived(), x.unsent():
+		case x.awaited(), x.unreceived(), x.unsent(), x.held:
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING
 		case x.uncleaned && x.state == faulted && x.restartable():
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE // until the group is not frozen any more: the planner leaves the fault to us
@@ -166,9 +168,13 @@ func (x *resource) bareStatus(mayAct bool) status {
 				s.message = "waits for " + p.name + " to go offline"
 			}
 		}
-	case sending, sent:
+	case sending, sent, awaiting:
 		s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING
 	case starting, appearing, receiving:
+		if x.phase == receiving && x.typ.GetHandOver() {
+			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING // the source keeps its copy so long
+			break
+		}
 		s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE
 		if x.restarting {
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_RESTARTING

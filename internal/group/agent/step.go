@@ -98,12 +98,14 @@ func (r *Runtime) mayStop(x *resource) bool {
 
 // startsNow: a resource is to be brought online, and may be.
 func (r *Runtime) startsNow(x *resource) bool {
-	return x.settled() && x.state == offline && x.want == v1.Want_WANT_ONLINE && r.mayStart(x)
+	return x.settled() && x.state == offline && x.want == v1.Want_WANT_ONLINE && r.mayStart(x) &&
+		!x.unreceived()
 }
 
 // stopsNow: a resource is to be taken offline, and may be.
 func (r *Runtime) stopsNow(x *resource) bool {
-	return (x.settled() && (x.state == online && !x.givenUp() || x.remains) || x.phase == appearing || x.phase == sent) && r.mayStop(x)
+	return (x.settled() && (x.state == online && !x.givenUp() || x.remains || x.held) ||
+		x.phase == appearing || x.phase == sent) && r.mayStop(x)
 }
 
 // cleansNow: a clean was put off, and may be done.
@@ -154,6 +156,11 @@ func (r *Runtime) hurry(x *resource) {
 			r.dropCall(x)
 		}
 		return
+	case Await:
+		if !r.mayAwait(x) || x.awaitedBy != x.g.Intent {
+			r.dropCall(x)
+		}
+		return
 	case Action, AttrChanged:
 		if !r.mayAct {
 			r.dropCall(x)
@@ -161,7 +168,7 @@ func (r *Runtime) hurry(x *resource) {
 	default:
 		return
 	}
-	if x.managed() && (r.startsNow(x) || r.stopsNow(x) || r.cleansNow(x)) {
+	if x.managed() && (r.startsNow(x) || r.stopsNow(x) || r.cleansNow(x) || x.held && r.receivesNow(x)) {
 		r.dropCall(x)
 	}
 }
@@ -183,7 +190,10 @@ func (r *Runtime) turn(x *resource, now time.Duration) {
 		x.phase, x.sentBy, x.message, x.due = sending, x.g.Intent, "", never
 	case r.receivesNow(x):
 		x.phase, x.receivedBy, x.attempts, x.message, x.due = receiving, x.g.Intent, 0, "", never
-	case x.phase == sending && !r.maySend(x), x.phase == receiving && !r.mayStart(x):
+	case r.awaitsNow(x):
+		x.phase, x.awaitedBy, x.held, x.message, x.due = awaiting, x.g.Intent, false, "", never
+	case x.phase == sending && !r.maySend(x), x.phase == receiving && !r.mayStart(x),
+		x.phase == awaiting && !r.mayAwait(x):
 		r.settleDown(x, now)
 	case r.startsNow(x):
 		x.phase, x.attempts, x.restarting, x.message, x.verdict = starting, 0, false, "", 0
@@ -242,6 +252,8 @@ func (r *Runtime) next(x *resource, now time.Duration) (EntryPoint, class) {
 		return Migrate, starts
 	case receiving:
 		return Receive, starts
+	case awaiting:
+		return Await, starts
 	case stopping:
 		return Offline, stops
 	case cleaning:
@@ -280,12 +292,15 @@ func (x *resource) periodic() bool { return x.phase == steady && x.probed && !x.
 
 // begin makes a call. The caller has checked that it may.
 func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
-	if e == Online {
+	if e == Online || e == Await {
 		x.renew()
+	}
+	if e == Online || e == Offline || e == Clean || e == Receive {
+		x.held = false
 	}
 	r.lastToken++
 	p.running++
-	u := &underWay{key: x.key(), entry: e, x: x, pool: p, since: now}
+	u := &underWay{key: x.key(), entry: e, x: x, pool: p, since: now, intent: x.g.Intent}
 	c := Call{
 		Token: r.lastToken, Group: u.key.group, Resource: x.name, Type: x.config.GetType(), Entry: e,
 		Attributes: x.attributes, Timeout: x.limits.timeouts[e], Definition: x.typ,
@@ -310,8 +325,9 @@ func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
 		x.attempts++
 		x.watched, x.stale, x.traces = false, false, true
 		x.due = never
-	case Migrate, Receive:
+	case Migrate, Receive, Await:
 		c.Starts, c.Peer = true, x.g.Migration.GetPeer()
+		c.HandOver, c.Bandwidth = x.g.Migration.GetHandOver(), x.g.Migration.GetBandwidth()
 		x.watched, x.traces = false, true
 		x.due = never
 	case Offline:

@@ -64,6 +64,8 @@ const (
 	// Migrate moves what runs here to another node, Receive takes over there what has come.
 	Migrate
 	Receive
+	// Await, of types that are handed over, takes in what Migrate sends from the peer, and leaves it paused.
+	Await
 )
 
 func (e EntryPoint) String() string {
@@ -90,6 +92,8 @@ func (e EntryPoint) String() string {
 		return "migrate"
 	case Receive:
 		return "receive"
+	case Await:
+		return "await"
 	}
 	return fmt.Sprintf("entry point %d", uint8(e))
 }
@@ -145,6 +149,10 @@ type Call struct {
 	Takeover bool
 	// Peer is the node to which migrate moves it, or from which receive takes it over.
 	Peer string
+	// HandOver, of migrate and receive: the cluster decides where it goes on (handover.go).
+	HandOver bool
+	// Bandwidth, of migrate, in bytes per second; 0: as the resource says.
+	Bandwidth uint64
 	// Restarts, of an online: restarts in place so far, this one included.
 	Restarts uint32
 	// Instances of the group that may run at once, each on a node of its own; Instance is the number of this one, from
@@ -202,6 +210,11 @@ type Result struct {
 	// Intentional, of a monitor that says OFFLINE: it was taken offline on purpose (the field's exit code 200). It counts for
 	// types with intentional_offline only.
 	Intentional bool
+	// Held, of await, of migrate and of a monitor that says OFFLINE: a whole copy is here, paused. Only receive lets it
+	// run; online, offline and clean discard it.
+	Held bool
+	// Declined, of a receive that failed: the copy has not run for a moment.
+	Declined bool
 	// NothingLeft, of a monitor that says OFFLINE: a clean would find nothing to do, and is not called.
 	NothingLeft bool
 	// Verdict, of an entry point that failed or found it offline: what that means beyond itself. HALT_ABORTED, of an offline
@@ -226,6 +239,8 @@ type Notice struct {
 	Resource string
 	// What happened, for people: "process 812 was killed by signal 9".
 	What string
+	// Progress of the migrate that is under way, for people. Such a notice causes no monitor.
+	Progress string
 }
 
 // Acted is the end of an action that [Runtime.Act] was asked for.

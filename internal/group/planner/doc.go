@@ -50,6 +50,7 @@
 //	    has confirmed its newest order and runs nothing of it; or no member, and proven to have stopped; or by an administrator's
 //	    word. (Where it has been ordered online ever since, a fresh order needs only that nothing is known to run elsewhere)
 //	    An instance that moves while it runs keeps its order on the source until that says that it has gone
+//	    A paused copy runs nothing: the plan that orders one node to receive it takes the order from the other one
 //	P3  equal states give equal plans, and a plan changes no state that it is given
 //	P4  the plan made from a state to which its own plan has been applied is nil; where groups depend on each other, after
 //	    two plans for each level of depth at most, and after two where they compete for room
@@ -67,6 +68,7 @@
 // review.go (what goes offline), faults.go (what a fault takes down), verdicts.go (what follows from a fault, and how
 // faults end), holds.go (what keeps the planner from acting), place.go (places), placement.go (which node may), rank.go
 // (which node is best), ledger.go (what nodes have to give), moves.go (failback, evacuation, room), triggers.go,
-// migrate.go (moves of what goes on running), operations.go, opparts.go, resourceops.go and nodes.go (what administrators asked for), depends.go (groups that
+// migrate.go, handover.go and departures.go (moves of what goes on running), seek.go (moves by other hands),
+// operations.go, opparts.go, resourceops.go and nodes.go (what administrators asked for), depends.go (groups that
 // depend on each other), drag.go (groups that move together), orders.go and planner.go (the pass, and how it is all written down).
 package planner

@@ -26,6 +26,7 @@ const (
 	send    = statepb.MigrationStep_MIGRATION_STEP_SEND
 	receive = statepb.MigrationStep_MIGRATION_STEP_RECEIVE
 	sent    = statepb.MigrationStep_MIGRATION_STEP_SENT
+	seek    = statepb.MigrationStep_MIGRATION_STEP_SEEK
 )
 
 // migration is what the newest order says of a move, this pass included; nil: it is about none.
@@ -41,7 +42,7 @@ func (sp *spot) takes(s statepb.MigrationStep) bool { return sp.migration().GetS
 // move orders a node to do its part.
 func (w *work) move(sp *spot, want v1.Want, s statepb.MigrationStep, peer string) {
 	w.order(sp, want, nil, nil)
-	sp.order.Migration = &statepb.Migration{Step: s, Peer: peer}
+	sp.order.Migration = &statepb.Migration{Step: s, Peer: peer, HandOver: w.handsOver()}
 }
 
 // immovable says why the instance can't go to that node while it runs; empty: it can. One resource moves; what else
@@ -76,6 +77,10 @@ func (w *work) refuseMigrate(op *v1.Operation) string {
 	switch {
 	case to == nil:
 		return "say where it shall go, with --to"
+	case w.book.GetMigratesTo() != "":
+		return fmt.Sprintf("%s is being moved to %s: wait until that has ended", w.g.GetName(), w.book.GetMigratesTo())
+	case op.GetBandwidth() != 0 && w.immovable(to) == "" && !w.handsOver():
+		return fmt.Sprintf("the agent of %s takes no bandwidth: leave out --bandwidth", w.res[w.mover()].name)
 	case !w.complete(h) || h.takes(send):
 		return fmt.Sprintf("%s is not wholly online on %s: only what runs can be moved so", w.g.GetName(), h.node)
 	case w.immovable(to) != "":
@@ -85,11 +90,17 @@ func (w *work) refuseMigrate(op *v1.Operation) string {
 }
 
 // reserve begins to migrate.
-func (w *work) reserve(h *spot) {
-	to := w.spot(w.op.GetNode())
+func (w *work) reserve(h, to *spot) {
 	w.move(to, wantNothing, await, h.node)
 	w.ledger.enter(w, to)
-	w.decided("await "+w.g.GetName()+" on "+to.node, to.node, nil, fmt.Sprintf("an administrator moves %s there from %s while it runs", w.g.GetName(), h.node))
+	if w.traffic != nil {
+		w.traffic.add(h.node, to.node)
+	}
+	why := fmt.Sprintf("an administrator moves %s there from %s while it runs", w.g.GetName(), h.node)
+	if w.op == nil {
+		why = fmt.Sprintf("%s is being evacuated, and %s can move while it runs", h.node, w.g.GetName())
+	}
+	w.decided("await "+w.g.GetName()+" on "+to.node, to.node, nil, why)
 }
 
 // operateMigrate has the source send it, and says how that has gone.
@@ -155,6 +166,9 @@ func (w *work) migrating(h *spot) bool {
 		}
 		return false
 	}
+	if h.migration().GetHandOver() {
+		return true // handover.go
+	}
 	b, g, peer := w.book, w.g.GetName(), h.migration().GetPeer()
 	to := w.spot(peer)
 	sending := !h.confirmed() || len(h.moving) > 0
@@ -168,7 +182,7 @@ func (w *work) migrating(h *spot) bool {
 	case sending:
 		b.Waiting = w.onItsWay(h.node, peer)
 	case there && gone:
-		b.Active, b.Cause = peer, ""
+		b.Active, b.Cause, b.MigratesTo = peer, "", ""
 		w.move(h, wantNothing, sent, peer)
 		w.ledger.changed(h)
 		w.decided("let go of "+g+" on "+h.node, h.node, nil, "it has left for "+peer+" while it ran")
@@ -176,6 +190,9 @@ func (w *work) migrating(h *spot) bool {
 		w.stayed = fmt.Sprintf("%s stays on %s: %s", g, h.node, or(w.status(h, w.mover()).GetMessage(), "it has not been moved"))
 		if gone {
 			w.stayed = fmt.Sprintf("%s has left %s for %s, which is lost", g, h.node, peer)
+		}
+		if b.GetMigratesTo() != "" {
+			w.stay(w.stayed)
 		}
 		if there && to.member {
 			w.land(to, w.stayed)
@@ -232,6 +249,9 @@ func (w *work) forgo() {
 	h, to, op := w.home(), w.awaited(), w.runningOperation()
 	switch {
 	case to == nil || w.held != "":
+	case h != nil && w.book.GetMigratesTo() == to.node:
+	case to.migration().GetHandOver():
+		w.land(to, w.g.GetName()+" is not moved there any more")
 	case h == nil && w.book.GetIntentOnline() && (op == nil || op.GetKind() == opMigrate):
 	case h != nil && h.takes(send) && h.migration().GetPeer() == to.node:
 	case h != nil && op.GetKind() == opMigrate && op.GetNode() == to.node:
@@ -243,7 +263,7 @@ func (w *work) forgo() {
 // inherit has an instance without a home taken over where it is awaited. It says whether that is the place for it.
 func (w *work) inherit() bool {
 	to := w.awaited()
-	if to == nil || w.home() != nil || !w.book.GetIntentOnline() {
+	if to == nil || w.home() != nil || !w.book.GetIntentOnline() || to.migration().GetHandOver() {
 		return false
 	}
 	g := w.g.GetName()

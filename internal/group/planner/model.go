@@ -22,6 +22,8 @@ type resource struct {
 	starts bool
 	// It can move to another node while it runs.
 	migrates bool
+	// It arrives paused, and the planner hands it over.
+	handsOver bool
 	// Positions in group.res of what must be online first.
 	requires []int
 	atLeast  []atLeast
@@ -195,6 +197,7 @@ func (gr *group) readResources() {
 			propagates: gr.attr.propagates && (t == nil || value(t.FaultPropagation, gr.unset.kind.FaultPropagation)),
 			starts:     value(r.AutoStart, gr.unset.res.AutoStart),
 			migrates:   canMigrate(gr.s, r),
+			handsOver:  gr.s.GetTypes()[r.GetType()].GetHandOver(),
 		})
 	}
 	for _, r := range all {

@@ -13,7 +13,13 @@ import (
 // moveAway moves an instance that is well where it is, if something speaks for it.
 func (w *work) moveAway(h *spot) {
 	l, leaving := w.leaving[h.node]
-	if !h.member || h.order != nil || h.takes(send) || w.run != nil && !w.departing(h) {
+	if w.book.GetMigratesTo() != "" {
+		w.depart(h)
+		if w.book.GetMigratesTo() != "" {
+			return
+		}
+	}
+	if !h.member || h.order != nil || h.takes(send) || h.takes(seek) || w.run != nil && !w.departing(h) {
 		return
 	}
 	if leaving && l.stays {
@@ -53,7 +59,15 @@ func (w *work) evacuate(h *spot) {
 	}
 	id := w.evacuations[h.node].op.GetId()
 	if w.book.GetEvacuation() == id && w.book.GetParting() == "" {
-		stays("it has come back, since no other node could start it")
+		why := "it has come back, since no other node could start it"
+		if w.book.GetStayed() != "" {
+			why = "its migration has failed: " + w.book.GetStayed()
+		}
+		stays(why)
+		return
+	}
+	if w.book.GetParting() == "" && w.movesLive(h, id) {
+		w.evacuations[h.node].moving = append(w.evacuations[h.node].moving, g)
 		return
 	}
 	if why := or(w.untoldAnywhere(), w.ends(h, c.to)); why != "" {
@@ -64,7 +78,7 @@ func (w *work) evacuate(h *spot) {
 		w.ledger.claim(w, c.to.node)
 		return
 	}
-	w.book.Cause, w.book.Evacuation = h.node+" is being evacuated", id
+	w.book.Cause, w.book.Evacuation, w.book.Stayed = h.node+" is being evacuated", id, ""
 	w.takeOff(h, w.book.Cause, c.why)
 }
 

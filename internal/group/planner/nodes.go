@@ -133,7 +133,9 @@ func (gr *group) noteBusy() {
 			e.staying = append(e.staying, w.held)
 		case sp.member && sp.alone() != "":
 			e.staying = append(e.staying, fmt.Sprintf("%s stays: it was brought online by itself", sp.alone()))
-		case sp.want() == wantOffline && w.notClear(sp) != "", w.departing(sp), sp.want() == wantOnline && (w.op != nil || w.book.GetParting() != "" || !sp.confirmed()):
+		case sp.want() == wantOffline && w.notClear(sp) != "", w.departing(sp),
+			sp.want() == wantOnline && (w.op != nil || w.book.GetParting() != "" || !sp.confirmed()),
+			w.book.GetMigratesTo() != "" && sp.want() == wantOnline, w.keepsCopy(sp):
 			e.moving = append(e.moving, gr.g.GetName())
 		}
 	}
@@ -164,7 +166,7 @@ func (e *evacuation) follow(w *work) {
 
 // underWay: a trigger or agents are at work for the instance, or others make room for it.
 func (w *work) underWay() bool {
-	if h := w.home(); w.gated || w.claims != "" ||
+	if h := w.home(); w.gated || w.claims != "" || w.book.GetMigratesTo() != "" ||
 		h != nil && (w.book.GetWaiting() == "" || w.book.GetParting() != "") {
 		return true
 	}

@@ -254,7 +254,11 @@ func (w *work) begin() {
 		}
 	case opMigrate:
 		b.Tried = nil
-		w.reserve(h)
+		if w.handsOver() {
+			b.MigratesTo, b.Stayed = w.op.GetNode(), ""
+		} else {
+			w.reserve(h, w.spot(w.op.GetNode()))
+		}
 	case opResourceOnline, opResourceOffline:
 		w.orderResource()
 	}
@@ -336,6 +340,9 @@ func (w *work) operate() bool {
 	case opOnline, opSwitch:
 		return w.operateOnline()
 	case opMigrate:
+		if w.handsOver() {
+			return w.operateHandOver()
+		}
 		return w.operateMigrate()
 	default:
 		return w.operateResource()

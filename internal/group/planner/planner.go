@@ -104,7 +104,9 @@ type pass struct {
 	stops []*nodeStop
 	// Running NODE_EVACUATE by node.
 	evacuations map[string]*evacuation
-	plan        *statepb.Plan
+	// Migrations under way, counted when a group first asks for its turn.
+	traffic *traffic
+	plan    *statepb.Plan
 }
 
 // due says whether the cluster's clock has reached a reading; if it has not,
@@ -154,6 +156,7 @@ func (gr *group) finish() {
 	if gr.frozen() == "" {
 		for _, w := range gr.instances {
 			w.strand()
+			w.afterMoves()
 			if w.op == nil {
 				w.relax()
 			}

@@ -47,8 +47,12 @@ func (w *work) review() {
 	}
 	w.judgeElsewhere(h)
 	w.clearFaults()
-	w.strays()
-	if h = w.home(); h != nil {
+	w.handOver()
+	seeking := w.seek()
+	if !seeking {
+		w.strays()
+	}
+	if h = w.home(); h != nil && !seeking {
 		w.watch(h) // a fault does not wait for an operation
 		w.judgeElsewhere(w.home())
 	}
@@ -97,7 +101,7 @@ func (w *work) unfrozen() {
 func (w *work) strays() {
 	h := w.home()
 	for _, sp := range w.spots {
-		if sp == h || !sp.member || !sp.on.GetProbed() || sp.order != nil || sp.takes(await) {
+		if sp == h || !sp.member || !sp.on.GetProbed() || sp.order != nil || sp.takes(await) || w.keepsCopy(sp) {
 			continue
 		}
 		if sp.want() == wantOffline {
@@ -259,6 +263,10 @@ func (w *work) yield() {
 func (w *work) arrived(h *spot) {
 	b := w.book
 	if !b.Online {
+		if m := h.migration(); m.GetHandOver() && b.GetStayed() == "" {
+			w.event(v1.Severity_SEVERITY_INFORMATION, "group.migrated", h.node,
+				fmt.Sprintf("%s has moved from %s to %s while it ran", w.g.GetName(), m.GetPeer(), h.node))
+		}
 		w.event(v1.Severity_SEVERITY_INFORMATION, "group.online", h.node, w.g.GetName()+" is online on "+h.node)
 		w.tell(postOnline, h.node, nil)
 		w.clearParents()
@@ -419,6 +427,8 @@ func (w *work) leave(h *spot, l leave) {
 		return
 	case w.leftRunning(h):
 		b.Waiting = w.leftRunningSentence(h)
+		return
+	case l.evacuate && w.attr.evacuate && w.leavesLive(h):
 		return
 	case !w.mayGoOff(h, "stop"):
 		return

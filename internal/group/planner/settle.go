@@ -118,14 +118,24 @@ func succeedAt(s *statepb.State, g *v1.Group, on *statepb.GroupOnNode) (changed 
 			}
 			now, busy := outcome(s, g, on, r)
 			intentional := st.GetIntentional() && now == v1.ResourceState_RESOURCE_STATE_OFFLINE
-			if now != st.GetState() || busy != st.GetActivity() || intentional != st.GetIntentional() {
+			transit := transitOf(s, on, r)
+			if now != st.GetState() || busy != st.GetActivity() || transit != st.GetTransit() ||
+				intentional != st.GetIntentional() {
 				st = own(on, r.GetName())
-				st.State, st.Activity, st.Intentional = now, busy, intentional
+				st.State, st.Activity, st.Intentional, st.Transit = now, busy, intentional, transit
 				again, changed = true, true
 			}
 		}
 	}
 	return changed
+}
+
+// transitOf is what a node has of a resource after its step of a migration.
+func transitOf(s *statepb.State, on *statepb.GroupOnNode, r *v1.Resource) v1.Transit {
+	if m := on.GetMigration(); m.GetHandOver() && m.GetStep() != receive && canMigrate(s, r) {
+		return v1.Transit_TRANSIT_HELD
+	}
+	return 0
 }
 
 // wantOf a resource, by itself or with its group.

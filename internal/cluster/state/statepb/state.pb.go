@@ -221,6 +221,8 @@ const (
 	MigrationStep_MIGRATION_STEP_RECEIVE MigrationStep = 3
 	// With want nothing: it has gone to the peer. What it has left is stopped once it is online there.
 	MigrationStep_MIGRATION_STEP_SENT MigrationStep = 4
+	// Somebody may have moved it: the node looks whether it is there before it confirms the order.
+	MigrationStep_MIGRATION_STEP_SEEK MigrationStep = 5
 )
 
 // Enum value maps for MigrationStep.
@@ -231,6 +233,7 @@ var (
 		2: "MIGRATION_STEP_SEND",
 		3: "MIGRATION_STEP_RECEIVE",
 		4: "MIGRATION_STEP_SENT",
+		5: "MIGRATION_STEP_SEEK",
 	}
 	MigrationStep_value = map[string]int32{
 		"MIGRATION_STEP_UNSPECIFIED": 0,
@@ -238,6 +241,7 @@ var (
 		"MIGRATION_STEP_SEND":        2,
 		"MIGRATION_STEP_RECEIVE":     3,
 		"MIGRATION_STEP_SENT":        4,
+		"MIGRATION_STEP_SEEK":        5,
 	}
 )
 
@@ -2564,7 +2568,11 @@ type Instance struct {
 	Vetoes   map[string]string `protobuf:"bytes,33,rep,name=vetoes,proto3" json:"vetoes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	VetoedMs int64             `protobuf:"varint,34,opt,name=vetoed_ms,json=vetoedMs,proto3" json:"vetoed_ms,omitempty"`
 	// The last evacuation that took it offline: that operation waits until it is online again.
-	Evacuation    uint64 `protobuf:"varint,35,opt,name=evacuation,proto3" json:"evacuation,omitempty"`
+	Evacuation uint64 `protobuf:"varint,35,opt,name=evacuation,proto3" json:"evacuation,omitempty"`
+	// The node to which it is to move while it runs, until that is decided either way.
+	MigratesTo string `protobuf:"bytes,80,opt,name=migrates_to,json=migratesTo,proto3" json:"migrates_to,omitempty"`
+	// Why its last migration has failed; empty: it has not.
+	Stayed        string `protobuf:"bytes,81,opt,name=stayed,proto3" json:"stayed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2835,6 +2843,20 @@ func (x *Instance) GetEvacuation() uint64 {
 		return x.Evacuation
 	}
 	return 0
+}
+
+func (x *Instance) GetMigratesTo() string {
+	if x != nil {
+		return x.MigratesTo
+	}
+	return ""
+}
+
+func (x *Instance) GetStayed() string {
+	if x != nil {
+		return x.Stayed
+	}
+	return ""
 }
 
 // GroupOnNode is a group on one node.
@@ -5365,8 +5387,12 @@ func (x *Order) GetMigration() *Migration {
 type Migration struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The other node.
-	Peer          string        `protobuf:"bytes,1,opt,name=peer,proto3" json:"peer,omitempty"`
-	Step          MigrationStep `protobuf:"varint,2,opt,name=step,proto3,enum=holdfast.state.v1.MigrationStep" json:"step,omitempty"`
+	Peer string        `protobuf:"bytes,1,opt,name=peer,proto3" json:"peer,omitempty"`
+	Step MigrationStep `protobuf:"varint,2,opt,name=step,proto3,enum=holdfast.state.v1.MigrationStep" json:"step,omitempty"`
+	// It arrives paused, and the source keeps its copy until the target runs it (ResourceType.hand_over).
+	HandOver bool `protobuf:"varint,3,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`
+	// With SEND: most bytes per second. 0: as the resource says.
+	Bandwidth     uint64 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5413,6 +5439,20 @@ func (x *Migration) GetStep() MigrationStep {
 		return x.Step
 	}
 	return MigrationStep_MIGRATION_STEP_UNSPECIFIED
+}
+
+func (x *Migration) GetHandOver() bool {
+	if x != nil {
+		return x.HandOver
+	}
+	return false
+}
+
+func (x *Migration) GetBandwidth() uint64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
 }
 
 // GroupChange replaces the planner's notebook about one instance of a group.
@@ -8255,7 +8295,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.state.v1.InstanceR\x05value:\x028\x01\x1a;\n" +
 	"\rDisabledEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xe8\b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xa1\t\n" +
 	"\bInstance\x12\x14\n" +
 	"\x05tried\x18\x02 \x03(\tR\x05tried\x12\x1f\n" +
 	"\vlast_online\x18\x03 \x01(\tR\n" +
@@ -8301,7 +8341,10 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\tvetoed_ms\x18\" \x01(\x03R\bvetoedMs\x12\x1e\n" +
 	"\n" +
 	"evacuation\x18# \x01(\x04R\n" +
-	"evacuation\x1a9\n" +
+	"evacuation\x12\x1f\n" +
+	"\vmigrates_to\x18P \x01(\tR\n" +
+	"migratesTo\x12\x16\n" +
+	"\x06stayed\x18Q \x01(\tR\x06stayed\x1a9\n" +
 	"\vVetoesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x06\n" +
@@ -8525,10 +8568,12 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\tmigration\x18\x06 \x01(\v2\x1c.holdfast.state.v1.MigrationR\tmigration\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"U\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\x90\x01\n" +
 	"\tMigration\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x124\n" +
-	"\x04step\x18\x02 \x01(\x0e2 .holdfast.state.v1.MigrationStepR\x04step\"\xcd\x01\n" +
+	"\x04step\x18\x02 \x01(\x0e2 .holdfast.state.v1.MigrationStepR\x04step\x12\x1b\n" +
+	"\thand_over\x18\x03 \x01(\bR\bhandOver\x12\x1c\n" +
+	"\tbandwidth\x18\x04 \x01(\x04R\tbandwidth\"\xcd\x01\n" +
 	"\vGroupChange\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\binstance\x18\x0f \x01(\tR\binstance\x12/\n" +
@@ -8733,13 +8778,14 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"PROOF_TIME\x10\x02\x12\x11\n" +
 	"\rPROOF_STORAGE\x10\x03\x12\x0f\n" +
 	"\vPROOF_POWER\x10\x04\x12\x13\n" +
-	"\x0fPROOF_CONFIRMED\x10\x05*\x97\x01\n" +
+	"\x0fPROOF_CONFIRMED\x10\x05*\xb0\x01\n" +
 	"\rMigrationStep\x12\x1e\n" +
 	"\x1aMIGRATION_STEP_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14MIGRATION_STEP_AWAIT\x10\x01\x12\x17\n" +
 	"\x13MIGRATION_STEP_SEND\x10\x02\x12\x1a\n" +
 	"\x16MIGRATION_STEP_RECEIVE\x10\x03\x12\x17\n" +
-	"\x13MIGRATION_STEP_SENT\x10\x04B@Z>github.com/holdfast-ha/holdfast/internal/cluster/state/statepbb\x06proto3"
+	"\x13MIGRATION_STEP_SENT\x10\x04\x12\x17\n" +
+	"\x13MIGRATION_STEP_SEEK\x10\x05B@Z>github.com/holdfast-ha/holdfast/internal/cluster/state/statepbb\x06proto3"
 
 var (
 	file_internal_cluster_state_statepb_state_proto_rawDescOnce sync.Once

@@ -1,0 +1,126 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// The steps of a migration before anything moves: its turn, the target's room, and the order to send. Evacuations take
+// them without an operation on the group; book.migrates_to says where the instance is bound.
+
+// traffic counts the migrations that leave each node, and that arrive at it.
+type traffic struct{ from, to map[string]uint32 }
+
+func (t *traffic) add(from, to string) {
+	t.from[from]++
+	t.to[to]++
+}
+
+// queued says why a migration between two nodes has to wait; empty: it is its turn.
+func (p *pass) queued(from, to string) string {
+	if p.traffic == nil {
+		p.traffic = &traffic{map[string]uint32{}, map[string]uint32{}}
+		for _, gr := range p.groups {
+			for _, w := range gr.instances {
+				if sp := w.awaited(); sp != nil && gr.frozen() == "" {
+					p.traffic.add(sp.migration().GetPeer(), sp.node)
+				}
+			}
+		}
+	}
+	most := value(p.s.GetCluster().MigrationsPerNode, p.unset.cluster.MigrationsPerNode)
+	switch {
+	case p.traffic.from[from] >= most:
+		return fmt.Sprintf("it waits for its turn: migrationsPerNode lets %d leave %s at once", most, from)
+	case p.traffic.to[to] >= most:
+		return fmt.Sprintf("it waits for its turn: migrationsPerNode lets %d arrive at %s at once", most, to)
+	}
+	return ""
+}
+
+// depart takes the steps up to the order to send.
+func (w *work) depart(h *spot) {
+	b, g := w.book, w.g.GetName()
+	to := w.spot(b.GetMigratesTo())
+	switch {
+	case h.takes(send) || !h.member:
+	case to == nil || !to.member:
+		w.stay(b.GetMigratesTo() + " was lost")
+	case !w.complete(h):
+		w.stay(fmt.Sprintf("it is not wholly online on %s any more", h.node))
+	case !to.takes(await):
+		if no := w.reject(to, true); no != nil {
+			w.stay(no.text())
+		} else if why := w.notClear(to); why != "" {
+			w.stay(why)
+		} else if b.Waiting = w.queued(h.node, to.node); b.Waiting == "" {
+			w.reserve(h, to)
+			b.Waiting = w.onItsWay(h.node, to.node)
+		}
+	case w.transit(to) == declined:
+		w.stay(or(w.said(to), to.node+" can't take it"))
+	case to.confirmed() && w.inFlight(to): // it has a lease
+		w.move(h, wantOnline, send, to.node)
+		h.order.Migration.Bandwidth = w.op.GetBandwidth()
+		w.decided(fmt.Sprintf("move %s from %s to %s", g, h.node, to.node), h.node, nil, to.node+" is ready for it")
+		fallthrough
+	default:
+		b.Waiting = w.onItsWay(h.node, to.node)
+	}
+}
+
+// movesLive has an evacuation migrate the instance, now or when it is its turn. False: it can only be stopped and
+// started.
+func (w *work) movesLive(h *spot, evacuation uint64) bool {
+	if !w.movable() || w.g.GetParallel() || w.op != nil || w.switchedOff() != "" ||
+		w.refuseForDependents(&v1.Operation{Kind: opMigrate}) != "" {
+		return false
+	}
+	if h.takes(receive) && w.inFlight(h) {
+		return true // it has just come
+	}
+	if !w.complete(h) {
+		return false
+	}
+	nodes := slices.DeleteFunc(w.others(h), func(n string) bool { return w.immovable(w.spot(n)) != "" })
+	to := w.choose(w.byFailOver(nodes, "system list"), false).to
+	switch {
+	case to == nil:
+		return false
+	case w.tidying(h) || w.queued(h.node, to.node) != "":
+		return true
+	case w.notClear(to) != "":
+		return false
+	}
+	w.book.MigratesTo, w.book.Stayed, w.book.Evacuation = to.node, "", evacuation
+	w.depart(h)
+	return true
+}
+
+// leavesLive migrates the instance off a node that is being stopped. After a failure it is stopped and started like
+// any other: its node goes in any case.
+func (w *work) leavesLive(h *spot) bool {
+	i := slices.IndexFunc(w.stops, func(s *nodeStop) bool { return s.op.GetNode() == h.node })
+	switch {
+	case w.book.GetMigratesTo() != "":
+		return true
+	case i < 0 || w.book.GetParting() != "" || w.departing(h) || w.book.GetEvacuation() == w.stops[i].op.GetId():
+		return false
+	}
+	return w.movesLive(h, w.stops[i].op.GetId())
+}
+
+// movable: the group is one resource that can move while it runs, and others that run on any node.
+func (w *work) movable() bool {
+	movers := 0
+	for i := range w.res {
+		if w.res[i].migrates {
+			movers++
+		} else if w.res[i].counts() {
+			return false
+		}
+	}
+	return movers == 1
+}
