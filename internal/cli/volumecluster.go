@@ -61,6 +61,8 @@ func usedBy(list []*v1.VolumeUser) string {
 // activation is the field's mode of a node that uses a volume.
 func activation(u *v1.VolumeUser) string {
 	switch {
+	case u.GetStandby():
+		return "standby"
 	case u.GetShared() && u.GetReadOnly():
 		return "shared-read"
 	case u.GetShared():

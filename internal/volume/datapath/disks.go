@@ -259,8 +259,8 @@ func (p *Path) ownWay(volume [16]byte, epoch uint64) (Way, error) {
 	if l == nil {
 		return nil, fmt.Errorf("volume %v is not served here yet", target.ID(volume))
 	}
-	u, _, err := l.Let(p.Node(), epoch)
-	return ownWay{u}, err
+	u, readOnly, err := l.Let(p.Node(), epoch)
+	return ownWay{u, readOnly}, err
 }
 
 // Lent is a volume that nodes may use; nil: it is served to none.

@@ -44,7 +44,17 @@ type Way interface {
 type OpenWay func(asked *iodpb.Disk, again bool, done func(Way, error)) (giveUp func())
 
 // ownWay is one that this node serves.
-type ownWay struct{ *remote.User }
+type ownWay struct {
+	*remote.User
+	readOnly bool
+}
+
+// Info implements [block.Device].
+func (w ownWay) Info() block.Info {
+	info := w.User.Info()
+	info.ReadOnly = info.ReadOnly || w.readOnly
+	return info
+}
 
 // Close implements [Way].
 func (w ownWay) Close(done func()) { w.Leave(); done() }
@@ -59,7 +69,7 @@ func Follow(loop block.Loop, asked *iodpb.Disk, open OpenWay) (*Followed, error)
 	f.next.Fire = f.try
 	f.Volume = remote.NewVolume(loop, block.Info{Size: w.Size, BlockSize: int(w.BlockSize), ReadOnly: w.ReadOnly},
 		f.lost)
-	f.Through = w.Shared
+	f.Through, f.Standby = w.Shared, w.Standby
 	return f, f.Turn(asked)
 }
 
@@ -114,16 +124,25 @@ func (f *Followed) try() {
 		case over && err == nil:
 			way.Close(func() {})
 		case over:
-		case err != nil:
+		case err != nil, f.tooEarly(way):
+			if err == nil {
+				way.Close(func() {})
+			}
 			f.giveUp = nil
 			f.pause = min(max(2*f.pause, seekFirst), seekMost)
 			f.loop.Set(&f.next, f.loop.Now()+f.pause)
 		default:
 			f.giveUp, f.way, f.begun = nil, way, f.loop.Now()
+			f.Standby = f.asked.Way.Standby
 			f.Go(way, f.asked.Way.Epoch)
 		}
 	})
 	f.giveUp = func() { over = true; giveUp() }
+}
+
+// tooEarly: this node has read in the record that it is the writer now, before the master's iod has heard of it.
+func (f *Followed) tooEarly(way Way) bool {
+	return f.Standby && !f.asked.Way.Standby && !f.asked.Way.ReadOnly && way.Info().ReadOnly
 }
 
 func (f *Followed) leave() {

@@ -17,6 +17,9 @@ import (
 func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) (*v1.SetVolumeUserResponse, error) {
 	asked := q.GetUser()
 	u := &recordpb.User{Node: asked.GetNode(), Shared: asked.GetShared(), ReadOnly: asked.GetReadOnly()}
+	if asked.GetStandby() {
+		u.Shared, u.ReadOnly, u.Standby = true, true, true
+	}
 	g, _, err := s.find(q.Volume)
 	if err != nil {
 		return nil, err
@@ -26,7 +29,7 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 			"volume cluster show", q.Volume, u.Node)}
 	}
 	_, err = s.change(ctx, q.Volume, "user "+u.Node, false,
-		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			view := s.cluster.view
 			others := slices.DeleteFunc(slices.Clone(v.Users), func(x *recordpb.User) bool {
 				return x.Node == u.Node || memberOf(view, x.Node) == nil
@@ -46,8 +49,17 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 					"%s first",
 					q.Volume, q.Volume)
 			}
+			if u.Standby {
+				if err := needLevel(next, 2, "live migration"); err != nil {
+					return nil, err
+				}
+			}
+			takesOver := userOf(v, u.Node).GetStandby() && !u.Shared && !u.ReadOnly
+			if takesOver { // F9
+				others = slices.DeleteFunc(others, func(x *recordpb.User) bool { return x.Node == q.TakeFrom })
+			}
 			// What it holds back for itself would go over what others write.
-			if x := userOf(v, u.Node); x != nil && modeOf(x) != modeOf(u) {
+			if x := userOf(v, u.Node); x != nil && modeOf(x) != modeOf(u) && !takesOver {
 				return nil, refused("node %s has volume %s for %s: detach it there first (holdfast volume detach %s "+
 					"--here)", u.Node, q.Volume, modeOf(x), q.Volume)
 			}
@@ -74,6 +86,8 @@ func agree(a, b *recordpb.User) bool {
 // modeOf a user in the field's words.
 func modeOf(u *recordpb.User) string {
 	switch {
+	case u.Standby:
+		return "standing by"
 	case u.Shared && u.ReadOnly:
 		return "shared reading"
 	case u.Shared:
@@ -91,7 +105,8 @@ func (s volumeService) attachHere(ctx context.Context, q *v1.AttachVolumeRequest
 	if err != nil {
 		return nil, err
 	}
-	if err := c.tellMaster(ctx, g, v, &v1.VolumeUser{Shared: q.Shared, ReadOnly: q.ReadOnly}, false); err != nil {
+	u := &v1.VolumeUser{Shared: q.Shared, ReadOnly: q.ReadOnly, Standby: q.Standby}
+	if err := c.tellMaster(ctx, g, v, &v1.SetVolumeUserRequest{User: u, TakeFrom: q.TakeFrom}); err != nil {
 		return nil, err
 	}
 	late := c.follow(ctx)
@@ -105,10 +120,9 @@ func (s volumeService) attachHere(ctx context.Context, q *v1.AttachVolumeRequest
 
 // tellMaster of a volume's group how this node uses the volume. A group that has none is taken.
 func (c *cluster) tellMaster(
-	ctx context.Context, g *session.SharedGroup, v *recordpb.Volume, u *v1.VolumeUser, remove bool,
+	ctx context.Context, g *session.SharedGroup, v *recordpb.Volume, q *v1.SetVolumeUserRequest,
 ) error {
-	u.Node = c.Node()
-	q := &v1.SetVolumeUserRequest{Volume: g.Config.Name + "/" + v.Name, User: u, Remove: remove}
+	q.User.Node, q.Volume = c.Node(), g.Config.Name+"/"+v.Name
 	if master := c.otherMaster(g); master != nil {
 		_, err := c.ship(ctx, master, q, iodPatience)
 		if KindOf(err) != NotFound {
@@ -123,7 +137,7 @@ func (c *cluster) tellMaster(
 	if !c.view.Lease {
 		return errNoLease
 	}
-	if err := c.m.take(ctx, g.ID, g.Lock, cause{"vold", "node " + u.Node + " uses it"}); err != nil {
+	if err := c.m.take(ctx, g.ID, g.Lock, cause{"vold", "node " + c.Node() + " uses it"}); err != nil {
 		refusal := refused("no node has disk group %s imported, and this one can't: %v", g.Config.Name, err)
 		if importMayPass(err) {
 			return passing{refusal}
@@ -155,7 +169,7 @@ func (s volumeService) detachHere(ctx context.Context, q *v1.DetachVolumeRequest
 		return err
 	}
 	c.detaching[string(v.Id)]++
-	err = c.tellMaster(ctx, g, v, &v1.VolumeUser{}, true)
+	err = c.tellMaster(ctx, g, v, &v1.SetVolumeUserRequest{User: &v1.VolumeUser{}, Remove: true})
 	defer s.Lock(&c.following)() // a round that has read the older record ends first
 	if c.detaching[string(v.Id)]--; c.detaching[string(v.Id)] == 0 {
 		delete(c.detaching, string(v.Id))

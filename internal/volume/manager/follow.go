@@ -130,10 +130,10 @@ func (c *cluster) use(
 	if err != nil {
 		return err
 	}
-	readOnly := u.ReadOnly || v.ReadOnly
+	readOnly := u.ReadOnly && !u.Standby || v.ReadOnly
 	way := &iodpb.Disk{Id: id, Path: followed + name, Way: &iodpb.Way{
 		Volume: v.Id, Epoch: g.Config.Epoch, Size: v.Length, BlockSize: served.BlockSize, ReadOnly: readOnly,
-		Shared: u.Shared,
+		Shared: u.Shared && !u.Standby, Standby: u.Standby,
 	}}
 	if master.Node != c.Node() {
 		way.Addresses = m.Peers.DiskAddresses(master)

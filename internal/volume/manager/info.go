@@ -267,7 +267,7 @@ func few(all []string) string {
 
 func usersOf(v *recordpb.Volume) (list []*v1.VolumeUser) {
 	for _, u := range v.Users {
-		list = append(list, &v1.VolumeUser{Node: u.Node, Shared: u.Shared, ReadOnly: u.ReadOnly})
+		list = append(list, &v1.VolumeUser{Node: u.Node, Shared: u.Shared, ReadOnly: u.ReadOnly, Standby: u.Standby})
 	}
 	return list
 }

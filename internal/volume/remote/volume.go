@@ -21,6 +21,8 @@ const (
 type Volume struct {
 	// Through: every change is durable before it is acknowledged, as others write there, too.
 	Through bool
+	// Standby: another node still writes there. Changes wait, with all that follows them, for a way without it.
+	Standby bool
 
 	loop block.Loop
 	info block.Info
@@ -140,11 +142,14 @@ func (v *Volume) proceed() {
 		return
 	}
 	for r := v.waiting; r != nil && !v.blocked(r) && !(changes(r) && v.kept.size > 2*mostKept); r = v.waiting {
+		if v.Standby && changes(r) {
+			return
+		}
 		if v.waiting = r.Next; v.waiting == nil {
 			v.last = nil
 		}
 		r.Next = nil
-		if r.Op == block.Flush && v.unflushed != nil {
+		if r.Op == block.Flush && (v.unflushed != nil || v.Standby) {
 			v.loop.Complete(r, v.unflushed)
 			v.unflushed = nil
 			continue
