@@ -97,6 +97,17 @@ func (t *Transport) greet(raw net.Conn, from netip.AddrPort) func() {
 		_ = c.Close()
 		return nil
 	}
+	if c.ConnectionState().NegotiatedProtocol == StreamProtocol {
+		node, err := t.o.Identity.PeerName(c.ConnectionState())
+		if err == nil && t.o.Stream == nil {
+			err = errors.New("no guests are taken here")
+		}
+		if err != nil {
+			return fail(err)
+		}
+		_ = c.SetDeadline(time.Time{})
+		return func() { t.o.Stream(node, c) }
+	}
 	if c.ConnectionState().NegotiatedProtocol != Protocol {
 		who, err := t.o.Identity.Verify(c.ConnectionState())
 		if err == nil && t.api == nil {

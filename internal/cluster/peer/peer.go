@@ -95,6 +95,8 @@ type Options struct {
 	// Enroll answers a machine that wants to become a node and has shown that it
 	// has the key in the certificate, which proves nothing else. Nil: they are refused.
 	Enroll func(ctx context.Context, own *x509.Certificate, r *peerpb.EnrollRequest) *peerpb.EnrollReply
+	// Stream gets, and closes, each connection of another node's [Transport.OpenStream]. Nil: they are refused.
+	Stream func(node string, c net.Conn)
 	// Log takes one line per change. Nil: silent.
 	Log *slog.Logger
 	// Versions to speak; 0: ProtocolMin and ProtocolMax.
@@ -151,7 +153,7 @@ func New(o Options) *Transport {
 	if t.log == nil {
 		t.log = slog.New(slog.DiscardHandler)
 	}
-	t.tls.NextProtos = []string{Protocol, "h2", "http/1.1"}
+	t.tls.NextProtos = []string{Protocol, StreamProtocol, "h2", "http/1.1"}
 	if o.Enroll != nil {
 		enroll := o.Identity.EnrollTLS()
 		enroll.NextProtos = []string{EnrollProtocol}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,6 +37,8 @@ type Options struct {
 	Look func(context.Context, Target) (v1.ResourceState, error)
 	// MayStart is asked before each online; it may wait. May be nil: all may start.
 	MayStart func(context.Context) error
+	// OpenStream connects to [Host.Admit] of another node. May be nil: then no guest can be sent.
+	OpenStream func(ctx context.Context, node string) (net.Conn, error)
 	// Vold of this node; the zero value: it has no volumes.
 	Vold VolumeDaemon
 	Log  *slog.Logger
@@ -80,6 +83,9 @@ type Host struct {
 	companions *companions
 	// ocfRoot is the constant of that name, except in tests.
 	ocfRoot string
+	// openStream and doors are the two ends of a migration.
+	openStream func(context.Context, string) (net.Conn, error)
+	doors      doors
 	// kindOf finds an agent, and giveUpAfter is stuckTime, except in tests.
 	kindOf      func(string) *kind
 	giveUpAfter time.Duration
@@ -126,7 +132,7 @@ func NewHost(o Options) (*Host, error) {
 	if h.cgroup, why = findCgroup(o.Node, o.CgroupRoot); h.cgroup == "" {
 		h.log.Warn("services run without control groups: what leaves its session and clears its environment can't be found", "reason", why)
 	}
-	h.cgroupTop = findCgroupTop()
+	h.cgroupTop, h.openStream = findCgroupTop(), o.OpenStream
 	h.fresh.dirs = map[string]bool{}
 	h.direct = h.cgroup != "" && bornInside(h.cgroup)
 	h.ordinary = isOrdinary()

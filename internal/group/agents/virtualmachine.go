@@ -52,6 +52,12 @@ func runMachine(ctx context.Context, h *Host, call agent.Call) agent.Result {
 		return m.offline(ctx)
 	case agent.Clean:
 		err = m.remove(ctx)
+	case agent.Await:
+		return m.await(ctx, call)
+	case agent.Migrate:
+		return m.send(ctx, call)
+	case agent.Receive:
+		return m.receive(ctx, call)
 	case agent.Action:
 		return agent.Result{Output: m.logTail()}
 	}
@@ -62,7 +68,7 @@ func runMachine(ctx context.Context, h *Host, call agent.Call) agent.Result {
 }
 
 func (m machine) online(ctx context.Context) error {
-	if m.record().Main.alive() {
+	if m.record().Main.alive() && !m.isRemnant(ctx) {
 		return nil
 	}
 	if err := m.remove(ctx); err != nil {
@@ -227,6 +233,7 @@ var brokenStates = map[string]string{
 }
 
 func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
+	m.adopt(ctx)
 	main := m.record().Main
 	if !main.alive() {
 		return m.ended(ctx)
@@ -234,7 +241,12 @@ func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
 	watched := m.watch(call.Watch, []process{main})
 	state, err := m.status(ctx)
 	var r agent.Result
+	moving := false
+	if err == nil {
+		r, moving = m.inTransit(ctx, state)
+	}
 	switch {
+	case moving:
 	case err != nil && m.endsWithin(ctx, time.Second):
 		return m.ended(ctx)
 	case err != nil:

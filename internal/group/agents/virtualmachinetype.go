@@ -19,6 +19,7 @@ var machineKind = kind{
 		Name: machineType, Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
 		Description:      "An x86-64 guest on QEMU, without libvirt. Its end or panic is noticed at once.",
 		SupportedActions: []string{"logs"},
+		Migrate:          true, HandOver: true, IntentionalOffline: true,
 		// Volumes refuse the writes of an evicted node by themselves.
 		SharedData: true, PrivateIf: []string{"Disks="},
 		Attributes: append([]*v1.Attribute{
@@ -49,13 +50,14 @@ var machineKind = kind{
 			{Name: "KernelArguments", Kind: text, Description: "The command line of that kernel."},
 			{Name: "Arguments", Kind: list, Description: "Further arguments of QEMU."},
 			{Name: "Emulator", Kind: path, Description: "QEMU's program; else qemu-system-x86_64 or qemu-kvm."},
-		}, guestAttributes()...),
+		}, append(guestAttributes(), moveAttributes...)...),
 		Limits: guestLimits(),
 	},
 	notes: "See [Run virtual machines](../tasks/virtual-machines.md).",
 	check: func(a map[string]string) []error {
 		_, errs := qemu.Parse("", a, words)
-		return append(errs, checkGuest(a)...)
+		_, more := moveLimits(a)
+		return slices.Concat(errs, checkGuest(a), more)
 	},
 	run: runMachine,
 }

@@ -49,7 +49,13 @@ func (c Config) Arguments(s Site) []string {
 	l.add("-machine", "%s,accel=%s", c.Machine, accelerator)
 	l.add("-cpu", "%s", c.CPUModel)
 	l.add("-smp", "%d", c.CPUs)
-	l.add("-m", "%dM", c.Memory>>20)
+	if s.KVM {
+		l.add("-m", "%dM", c.Memory>>20)
+	} else {
+		// Before version 9.0, the emulator misses writes during a migration if the memory is a multiple of 256 KiB
+		// ("physmem: Fix migration dirty bitmap coherency with TCG memory access"), and the guest arrives damaged.
+		l.add("-m", "%dK", c.Memory>>10+8)
+	}
 	for _, socket := range []string{MonitorSocket, ControlSocket, AdminSocket} {
 		l.add("-qmp", "unix:%s,server=on,wait=off", socket)
 	}

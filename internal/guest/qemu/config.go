@@ -72,6 +72,16 @@ var (
 	cpuForm     = regexp.MustCompile(`^\w[\w.-]*(,[+-]?\w[\w.=-]*)*$`)
 )
 
+// Size in bytes of a text such as 512M or 4GiB; 0: it is none.
+func Size(text string) int64 {
+	m := sizeForm.FindStringSubmatch(strings.ReplaceAll(strings.ToUpper(text), "I", "i"))
+	if m == nil {
+		return 0
+	}
+	n, _ := strconv.ParseInt(m[1], 10, 64)
+	return n << (20 + 10*strings.Index("MGT", m[2]))
+}
+
 // Parse the attributes of a resource, whose defaults are filled in. split makes words of a list.
 func Parse(name string, a map[string]string, split func(string) ([]string, error)) (c Config, errs []error) {
 	note := func(attribute string, err error) {
@@ -94,10 +104,7 @@ func Parse(name string, a map[string]string, split func(string) ([]string, error
 		DiskBus: a["DiskBus"], ISO: a["ISO"], Firmware: a["Firmware"], FirmwareVariables: a["FirmwareVariables"],
 		Kernel: a["Kernel"], Initrd: a["Initrd"], KernelArguments: a["KernelArguments"],
 	}
-	if m := sizeForm.FindStringSubmatch(strings.ReplaceAll(strings.ToUpper(a["Memory"]), "I", "i")); m != nil {
-		n, _ := strconv.ParseInt(m[1], 10, 64)
-		c.Memory = n << (20 + 10*strings.Index("MGT", m[2]))
-	}
+	c.Memory = Size(a["Memory"])
 	c.CPUs, _ = strconv.Atoi(a["CPUs"]) // what is no number is out of range
 	expect("Memory", c.Memory >= 32<<20, "a size of at least 32M, such as 512M or 4G")
 	expect("CPUs", c.CPUs >= 1 && c.CPUs <= maxCPUs, fmt.Sprint("a number from 1 to ", maxCPUs))

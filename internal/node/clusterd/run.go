@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -168,10 +169,12 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 			stops[i]()
 		}
 	}
+	var transport *peer.Transport // made before the first call
 	host, err := agents.NewHost(agents.Options{
 		Node: n.id.Node, RunDir: n.o.RunDir, LogDir: filepath.Join(n.o.StateDir, identity.DirServiceLogs), Log: n.log,
 		Changed: func(group string) { n.post(func() { n.protect(group, false) }) },
 		Look:    n.look, MayStart: n.mayStart,
+		OpenStream: func(ctx context.Context, node string) (net.Conn, error) { return transport.OpenStream(ctx, node) },
 		Vold: agents.VolumeDaemon{
 			Process: func() int { return keeper.Vold(n.o.RunDir) },
 			Keeper:  func() int { return keeper.Process(n.o.RunDir) },
@@ -188,7 +191,10 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	n.notifying.decisions = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirDecisions), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	stops = append(stops, n.notifying.log.Close, n.notifying.decisions.Close)
 	handler := api.NewHandler(&backend{n}, n.caller)
-	transport := peer.New(peer.Options{Identity: n.id, Handler: fromPeers{n}, API: handler, Enroll: (&backend{n}).enroll, Log: n.log})
+	transport = peer.New(peer.Options{
+		Identity: n.id, Handler: fromPeers{n}, API: handler, Enroll: (&backend{n}).enroll,
+		Stream: host.Admit, Log: n.log,
+	})
 	n.peers = transport
 	stops = append(stops, transport.Close)
 	if n.api, err = serveAPI(ctx, filepath.Join(n.o.RunDir, APISocket), handler); err != nil {

@@ -1663,6 +1663,149 @@ func (x *Applied) GetTimersRevision() uint64 {
 	return 0
 }
 
+// GuestOffer is the first frame of a migration's stream, from the source.
+type GuestOffer struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Group    string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Resource string                 `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
+	// What the guest sees and must find again, by attribute.
+	Hardware map[string]string `protobuf:"bytes,3,rep,name=hardware,proto3" json:"hardware,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// QEMU's machine type, with its version.
+	Machine string `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`
+	Kvm     bool   `protobuf:"varint,5,opt,name=kvm,proto3" json:"kvm,omitempty"`
+	// The features of its processors: the bits of each CPUID register.
+	Features map[string]uint32 `protobuf:"bytes,6,rep,name=features,proto3" json:"features,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// One for each file or device that the guest writes, in the order of the attributes: the name of a mark that the
+	// source has put beside the file, or the identity of the device.
+	Disks         []string `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GuestOffer) Reset() {
+	*x = GuestOffer{}
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GuestOffer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GuestOffer) ProtoMessage() {}
+
+func (x *GuestOffer) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GuestOffer.ProtoReflect.Descriptor instead.
+func (*GuestOffer) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *GuestOffer) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *GuestOffer) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *GuestOffer) GetHardware() map[string]string {
+	if x != nil {
+		return x.Hardware
+	}
+	return nil
+}
+
+func (x *GuestOffer) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *GuestOffer) GetKvm() bool {
+	if x != nil {
+		return x.Kvm
+	}
+	return false
+}
+
+func (x *GuestOffer) GetFeatures() map[string]uint32 {
+	if x != nil {
+		return x.Features
+	}
+	return nil
+}
+
+func (x *GuestOffer) GetDisks() []string {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+// GuestAnswer is the first frame from the target. Unless it refuses, QEMU's own stream follows in both directions.
+type GuestAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Refused       string                 `protobuf:"bytes,1,opt,name=refused,proto3" json:"refused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GuestAnswer) Reset() {
+	*x = GuestAnswer{}
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GuestAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GuestAnswer) ProtoMessage() {}
+
+func (x *GuestAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_peer_peerpb_peer_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GuestAnswer.ProtoReflect.Descriptor instead.
+func (*GuestAnswer) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *GuestAnswer) GetRefused() string {
+	if x != nil {
+		return x.Refused
+	}
+	return ""
+}
+
 var File_internal_cluster_peer_peerpb_peer_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
@@ -1797,7 +1940,24 @@ const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12'\n" +
 	"\x0fconfig_revision\x18\x03 \x01(\x04R\x0econfigRevision\x12'\n" +
-	"\x0ftimers_revision\x18\x04 \x01(\x04R\x0etimersRevision*c\n" +
+	"\x0ftimers_revision\x18\x04 \x01(\x04R\x0etimersRevision\"\x8a\x03\n" +
+	"\n" +
+	"GuestOffer\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
+	"\bresource\x18\x02 \x01(\tR\bresource\x12F\n" +
+	"\bhardware\x18\x03 \x03(\v2*.holdfast.peer.v1.GuestOffer.HardwareEntryR\bhardware\x12\x18\n" +
+	"\amachine\x18\x04 \x01(\tR\amachine\x12\x10\n" +
+	"\x03kvm\x18\x05 \x01(\bR\x03kvm\x12F\n" +
+	"\bfeatures\x18\x06 \x03(\v2*.holdfast.peer.v1.GuestOffer.FeaturesEntryR\bfeatures\x12\x14\n" +
+	"\x05disks\x18\a \x03(\tR\x05disks\x1a;\n" +
+	"\rHardwareEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
+	"\rFeaturesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"'\n" +
+	"\vGuestAnswer\x12\x18\n" +
+	"\arefused\x18\x01 \x01(\tR\arefused*c\n" +
 	"\n" +
 	"SecretKind\x12\x1b\n" +
 	"\x17SECRET_KIND_UNSPECIFIED\x10\x00\x12\x1d\n" +
@@ -1817,7 +1977,7 @@ func file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_peer_peerpb_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_internal_cluster_peer_peerpb_peer_proto_goTypes = []any{
 	(SecretKind)(0),           // 0: holdfast.peer.v1.SecretKind
 	(*Message)(nil),           // 1: holdfast.peer.v1.Message
@@ -1839,8 +1999,12 @@ var file_internal_cluster_peer_peerpb_peer_proto_goTypes = []any{
 	(*JoinReply)(nil),         // 17: holdfast.peer.v1.JoinReply
 	(*NotMember)(nil),         // 18: holdfast.peer.v1.NotMember
 	(*Applied)(nil),           // 19: holdfast.peer.v1.Applied
-	nil,                       // 20: holdfast.peer.v1.Troubles.MessagesEntry
-	(*statepb.Statement)(nil), // 21: holdfast.state.v1.Statement
+	(*GuestOffer)(nil),        // 20: holdfast.peer.v1.GuestOffer
+	(*GuestAnswer)(nil),       // 21: holdfast.peer.v1.GuestAnswer
+	nil,                       // 22: holdfast.peer.v1.Troubles.MessagesEntry
+	nil,                       // 23: holdfast.peer.v1.GuestOffer.HardwareEntry
+	nil,                       // 24: holdfast.peer.v1.GuestOffer.FeaturesEntry
+	(*statepb.Statement)(nil), // 25: holdfast.state.v1.Statement
 }
 var file_internal_cluster_peer_peerpb_peer_proto_depIdxs = []int32{
 	3,  // 0: holdfast.peer.v1.Message.hello:type_name -> holdfast.peer.v1.Hello
@@ -1856,17 +2020,19 @@ var file_internal_cluster_peer_peerpb_peer_proto_depIdxs = []int32{
 	4,  // 10: holdfast.peer.v1.Message.secret_request:type_name -> holdfast.peer.v1.SecretRequest
 	5,  // 11: holdfast.peer.v1.Message.secret_reply:type_name -> holdfast.peer.v1.SecretReply
 	2,  // 12: holdfast.peer.v1.Message.troubles:type_name -> holdfast.peer.v1.Troubles
-	20, // 13: holdfast.peer.v1.Troubles.messages:type_name -> holdfast.peer.v1.Troubles.MessagesEntry
+	22, // 13: holdfast.peer.v1.Troubles.messages:type_name -> holdfast.peer.v1.Troubles.MessagesEntry
 	0,  // 14: holdfast.peer.v1.SecretRequest.kind:type_name -> holdfast.peer.v1.SecretKind
 	0,  // 15: holdfast.peer.v1.SecretReply.kind:type_name -> holdfast.peer.v1.SecretKind
 	8,  // 16: holdfast.peer.v1.EnrollRequest.probe:type_name -> holdfast.peer.v1.Probe
 	9,  // 17: holdfast.peer.v1.EnrollReply.probe:type_name -> holdfast.peer.v1.ProbeReply
-	21, // 18: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	25, // 18: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
+	23, // 19: holdfast.peer.v1.GuestOffer.hardware:type_name -> holdfast.peer.v1.GuestOffer.HardwareEntry
+	24, // 20: holdfast.peer.v1.GuestOffer.features:type_name -> holdfast.peer.v1.GuestOffer.FeaturesEntry
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_peer_peerpb_peer_proto_init() }
@@ -1896,7 +2062,7 @@ func file_internal_cluster_peer_peerpb_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_peer_peerpb_peer_proto_rawDesc), len(file_internal_cluster_peer_peerpb_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

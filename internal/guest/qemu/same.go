@@ -1,0 +1,128 @@
+package qemu
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// QEMU takes a guest into a machine with other devices, or with another disk at the same path, without a word. So the
+// two nodes compare both before anything moves.
+
+// Hardware is what the guest sees of each attribute. Paths and bridges may differ between nodes.
+func (c Config) Hardware() map[string]string {
+	var disks, cards []string
+	for _, d := range c.Disks {
+		what := d.Format
+		if d.Network != "" {
+			what += " " + d.Path
+		}
+		if d.ReadOnly {
+			what += " readonly"
+		}
+		disks = append(disks, what)
+	}
+	for _, card := range c.Cards {
+		cards = append(cards, fmt.Sprintf("%s %s queues=%d", card.Model, card.MAC, card.Queues))
+	}
+	set := func(path string) string { return map[bool]string{true: "set", false: "unset"}[path != ""] }
+	return map[string]string{
+		"Memory": fmt.Sprintf("%dM", c.Memory>>20), "CPUs": fmt.Sprint(c.CPUs), "CPUModel": c.CPUModel,
+		"Volumes": strings.Join(c.Volumes, " "), "Disks": strings.Join(disks, ", "), "DiskBus": c.DiskBus,
+		"Networks": strings.Join(cards, ", "), "Arguments": strings.Join(c.Extra, " "), "ISO": set(c.ISO),
+		"Firmware": set(c.Firmware), "FirmwareVariables": set(c.FirmwareVariables), "Kernel": set(c.Kernel),
+	}
+}
+
+// written are the files and devices that the guest writes.
+func (c Config) written() (paths []string) {
+	for _, d := range c.Disks {
+		if d.Network == "" && !d.ReadOnly {
+			paths = append(paths, d.Path)
+		}
+	}
+	if c.FirmwareVariables != "" {
+		paths = append(paths, c.FirmwareVariables)
+	}
+	return paths
+}
+
+// markOf is a file beside an image. Only a node that shares the directory sees it.
+func markOf(path, token string) (string, error) {
+	real, err := filepath.EvalSymlinks(path)
+	return filepath.Join(filepath.Dir(real), "."+filepath.Base(real)+".holdfast-"+filepath.Base(token)), err
+}
+
+// identity of a block device, which is the same on all nodes that reach it; empty: it has none.
+func identity(path string) string {
+	var st unix.Stat_t
+	if unix.Stat(path, &st) != nil {
+		return ""
+	}
+	dir := fmt.Sprintf("/sys/dev/block/%d:%d/", unix.Major(uint64(st.Rdev)), unix.Minor(uint64(st.Rdev)))
+	partition, _ := os.ReadFile(dir + "partition")
+	if len(partition) > 0 {
+		dir += "../"
+	}
+	for _, file := range []string{"dm/uuid", "wwid", "device/wwid", "serial", "device/name"} {
+		if b, _ := os.ReadFile(dir + file); strings.TrimSpace(string(b)) != "" {
+			return strings.TrimSpace(strings.TrimSpace(string(b)) + " " + string(partition))
+		}
+	}
+	return ""
+}
+
+// MarkDisks returns what [Config.SameDisks] needs on the target, and how to remove the marks afterwards.
+func (c Config) MarkDisks() (tokens []string, remove func(), err error) {
+	var marks []string
+	remove = func() {
+		for _, mark := range marks {
+			_ = os.Remove(mark)
+		}
+	}
+	for _, path := range c.written() {
+		if isDevice(path) {
+			tokens = append(tokens, identity(path))
+			continue
+		}
+		token := rand.Text()
+		mark, err := markOf(path, token)
+		if err == nil {
+			err = os.WriteFile(mark, nil, 0o600)
+		}
+		if err != nil {
+			return nil, remove, fmt.Errorf("no mark can be put beside %s to see who shares it: %w", path, err)
+		}
+		tokens, marks = append(tokens, token), append(marks, mark)
+	}
+	return tokens, remove, nil
+}
+
+// SameDisks says whether this node has the very disks that the source writes.
+func (c Config) SameDisks(tokens []string) error {
+	paths := c.written()
+	if len(paths) != len(tokens) {
+		return errors.New("the two nodes give the guest different disks")
+	}
+	for i, path := range paths {
+		same := tokens[i] != "" && identity(path) == tokens[i]
+		if !isDevice(path) {
+			mark, err := markOf(path, tokens[i])
+			_, missing := os.Stat(mark)
+			same = err == nil && missing == nil
+		} else if tokens[i] == "" {
+			return fmt.Errorf("%s has no WWID or serial number, so it may be another disk on each node: "+
+				"use a volume", path)
+		}
+		if !same {
+			return fmt.Errorf("%s is not the disk that the guest writes, but this node's own: "+
+				"use a volume or shared storage", path)
+		}
+	}
+	return nil
+}
