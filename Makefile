@@ -12,7 +12,7 @@ FROM ?= all
 export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
-.PHONY: sim-replica demo-replica bench-replica
+.PHONY: sim-replica demo-replica bench-replica demo-guest
 .PHONY: package install test-all test-install test-upgrade tidy-check
 
 build: ## bin/holdfast
@@ -35,6 +35,10 @@ demo-day2: build ## a database works while its volume is snapshotted, relaid, mo
 
 demo-replica: build ## two sites; the link fails, the log overflows, a site loses its power and comes back
 	./bin/holdfast lab demo-replica
+
+demo-guest: build ## a virtual machine moves while a client reads, and its target and its node die; then a container
+	./bin/holdfast lab demo-guest
+	./bin/holdfast lab demo-container
 
 demo-volume: build ## a mirrored volume on three disks; its daemons are killed, a disk fails and is replaced
 	./bin/holdfast lab demo-volume
