@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
 )
 
 // A guest writes its working set at some rate, and the hypervisor throttles it as QEMU does. Each migration ends: with
