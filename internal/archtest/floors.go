@@ -147,7 +147,7 @@ var floors = []floor{
 		why: "bundled agents and configuration files describe what planner and runtime use"},
 	{packages: []string{"internal/foreign"},
 		why: "what is imported is judged as a configuration is"},
-	{packages: []string{"internal/foreign/vcs", "internal/foreign/serviceguard"},
+	{packages: []string{"internal/foreign/vcs", "internal/foreign/serviceguard", "internal/foreign/pacemaker"},
 		why: "importers share drafts and reports, and do not know each other"},
 	{packages: []string{"internal/foreign/corpus"},
 		why: "the samples of all importers are tried together, and in labs"},

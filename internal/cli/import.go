@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
 	"github.com/holdfast-ha/holdfast/internal/foreign/cf"
+	"github.com/holdfast-ha/holdfast/internal/foreign/pacemaker"
 	"github.com/holdfast-ha/holdfast/internal/foreign/serviceguard"
 	"github.com/holdfast-ha/holdfast/internal/foreign/source"
 	"github.com/holdfast-ha/holdfast/internal/foreign/vcs"
@@ -93,13 +94,21 @@ func (a *app) importCommand() *cobra.Command {
 		Example: "  holdfast import vcs /etc/VRTSvcs/conf/config/main.cf --base new.yaml --out imported.yaml",
 	})
 	fromServiceguard := a.importer(f, serviceguard.Import, &cobra.Command{
-		Use: "serviceguard PATH...", Short: "Translate Serviceguard's cluster file and packages, or directories of them",
+		Use:     "serviceguard PATH...",
+		Short:   "Translate Serviceguard's cluster file and packages, or directories of them",
 		Example: "  holdfast import serviceguard cluster.ascii packages --subnet 10.1.2.0/24 --out imported.yaml",
 	})
 	fromServiceguard.Flags().StringArrayVar(&f.subnets, "subnet", nil,
 		"a subnet with its prefix length, which the files leave out; may be given more than once")
 	fromServiceguard.Flags().StringVar(&f.scripts, "scripts", "",
 		"write the scripts that packages need into this directory, for you to copy to all nodes")
+	fromPacemaker := a.importer(f, pacemaker.Import, &cobra.Command{
+		Use:     "pacemaker FILE [COROSYNC.CONF]",
+		Short:   "Translate a CIB, or what pcs config or crm configure show prints",
+		Example: "  holdfast import pacemaker cib.xml /etc/corosync/corosync.conf --out imported.yaml",
+	})
+	fromPacemaker.Flags().BoolVar(&f.keepAgents, "keep-agents", false,
+		"keep the OCF agents IPaddr2 and Filesystem instead of the bundled types IP and Mount")
 	return grouped(&cobra.Command{
 		Use: "import", Short: "Translate the configuration of another cluster product",
 		Long: `Translate the files of another cluster product into documents for apply, and report
@@ -107,11 +116,12 @@ everything that has no equal. It needs no cluster, and changes none.
 
 The exit status is 0 with notes only, 8 with warnings, and 9 with severe findings. If the
 files have errors, it lists them all, writes nothing and exits with 2.`,
-	}, fromVCS, fromServiceguard)
+	}, fromVCS, fromServiceguard, fromPacemaker)
 }
 
 func (a *app) importer(f *importFlags, translate foreign.Importer, c *cobra.Command) *cobra.Command {
 	c.Args = args(1, 10_000)
+	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault) // files
 	c.RunE = func(c *cobra.Command, paths []string) error {
 		if a.output == "yaml" {
 			a.output = "table"

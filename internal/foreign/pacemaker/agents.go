@@ -1,0 +1,235 @@
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/foreign"
+	"github.com/holdfast-ha/holdfast/internal/secret"
+)
+
+// An equal is a bundled type that does the work of an agent, if a resource has no other parameters than these.
+type equal struct {
+	to, parameters string
+	// attributes returns nil if these values need the agent.
+	attributes func(p map[string]string) map[string]string
+}
+
+var equals = map[string]equal{
+	"ocf:heartbeat:IPaddr2":    {"IP", "ip cidr_netmask nic", address},
+	"ocf:heartbeat:IPaddr":     {"IP", "ip cidr_netmask nic", address},
+	"ocf:heartbeat:Filesystem": {"Mount", "device directory fstype options", mount},
+}
+
+func mount(p map[string]string) map[string]string {
+	if p["fstype"] == "" || p["fstype"] == "none" || strings.HasPrefix(p["device"], "-") {
+		return nil
+	}
+	return map[string]string{"BlockDevice": p["device"], "MountPoint": path.Clean(p["directory"]),
+		"FSType": p["fstype"], "MountOpt": p["options"], "CreateMountPoint": "true"}
+}
+
+func address(p map[string]string) map[string]string {
+	prefix, err := netip.ParsePrefix(p["ip"] + "/" + p["cidr_netmask"])
+	// Without a card, a single address has no network by which IP could find one.
+	if err != nil || p["nic"] == "" && prefix.IsSingleIP() || strings.Contains(p["nic"], ":") {
+		return nil
+	}
+	return map[string]string{"Address": prefix.String(), "Device": p["nic"]}
+}
+
+// primitive decides what runs a resource, and with which attributes.
+func (im *importer) primitive(r *resource) {
+	agent := r.agent()
+	class, name, _ := strings.Cut(agent, ":")
+	switch lack, lacking := withoutEqual[agent]; {
+	case r.attrs["broken"] != "" || class == "stonith" || r.outermost().name == "bundle":
+		return
+	case class == "" || name == "" || strings.HasSuffix(name, ":"):
+		im.Errors.Add(r.at, r.object()+" has no class or no type", "")
+		return
+	case lacking:
+		im.report(r, value{}, agent, lack)
+		return
+	}
+	params := im.parameters(r)
+	t := im.typeOf(r, params)
+	if t == nil {
+		return
+	}
+	r.keep, r.out.Type = true, t.Name
+	foreign.SetAttributes(r.out, im.NodeNames(), params)
+	im.limits(r, t)
+	if clone := r.outermost(); clone.leader != nil && isPromotable(t) && !clone.leader.keep {
+		clone.leader.keep, clone.leader.out.Type = true, "Leader"
+		clone.leader.out.Attributes = map[string]string{"Resource": r.out.Name}
+		im.report(clone, value{}, "", leaderGroup)
+	}
+}
+
+// parameters of a resource on each node. Those of its group or clone count where it has none.
+func (im *importer) parameters(r *resource) map[string]map[string]string {
+	all := map[string]map[string]string{}
+	for _, node := range im.NodeNames() {
+		all[node] = map[string]string{}
+		for in := r; in != nil; in = in.parent {
+			for name, v := range im.values(r.object(), node, in.sets("instance_attributes")) {
+				switch _, has := all[node][name]; {
+				case v.text == inStore || v.text == masked:
+					if !strings.HasPrefix(r.agent(), "stonith:") || !secret.Name(name) {
+						im.report(r, v, name, hiddenValue)
+					}
+					all[node][name] = "unknown"
+				case !has:
+					all[node][name] = v.text
+				}
+			}
+		}
+	}
+	return all
+}
+
+// typeOf finds or makes the type of a resource, and turns params into its attributes. nil: it has been reported.
+func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1.ResourceType {
+	agent, clone := r.agent(), r.home().clone
+	class, name, _ := strings.Cut(agent, ":")
+	become := func(to string, attributes func(map[string]string) map[string]string) *v1.ResourceType {
+		converted := map[string]map[string]string{}
+		for node, p := range params {
+			if converted[node] = attributes(p); converted[node] == nil {
+				return nil
+			}
+		}
+		for node := range params {
+			params[node] = converted[node]
+		}
+		return im.Bundled[to]
+	}
+	promotable := clone != nil && clone.leader != nil
+	switch {
+	case class == "systemd" || class == "service":
+		im.report(r, value{}, agent, systemdUnit)
+		return become("SystemdUnit", func(map[string]string) map[string]string {
+			return map[string]string{"Unit": name}
+		})
+	case class == "lsb":
+		return become("Application", func(map[string]string) map[string]string { return initScript(name) })
+	case class != "ocf":
+		im.report(r, value{}, agent, otherClass)
+		return nil
+	case clone != nil && equals[agent].to == "IP":
+		im.report(r, value{}, agent, clonedAddress)
+		return nil
+	case promotable && strings.HasPrefix(name, "heartbeat:pgsql") && im.Bundled["PostgreSQL"] != nil:
+		im.report(r, value{}, agent, postgres)
+		return become("PostgreSQL", im.postgres)
+	case promotable && (im.truth(im.meta(r, "notify"), false) || slices.Contains(clusterWide, name)):
+		im.report(r, value{}, agent, needsPacemaker)
+		return nil
+	}
+	if e, ok := equals[agent]; ok && !im.KeepAgents {
+		other := func(name string) bool { return !slices.Contains(strings.Fields(e.parameters), name) }
+		if t := become(e.to, func(p map[string]string) map[string]string {
+			if slices.ContainsFunc(foreign.Keys(p), other) {
+				return nil
+			}
+			return e.attributes(p)
+		}); t != nil {
+			im.report(r, value{}, agent, bundledEqual.With(e.to))
+			return t
+		}
+	}
+	return im.ocfType(r, params, promotable)
+}
+
+// clusterWide agents keep their replication in step through Pacemaker itself.
+var clusterWide = []string{"heartbeat:galera", "heartbeat:mariadb", "heartbeat:mysql", "heartbeat:redis",
+	"heartbeat:db2", "suse:SAPHana", "heartbeat:SAPHana", "suse:SAPHanaController", "heartbeat:SAPHanaController"}
+
+// initScript runs one that follows LSB: status exits with 0 if it runs, and with 1 to 3 if not.
+func initScript(name string) map[string]string {
+	if !path.IsAbs(name) {
+		name = "/etc/init.d/" + name
+	}
+	script := foreign.Quote(name)
+	return map[string]string{"StartProgram": script + " start", "StopProgram": script + " stop",
+		"MonitorProgram": foreign.Command(script + " status; case $? in 0) exit 110;; [123]) exit 100;; esac; exit 99")}
+}
+
+func (im *importer) postgres(p map[string]string) map[string]string {
+	out := map[string]string{"DataDir": cmp.Or(p["datadir"], p["pgdata"], "/var/lib/pgsql/data"),
+		"BinDir": p["bindir"], "ConfigFile": p["config"], "User": cmp.Or(p["pgdba"], p["system_user"]),
+		"Port": p["pgport"], "SocketDir": p["socketdir"], "ReplicationUser": p["repuser"],
+		"LeaderHosts": cmp.Or(p["master_ip"], p["node_list"], strings.Join(im.NodeNames(), " "))}
+	if p["pgctl"] != "" {
+		out["BinDir"] = path.Dir(p["pgctl"])
+	}
+	if p["datadir"] != "" && p["pgdata"] != "" {
+		out["ConfigFile"] = path.Join(p["pgdata"], "postgresql.conf")
+	}
+	return out
+}
+
+// ocfType returns the type of an agent, with an attribute for each parameter that is used (P3).
+func (im *importer) ocfType(r *resource, params map[string]map[string]string, promotable bool) *v1.ResourceType {
+	provider, program, _ := strings.Cut(strings.TrimPrefix(r.agent(), "ocf:"), ":")
+	name := strings.Replace("ocf-"+provider+"-"+program, "-heartbeat-", "-", 1)
+	t := im.types[name]
+	if t == nil {
+		t = im.describe(r, provider, program)
+		t.Name, im.types[name] = foreign.Name(name), t
+		im.Config.Types = append(im.Config.Types, t)
+	}
+	for _, node := range im.NodeNames() {
+		for _, name := range foreign.Keys(params[node]) {
+			declare(t, name)
+		}
+	}
+	// A promotable clone of a group promotes the members that have monitors for roles.
+	if promotable && (len(r.outermost().leaves()) == 1 || slices.ContainsFunc(im.operations(r), func(op values) bool {
+		return promoted(op["role"].text) || op["name"].text == "promote"
+	})) {
+		setPromotable(t, true)
+	}
+	t.Migrate = t.Migrate || im.truth(im.meta(r, "allow-migrate"), false)
+	return t
+}
+
+// describe asks the agent, if this machine has it. Pacemaker enforces nothing of what it says about parameters.
+func (im *importer) describe(r *resource, provider, program string) *v1.ResourceType {
+	if im.OCF != nil {
+		if t, err := im.OCF(provider, program); err == nil {
+			t = proto.CloneOf(t)
+			for _, a := range t.Attributes {
+				if a.Name != checkLevel {
+					a.Required, a.Unique, a.Words, a.Kind = false, false, nil, 0
+				}
+			}
+			setPromotable(t, false)
+			t.Migrate = false
+			return t
+		}
+	}
+	im.report(r, value{}, r.agent(), agentNotHere)
+	t := &v1.ResourceType{Agent: &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: provider, Agent: program}},
+		Description: fmt.Sprintf("By the OCF agent %s:%s.", provider, program)}
+	t.SharedData = program == "Filesystem"
+	return t
+}
+
+func declare(t *v1.ResourceType, name string) *v1.Attribute {
+	for _, a := range t.Attributes {
+		if a.Name == name {
+			return a
+		}
+	}
+	t.Attributes = append(t.Attributes, &v1.Attribute{Name: name})
+	return t.Attributes[len(t.Attributes)-1]
+}

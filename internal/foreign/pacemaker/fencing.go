@@ -1,0 +1,160 @@
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/foreign"
+	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/secret"
+)
+
+// fencing makes fence devices of stonith resources, and levels of the topology.
+func (im *importer) fencing() {
+	// A resource that switches several plugs of a node becomes several devices.
+	devices := map[string][]*v1.FenceDevice{}
+	var ids []string
+	for _, r := range im.primitives {
+		if agent, is := strings.CutPrefix(r.agent(), "stonith:"); is && len(im.Config.Nodes) > 0 {
+			ids, devices[r.id()] = append(ids, r.id()), im.devices(r, agent)
+		}
+	}
+	levels := im.cfg.section("fencing-topology").all("fencing-level")
+	slices.SortStableFunc(levels, func(a, b *element) int {
+		return cmp.Compare(im.number(a.value("index")), im.number(b.value("index")))
+	})
+	for _, n := range im.Config.Nodes {
+		// level adds one, unless a device of it cannot switch this node off.
+		level := func(ids ...string) bool {
+			l := &v1.FenceLevel{}
+			for _, id := range ids {
+				before := len(l.Devices)
+				for _, d := range devices[id] {
+					if d.Plugs[n.Name] != "" {
+						l.Devices = append(l.Devices, d.Name)
+					}
+				}
+				if len(l.Devices) == before {
+					return false
+				}
+			}
+			n.FenceLevels = append(n.FenceLevels, l)
+			return true
+		}
+		own := im.levelsOf(n.Name, levels)
+		for _, e := range own {
+			named := strings.Split(e.attrs["devices"], ",")
+			for _, id := range named {
+				if !slices.Contains(ids, id) && id != "watchdog" && !im.Lost {
+					im.Errors.Add(e.at, "there is no stonith resource "+id, similar(id, ids))
+				}
+			}
+			if !level(named...) {
+				im.Report.Add(e.at, "node "+n.Name, "level "+e.attrs["index"]+": "+e.attrs["devices"], lostLevel)
+			}
+		}
+		for i := 0; len(own) == 0 && i < len(ids); i++ {
+			level(ids[i])
+		}
+	}
+}
+
+// levelsOf are a node's levels: those that name it, else those whose pattern matches, else those by attribute.
+func (im *importer) levelsOf(node string, levels []*element) []*element {
+	var found [3][]*element
+	for _, e := range levels {
+		re, err := regexp.Compile(e.attrs["target-pattern"])
+		switch name := e.attrs["target-attribute"]; {
+		case err != nil:
+			im.Errors.Add(e.at, "the pattern is no regular expression: "+err.Error(), "")
+		case e.attrs["target"] == node:
+			found[0] = append(found[0], e)
+		case e.attrs["target-pattern"] != "" && re.MatchString(node):
+			found[1] = append(found[1], e)
+		case name != "" && im.attributes[node][name].text == e.attrs["target-value"]:
+			found[2] = append(found[2], e)
+		}
+	}
+	return found[max(0, slices.IndexFunc(found[:], func(l []*element) bool { return len(l) > 0 }))]
+}
+
+func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevice) {
+	switch {
+	case !strings.HasPrefix(agent, "fence_") || slices.Contains([]string{"fence_sbd", "fence_watchdog"}, agent):
+		im.report(r, value{}, agent, otherFencing)
+		return nil
+	case im.stopped(r):
+		return nil
+	}
+	p := im.parameters(r)[im.Config.Nodes[0].Name]
+	parameters := map[string]string{}
+	for _, name := range foreign.Keys(p) {
+		switch {
+		case secret.Name(name):
+			file := "/etc/holdfast/" + foreign.Name(r.id()+"-"+name) + ".secret"
+			parameters[strings.Replace(name, "password", "passwd", 1)+"_file"] = file
+			im.report(r, value{}, file, fencePassword)
+		case strings.HasPrefix(name, "pcmk_delay"):
+			im.report(r, value{}, name+"="+p[name], fenceDelay)
+		case !strings.HasPrefix(name, "pcmk_") && !slices.Contains([]string{"action", "option", "plug", "port",
+			"nodename", "priority", "provides", "stonith-timeout"}, name):
+			parameters[name] = p[name]
+		}
+	}
+	timeout := im.duration(value{r.at, cmp.Or(p["pcmk_off_timeout"], p["pcmk_reboot_timeout"],
+		im.properties["stonith-timeout"].text)})
+	plugs := im.plugs(r, p)
+	for _, node := range foreign.Keys(plugs) {
+		for i, plug := range plugs[node] {
+			if i == len(devices) {
+				d := &v1.FenceDevice{Name: foreign.Name(r.id()), Agent: agent, Parameters: maps.Clone(parameters),
+					Plugs: map[string]string{}}
+				if i > 0 {
+					d.Name = foreign.Name(fmt.Sprintf("%s-%d", r.id(), i+1))
+				}
+				if timeout > 0 {
+					d.Timeout = span(max(time.Second, min(timeout, 10*time.Minute)))
+				}
+				devices = append(devices, d)
+				im.From(protoyaml.Object("cluster", "").Object("fenceDevice", d.Name), r.at)
+			}
+			devices[i].Plugs[node] = plug
+		}
+	}
+	im.Config.Cluster.FenceDevices = append(im.Config.Cluster.FenceDevices, devices...)
+	im.report(r, value{}, agent, staysOff)
+	return devices
+}
+
+// plugs are what a device calls each node that it can switch off.
+func (im *importer) plugs(r *resource, p map[string]string) map[string][]string {
+	plugs := map[string][]string{}
+	separators := func(set string) func(rune) bool { return func(r rune) bool { return strings.ContainsRune(set, r) } }
+	listed := strings.FieldsFunc(p["pcmk_host_list"], separators(",; \t"))
+	if len(listed) == 0 && p["pcmk_host_map"] == "" {
+		listed = im.NodeNames()
+		if own := cmp.Or(p["plug"], p["port"]); own != "" { // one plug is one node
+			listed = []string{own}
+		}
+		im.report(r, value{}, "", guessedPlugs)
+	}
+	for _, node := range listed {
+		plugs[node] = []string{cmp.Or(p["plug"], p["port"], node)}
+	}
+	for entry := range strings.FieldsFuncSeq(p["pcmk_host_map"], separators("; \t")) {
+		if i := strings.IndexAny(entry, ":="); i > 0 {
+			plugs[entry[:i]] = strings.FieldsFunc(entry[i+1:], separators(","))
+		}
+	}
+	maps.DeleteFunc(plugs, func(node string, _ []string) bool { return im.Node(node) == nil })
+	if len(plugs) == 0 {
+		im.report(r, value{}, "", noPlugs)
+	}
+	return plugs
+}

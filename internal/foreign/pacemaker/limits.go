@@ -1,0 +1,120 @@
+package pacemaker
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/foreign"
+)
+
+const checkLevel = "OCF_CHECK_LEVEL"
+
+// operations of a resource and its template, with all their settings. Disabled ones are left out.
+func (im *importer) operations(r *resource) (all []values) {
+	for _, list := range r.sets("operations") {
+		for _, e := range im.resolve(list).all("op") {
+			op := im.values(r.object(), "", e.all("instance_attributes", "meta_attributes"))
+			for name := range e.attrs {
+				op[name] = e.value(name)
+			}
+			if im.truth(op["enabled"], true) {
+				all = append(all, op)
+			}
+		}
+	}
+	return all
+}
+
+// limits turns operations and meta attributes into those of the resource.
+func (im *importer) limits(r *resource, t *v1.ResourceType) {
+	out, l := r.out, &v1.Limits{}
+	out.Limits = l
+	im.restarts(r, t)
+	timeouts := map[string]time.Duration{}
+	var interval, deep time.Duration
+	for _, op := range im.operations(r) {
+		name, every := op["name"].text, im.duration(op["interval"])
+		timeouts[name] = max(timeouts[name], im.duration(op["timeout"]))
+		im.onFail(r, name, cmp.Or(op["on-fail"], im.opDefaults["on-fail"]))
+		switch level := op[checkLevel]; {
+		case name != "monitor" || every == 0:
+		case strings.EqualFold(op["role"].text, "Stopped"):
+			l.OfflineMonitorInterval = span(every)
+		case level.text != "" && level.text != "0" && !t.Bundled:
+			deep = every
+			declare(t, checkLevel).Words = nil
+			if out.Attributes == nil {
+				out.Attributes = map[string]string{}
+			}
+			out.Attributes[checkLevel] = level.text
+		default:
+			if interval = min(cmp.Or(interval, every), every); cmp.Or(level.text, "0") != "0" {
+				im.report(r, level, checkLevel+"="+level.text, deepCheck)
+			}
+		}
+	}
+	if l.MonitorInterval = span(cmp.Or(interval, deep)); deep > 0 {
+		l.LevelTwoMonitorFreq = new(uint32(min(max(deep/cmp.Or(interval, deep), 1), 1000)))
+	}
+	usual := im.duration(im.opDefaults["timeout"])
+	l.OnlineTimeout, l.OfflineTimeout = span(cmp.Or(timeouts["start"], usual)), span(cmp.Or(timeouts["stop"], usual))
+	l.MonitorTimeout = span(cmp.Or(timeouts["monitor"], usual))
+	l.MigrateTimeout = span(max(timeouts["migrate_to"], timeouts["migrate_from"]))
+	if stop := l.OfflineTimeout.AsDuration(); stop > 0 && !t.Bundled { // clean may call stop twice
+		l.CleanTimeout = span(min(2*stop+10*time.Second, longestTime))
+	}
+	if leader := r.outermost().leader; leader != nil && isPromotable(t) {
+		leader.out.Limits = &v1.Limits{OnlineTimeout: span(timeouts["promote"]),
+			OfflineTimeout: span(timeouts["demote"])}
+		foreign.TrimLimits(leader.out, im.Bundled["Leader"])
+	}
+	foreign.TrimLimits(out, t)
+	if v := im.meta(r, "is-managed"); !im.truth(v, true) {
+		out.MonitorOnly = true
+		im.report(r, v, "is-managed="+v.text, unmanaged)
+	}
+	if !im.truth(im.meta(r, "critical"), true) {
+		out.Critical = new(false)
+	}
+}
+
+// restarts follows migration-threshold. Without one, Pacemaker restarts in place for ever.
+func (im *importer) restarts(r *resource, t *v1.ResourceType) {
+	l, v := r.out.Limits, im.meta(r, "migration-threshold")
+	l.ConfInterval = span(im.duration(im.meta(r, "failure-timeout")))
+	threshold := im.score(v)
+	switch {
+	case t.Name == "Mount" || t.SharedData: // what uses it would go on without its files
+	case threshold > 0 && threshold < infinity:
+		l.RestartLimit = new(uint32(threshold - 1))
+	case t.Name != "IP":
+		l.RestartLimit = new(uint32(infinity))
+		im.report(r, v, "", restartsForEver)
+	}
+	if !im.truth(im.properties["start-failure-is-fatal"], true) {
+		l.OnlineRetryLimit = l.RestartLimit
+	}
+}
+
+func (im *importer) onFail(r *resource, operation string, v value) {
+	what := operation + " on-fail=" + v.text
+	switch v.text {
+	case "", "restart", "restart-container", "demote":
+	case "block":
+		if operation != "stop" { // a resource that cannot be stopped blocks in any case
+			r.out.ManageFaults = v1.ManageFaults_MANAGE_FAULTS_NONE
+		}
+	case "ignore":
+		r.out.Critical = new(false)
+		im.report(r, v, what, ignoredFailure)
+	case "stop", "fence", "standby":
+		if operation == "monitor" {
+			r.out.Limits.RestartLimit = new(uint32(0))
+		}
+		im.report(r, v, what, otherFailure)
+	default:
+		im.Errors.Add(v.at, "on-fail cannot be "+v.text, "write restart, stop, block, ignore, standby, demote or fence")
+	}
+}

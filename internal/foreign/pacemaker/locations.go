@@ -1,0 +1,156 @@
+package pacemaker
+
+import (
+	"cmp"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/foreign"
+)
+
+// locations adds up the scores of each unit on each node.
+func (im *importer) locations() {
+	for _, e := range im.cfg.section("constraints").all("rsc_location") {
+		for _, s := range im.located(e) {
+			for _, r := range s.members {
+				if !strings.HasPrefix(r.agent(), "stonith:") && im.afford(e, 1) {
+					im.locate(e, r, cmp.Or(s.word, e.attrs["role"]))
+				}
+			}
+		}
+	}
+}
+
+// located are the resources of a location constraint.
+func (im *importer) located(e *element) []set {
+	pattern, ok := e.attrs["rsc-pattern"]
+	if !ok {
+		return im.sets(e, "role", "rsc", "role")
+	}
+	pattern, inverted := strings.CutPrefix(pattern, "!")
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		im.Errors.Add(e.at, "the pattern is no regular expression: "+err.Error(), "")
+		return nil
+	}
+	var s set
+	for _, r := range im.top {
+		if im.resources[r.id()] == r && re.MatchString(r.id()) != inverted {
+			s.members = append(s.members, r)
+		}
+	}
+	return []set{s}
+}
+
+func (im *importer) locate(e *element, r *resource, role string) {
+	rules := e.all("rule")
+	if len(rules) == 0 {
+		node := e.attrs["node"]
+		switch {
+		case node == "" || e.attrs["score"] == "":
+			im.Errors.Add(e.at, "this location has neither a rule nor a node with a score", "")
+		case im.Node(node) == nil:
+			im.lost(e, r, node, unknownNode)
+		default:
+			im.prefer(e, r.inRole(role), node, im.score(e.value("score")))
+		}
+	}
+	for _, rule := range rules {
+		rule = im.resolve(rule)
+		target, by := r.inRole(cmp.Or(rule.attrs["role"], role)), rule.attrs["score-attribute"]
+		score := im.score(rule.value("score"))
+		for _, node := range im.NodeNames() {
+			v := im.evaluate(rule, node, 0)
+			if by != "" && !im.permanent(by) {
+				v.open = by
+			}
+			switch {
+			case v.open != "":
+				im.atRunTime(e, target, v.open, score)
+			case v.holds && by != "":
+				im.prefer(e, target, node, im.score(im.attributes[node][by]))
+			case v.holds:
+				im.prefer(e, target, node, score)
+			}
+		}
+	}
+}
+
+func (im *importer) prefer(e *element, r *resource, node string, score int) {
+	u, top := r.home(), r.outermost()
+	switch {
+	case strings.HasPrefix(e.id(), "cli-ban-") || strings.HasPrefix(e.id(), "cli-standby-"):
+		u.banned = append(u.banned, node)
+		im.lost(e, r, r.id()+" not on "+node, leftoverBan)
+		return
+	case strings.HasPrefix(e.id(), "cli-prefer-"):
+		u.moved = true
+		im.lost(e, r, r.id()+" on "+node, leftoverMove)
+	}
+	if u.scores[node] = add(u.scores[node], score); u.allowed[top] == nil {
+		u.allowed[top] = map[string]bool{}
+	}
+	u.allowed[top][node] = true
+}
+
+// atRunTime handles a rule that cannot be judged now. One that keeps a resource off nodes without a network becomes a
+// resource that watches the network.
+func (im *importer) atRunTime(e *element, r *resource, open string, score int) {
+	u := r.home()
+	check, aboutNetwork := im.networkCheck(open)
+	switch what := r.id() + " by " + open; {
+	case check != nil && score == -infinity:
+		check.Name = foreign.Name(u.tops[0].id() + "-" + open)
+		if !slices.ContainsFunc(u.checks, func(c *v1.Resource) bool { return c.Name == check.Name }) {
+			u.checks = append(u.checks, check)
+		}
+		im.lost(e, r, what, networkRule.With(check.Type))
+	case aboutNetwork:
+		im.lost(e, r, what, lostNetworkRule)
+	case score == -infinity && !strings.HasPrefix(e.id(), "cli-"):
+		im.lost(e, r, what, mandatoryRule)
+	default:
+		im.lost(e, r, what, advisoryRule)
+	}
+}
+
+// networkCheck finds the resource that sets a node attribute, and what would watch the same.
+func (im *importer) networkCheck(attribute string) (check *v1.Resource, aboutNetwork bool) {
+	for _, r := range im.primitives {
+		agent := r.agent()
+		if agent != "ocf:heartbeat:ethmonitor" && withoutEqual[agent] != ping {
+			continue
+		}
+		p := im.values(r.object(), "", r.sets("instance_attributes"))
+		if card := p["interface"].text; card != "" && cmp.Or(p["name"].text, "ethmonitor-"+card) == attribute {
+			return &v1.Resource{Type: "NIC", Attributes: map[string]string{"Device": card}}, true
+		}
+		hosts := strings.Fields(p["host_list"].text)
+		if len(hosts) > 0 && cmp.Or(p["name"].text, "pingd") == attribute {
+			if subnet, ok := im.subnetOf(hosts); ok {
+				check = &v1.Resource{Type: "Subnet", Attributes: map[string]string{"Subnets": subnet.String(),
+					"NetworkHosts": strings.Join(hosts, " ")}}
+			}
+			return check, true
+		}
+	}
+	return nil, false
+}
+
+// subnetOf finds the network of a service address that has all hosts.
+func (im *importer) subnetOf(hosts []string) (netip.Prefix, bool) {
+	for _, r := range im.primitives {
+		a := r.out.Attributes
+		p, err := netip.ParsePrefix(cmp.Or(a["Address"], a["ip"]+"/"+a["cidr_netmask"]))
+		if err == nil && !slices.ContainsFunc(hosts, func(host string) bool {
+			addr, _ := netip.ParseAddr(host)
+			return !p.Contains(addr)
+		}) {
+			return p.Masked(), true
+		}
+	}
+	return netip.Prefix{}, false
+}
