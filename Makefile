@@ -13,7 +13,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-replica demo-replica bench-replica demo-guest
-.PHONY: package install test-all test-install test-upgrade tidy-check
+.PHONY: package install test-all test-install test-import test-upgrade tidy-check
 
 build: ## bin/holdfast
 	$(GO) build -o bin/holdfast ./cmd/holdfast
@@ -57,6 +57,10 @@ INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/insta
 test-install: ## as root: the pages on install, set-up, a database and an upgrade, on three booted Debian systems
 	$(GO) run ./internal/testrun -only needs
 	$(INSTALLTEST) -timeout 20m
+
+test-import: ## as root: imports nine sample clusters, runs each in a lab, and kills a node
+	$(GO) run ./internal/testrun -only needs
+	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
 
 test-upgrade: ## as root: upgrades under load, from the release and from each later format; or FROM="COMMIT ..."
 	$(GO) run ./internal/testrun -only needs

@@ -131,7 +131,8 @@ func (r *Report) Write(w io.Writer, explain bool) {
 				fmt.Fprintf(w, "    and %d more\n", len(places[t])-few)
 				break
 			}
-			parts := slices.DeleteFunc([]string{f.At.String(), f.Object, f.What}, func(s string) bool { return s == "" })
+			parts := []string{f.At.String(), f.Object, f.What}
+			parts = slices.DeleteFunc(parts, func(s string) bool { return s == "" })
 			fmt.Fprintf(w, "    %s\n", strings.Join(parts, ": "))
 		}
 		if explain || t.Severity > Note {

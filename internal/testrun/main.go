@@ -71,6 +71,7 @@ var plain = map[string]string{
 	"internal/notify":            "one goroutine by design (rule A2)",
 	"internal/volume/layout":     "one goroutine by design (rule A2)",
 	"internal/config":            "parses and checks in one goroutine",
+	"internal/foreign/corpus":    "parses and checks in one goroutine",
 	"internal/protogen":          "waits for compilers",
 	"internal/archtest":          "reads files; ran as its own step",
 }

@@ -13,7 +13,7 @@ func Write(c *Config) []byte {
 		fmt.Fprintf(&b, "include %s\n", quote(i.Name))
 	}
 	for _, t := range c.Types {
-		fmt.Fprintf(&b, "\ntype %s (\n", Word(t.Name))
+		fmt.Fprintf(&b, "\ntype %s (\n", name(t.Name))
 		for _, d := range t.Decls {
 			fmt.Fprintf(&b, "\t%s\n", d)
 		}
@@ -34,7 +34,7 @@ func Write(c *Config) []byte {
 			fmt.Fprintf(&b, "\t%s\n", n)
 		}
 		for _, l := range g.Links {
-			fmt.Fprintf(&b, "\t%s requires ", l.Parent)
+			fmt.Fprintf(&b, "\t%s requires ", name(l.Parent))
 			if l.AtLeast > 0 {
 				fmt.Fprintf(&b, "atleast %d from ", l.AtLeast)
 			}

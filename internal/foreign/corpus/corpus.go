@@ -35,4 +35,9 @@ var Samples = []Sample{
 		Disks: []string{"ledger", "ledgerlog", "mail"}},
 	{Name: "sg-campus", Product: "serviceguard", Files: []string{"cluster.ascii", "packages.conf"},
 		Nodes: []string{"east1", "east2", "west1", "west2"}},
+	{Name: "pcmk-web", Product: "pacemaker", Files: []string{"cib.xml", "corosync.conf"},
+		Nodes: []string{"web1", "web2", "web3"}, Disks: []string{"webdb"}},
+	{Name: "pcmk-queues", Product: "pacemaker", Files: []string{"crm.txt"}, Nodes: []string{"mq1", "mq2", "mq3"}},
+	{Name: "pcmk-sites", Product: "pacemaker", Files: []string{"pcs.txt"},
+		Nodes: []string{"app1", "app2", "app3", "app4"}},
 }

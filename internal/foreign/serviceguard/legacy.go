@@ -31,8 +31,10 @@ var (
 	assignment = regexp.MustCompile(`^(?:export\s+|typeset\s+)?([A-Za-z_]\w*)(?:\[(\d{1,6})\])?=` +
 		`((?:"(?:[^"\\]|\\.)*"|'[^']*'|[^\s;"'])*)\s*(?:;\s*|#.*|$)`)
 	function    = regexp.MustCompile(`^(?:function\s+(\w+)|(\w+)\s*\(\s*\))`)
-	idleCommand = regexp.MustCompile(`^(|[{}]|#.*|:( .*)?|test_return \d+|(function )?customer_defined_\w+ *(\(\))? *\{?)$`)
-	ownVariable = regexp.MustCompile(`^(VG|VXVM_DG|CVM_DG|LV|FS|FS_\w+|IP|SUBNET|SERVICE_\w+|MD|DEFERRED_RESOURCE_NAME)$`)
+	idleCommand = regexp.MustCompile(
+		`^(|[{}]|#.*|:( .*)?|test_return \d+|(function )?customer_defined_\w+ *(\(\))? *\{?)$`)
+	ownVariable = regexp.MustCompile(
+		`^(VG|VXVM_DG|CVM_DG|LV|FS|FS_\w+|IP|SUBNET|SERVICE_\w+|MD|DEFERRED_RESOURCE_NAME)$`)
 )
 
 // readControl follows the assignments outside of functions, as the shell would (S2).

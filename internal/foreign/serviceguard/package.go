@@ -142,8 +142,10 @@ var keywords = map[string]func(*builder, line){
 		b.From(b.path.Object("mount", l.value), l.at)
 		b.p.Mounts = append(b.p.Mounts, &v1.PackageMount{Name: l.value})
 	},
-	"fs_server":    of("fs_name", mount, func(_ *builder, m *v1.PackageMount, l line) { m.Server = l.value }),
-	"fs_directory": of("fs_name", mount, func(_ *builder, m *v1.PackageMount, l line) { m.Directory = path.Clean(l.value) }),
+	"fs_server": of("fs_name", mount, func(_ *builder, m *v1.PackageMount, l line) { m.Server = l.value }),
+	"fs_directory": of("fs_name", mount, func(_ *builder, m *v1.PackageMount, l line) {
+		m.Directory = path.Clean(l.value)
+	}),
 	"fs_type": of("fs_name", mount, func(b *builder, m *v1.PackageMount, l line) {
 		if m.Type = strings.ToLower(l.value); m.Type == "vxfs" || m.Type == "hfs" {
 			m.Type = "xfs"

@@ -66,7 +66,6 @@ func Import(files []source.File, o foreign.Options) *foreign.Result {
 			im.Lost = true
 		case controlScript.MatchString(text): // its package names it
 		case !definition.MatchString(text):
-			im.Lost = true
 			im.Errors.Add(source.Pos{File: f.Name}, "has neither package_name nor CLUSTER_NAME",
 				"name the files that cmgetconf writes, not the binary cmclconfig")
 		default:
@@ -79,7 +78,7 @@ func Import(files []source.File, o foreign.Options) *foreign.Result {
 			}
 		}
 	}
-	if !im.hasCluster && len(pkgs) == 0 && !im.Lost && len(files) > 0 {
+	if !im.hasCluster && len(pkgs) == 0 && len(im.Errors) == 0 && len(files) > 0 {
 		im.Lost = true
 		im.Errors.Add(source.Pos{File: files[0].Name}, "is a control script without its package",
 			"also name the package's file, which has PACKAGE_NAME and RUN_SCRIPT")
@@ -186,8 +185,11 @@ func (im *importer) yes(l line) bool { return im.word(l, "yes", "no") == "yes" }
 func (im *importer) number(l line, most int64) int64 {
 	n, err := strconv.ParseInt(l.value, 10, 64)
 	if err != nil || n < 0 || n > most {
-		im.Errors.Add(l.at, fmt.Sprintf("%s needs a whole number up to %d, not %q", l.written, most,
-			source.Clip(l.value)), "")
+		fix := "write digits only, without a unit"
+		if err == nil {
+			fix = fmt.Sprint("write 0 to ", most)
+		}
+		im.Errors.Add(l.at, fmt.Sprintf("%q is no value of %s", source.Clip(l.value), l.written), fix)
 		return 0
 	}
 	return n

@@ -110,7 +110,8 @@ func (e *exporter) cluster() {
 		}
 	}
 	for _, site := range foreign.Keys(sites) {
-		o := &cf.Object{Kind: "site", Name: site, Attrs: []cf.Attr{{Name: "SystemList", Value: cf.List(sites[site]...)}}}
+		o := &cf.Object{Kind: "site", Name: site,
+			Attrs: []cf.Attr{{Name: "SystemList", Value: cf.List(sites[site]...)}}}
 		if site == cl.GetPreferredSite() {
 			o.Attrs = append(o.Attrs, scalar("Preference", "1"))
 		}
@@ -130,11 +131,13 @@ func (e *exporter) group(g *v1.Group) {
 		"sysDownPolicy")...)
 	out.Attrs = append(out.Attrs, e.groupExtras(g)...)
 	for _, d := range g.GetDependsOn() {
-		n := cf.Need{Child: d.GetGroup(), Category: protoyaml.EnumName(cmp.Or(d.GetCategory(), v1.GroupDependency_ONLINE)),
+		n := cf.Need{Child: d.GetGroup(),
+			Category: protoyaml.EnumName(cmp.Or(d.GetCategory(), v1.GroupDependency_ONLINE)),
 			Location: protoyaml.EnumName(cmp.Or(d.GetLocation(), v1.GroupDependency_LOCAL))}
 		if n.Category == "online" {
 			n.Rigidity = protoyaml.EnumName(cmp.Or(d.GetRigidity(), v1.GroupDependency_FIRM))
-		} else if n.Location != "local" || g.GetPackage() != nil { // packages exclude each other, which is a cycle there
+		} else if n.Location != "local" || g.GetPackage() != nil {
+			// Packages exclude each other, which is a cycle there.
 			e.report.Add(source.Pos{}, object, "dependsOn "+d.GetGroup(), notExported)
 			continue
 		}

@@ -106,7 +106,8 @@ func (im *importer) scalar(f protoreflect.FieldDescriptor, object string, a cf.A
 				return protoreflect.ValueOfEnum(e.Number()), true
 			}
 		}
-		im.Errors.Add(a.At, fmt.Sprintf("%q is no value of %s", word, a.Name), protoyaml.DidYouMean(word, words, "values"))
+		im.Errors.Add(a.At, fmt.Sprintf("%q is no value of %s", word, a.Name),
+			protoyaml.DidYouMean(word, words, "values"))
 		return v, false
 	default:
 		n, ok := im.number(a, word)
@@ -133,7 +134,7 @@ func (im *importer) number(a cf.Attr, word string) (int64, bool) {
 	n, err := strconv.ParseInt(word, 10, 64)
 	if err != nil || n < 0 || n > math.MaxInt32 {
 		im.Errors.Add(a.At, fmt.Sprintf("%s needs a whole number, not %q", a.Name, word),
-			"write digits only; times are in seconds")
+			"write digits only, without a unit")
 		return 0, false
 	}
 	return n, true

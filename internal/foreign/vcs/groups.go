@@ -28,7 +28,7 @@ func (im *importer) group(in *cf.Group) {
 		im.groupAttribute(g, a)
 	}
 	if in.Broken || len(im.Errors) > before {
-		im.Broken(at)
+		im.brokenGroup(g, at)
 	}
 	im.triggers(in, g)
 	im.capacities(g)
@@ -46,6 +46,16 @@ func (im *importer) group(in *cf.Group) {
 	}
 	for _, n := range in.Needs {
 		im.need(g, n)
+	}
+}
+
+// brokenGroup keeps the check from the group's own keys. Its resources are still judged, if they have a system.
+func (im *importer) brokenGroup(g *v1.Group, at protoyaml.Path) {
+	if len(g.SystemList) == 0 {
+		im.Broken(at)
+	}
+	for i, fields := 0, g.ProtoReflect().Descriptor().Fields(); i < fields.Len(); i++ {
+		im.Broken(at.Field(fields.Get(i).JSONName()))
 	}
 }
 

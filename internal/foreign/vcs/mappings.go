@@ -9,7 +9,6 @@ import (
 	"path"
 	"strconv"
 	"strings"
-	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
@@ -91,15 +90,18 @@ var mappings = map[string]mapping{
 
 	"LVMVolumeGroup": {to: "LVMVolumeGroup", same: "VolumeGroup", idle: "StartVolumes EnableLVMTagging", out: nothing},
 	"NFS": {to: "NFS", same: "Nproc", idle: "Protocol NFSv4Support NFSSecurity LockFileTimeout",
-		out: nothing},
-	"NFSRestart": {to: "NFSRestart", idle: "NFSRes Lower", in: nfsRestartIn},
-	"Share":      {to: "Share", same: "PathName Client OtherClients Options", idle: "NFSRes", in: shareIn, out: nothing},
+		in: func(c *conversion) { c.out["Version3"] = "true" }, out: func(r *reversal) { r.take("Version3") }},
+	"NFSRestart": {to: "NFSRestart", same: "LocksPathName=StateDir", idle: "NFSRes Lower NFSLockFailover",
+		in: nfsRestartIn},
+	"Share": {to: "Share", same: "PathName Client OtherClients Options", idle: "NFSRes", in: shareIn, out: nothing},
 	"SambaServer": {to: "SambaServer", same: "ConfFile=ConfigFile", out: nothing,
 		idle: "LockDir PidFile IndepthMonitorCyclePeriod ResponseTimeout"},
 	"Apache": {to: "Apache", same: "ConfigFile", in: apacheIn, out: nothing,
 		idle: "PidFile ResLogLevel SecondLevelTimeout IntentionalOffline"},
 	"DNS": {to: "DNS", same: "Domain ResRecord TTL StealthMasters TSIGKeyFile OffDelRR", idle: "RefreshInterval",
 		in: dnsIn, out: nothing},
+	"KVMGuest": {to: "Libvirt", same: "GuestName=Domain", idle: "DelayAfterGuestOnline DelayAfterGuestOffline",
+		out: nothing},
 	"CoordPoint": {to: "CoordPoint", same: "FaultTolerance", idle: "ActionOnCoordPointFault", out: nothing},
 	"RemoteGroup": {to: "RemoteGroup", same: "GroupName ControlMode", in: remoteGroupIn,
 		idle: "Port Username Password DomainType BrokerIp OfflineWaitTime"},
@@ -325,11 +327,15 @@ func primaryOut(r *reversal) {
 	r.put("AutoTakeover", bit(r.take("AutoTakeover") == "true"))
 }
 
+// recoversLocks says whether an NFSRestart resource is the upper one of a group whose locks fail over.
+func recoversLocks(o *cf.Object) bool {
+	locks, _ := o.Find("LocksPathName")
+	lower, _ := o.Find("Lower")
+	return locks.Word() != "" && lower.Word() != "1"
+}
+
 func nfsRestartIn(c *conversion) {
-	locks := c.take("LocksPathName")
-	if c.word("NFSLockFailover") == "1" {
-		c.report(locks, nfsLocks)
-	}
+	c.report(cf.Attr{At: c.res.At, Name: "LocksPathName", Value: cf.Scalar(c.out["StateDir"])}, nfsLocks)
 	for _, o := range c.groups[c.group.Name].Resources {
 		if a, ok := o.Find("Address"); ok && strings.HasPrefix(o.Kind, "IP") && c.out["Address"] == "" {
 			c.out["Address"] = a.Word()
@@ -356,9 +362,6 @@ func dnsIn(c *conversion) {
 	if c.out["StealthMasters"] == "" {
 		c.out["StealthMasters"] = c.out["Domain"]
 		c.report(cf.Attr{At: c.res.At}, noMasters)
-	}
-	if d, err := time.ParseDuration(c.out["TTL"]); err == nil {
-		c.out["TTL"] = d.String()
 	}
 }
 

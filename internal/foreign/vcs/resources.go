@@ -105,6 +105,8 @@ func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType
 	m, known := mappings[o.Kind]
 	lack, lacking := withoutEqual[o.Kind]
 	switch {
+	case o.Kind == "NFSRestart" && !recoversLocks(o):
+		lack = noLocks
 	case known && m.to == "":
 		return m, &v1.ResourceType{Bundled: true}
 	case known && im.Bundled[m.to] != nil:

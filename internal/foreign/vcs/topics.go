@@ -28,7 +28,8 @@ var (
 		"Replicate disk groups to the other site, and move the Primary's role (docs/tasks/replica-cluster.md)")
 	globalGroup = severe("This global group is imported as a local one, and frozen: nothing keeps it from running "+
 		"in two clusters", "It ran in one cluster of ClusterList at a time, and could fail over to another",
-		"Put a ReplicaPrimary resource below its data (docs/tasks/replica-cluster.md), then run holdfast group unfreeze")
+		"Put a ReplicaPrimary resource below its data (docs/tasks/replica-cluster.md), then run "+
+			"holdfast group unfreeze")
 	noPreference = warning("No site is preferred in a split, because no site has a Preference",
 		"The site with the best preference won the fencing race", "Set preferredFencing: site and preferredSite")
 	triggers = warning("Trigger scripts stay in %[1]s, and get the same arguments. They cannot rely on programs of VCS",
@@ -73,11 +74,14 @@ var (
 		"Run holdfast replica takeover, or set AutoTakeover for a group that only people start")
 	nfsLocks = warning("NFS locks do not move with the group yet", "The lock state lay on shared storage",
 		"Set StateDir of the NFS resource to this directory, and make it require the Mount")
+	noLocks = note("This NFSRestart resource is left out: it recovers no locks",
+		"It stopped and started the NFS daemons around the shares", "The NFS resource does that itself")
 	noMasters = warning("DNS updates go to the host that has the domain's name",
 		"The agent asked DNS for the domain's servers", "Write the primary servers into StealthMasters")
 	remoteGroup = warning("The other cluster must be a Holdfast cluster, and a certificate replaces the password",
 		"The resource followed or steered a group of another VCS cluster",
-		"Run holdfast user cert in the other cluster, put the result into %[1]s on every node, and check IpAddress")
+		"Run holdfast cluster client in the other cluster, put the result into %[1]s on every node, and "+
+			"check IpAddress")
 
 	users = warning("Users and their roles are left out, so only root can manage the cluster",
 		"These users logged in to VCS",
@@ -155,7 +159,7 @@ var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 	"Db2udb Sybase SybaseBk": severe("Holdfast has no agent for this database. The resource is left out, and its "+
 		"group is frozen", "A compiled agent of VCS ran it",
 		"Use the OCF agent db2 or sybaseASE (holdfast type import-ocf). Then run holdfast group unfreeze"),
-	"KVMGuest LDom Zone LPAR WPAR Project MemCPUAllocator VMwareDisks": severe("This guest or partition is left "+
+	"LDom Zone LPAR WPAR Project MemCPUAllocator VMwareDisks": severe("This guest or partition is left "+
 		"out, and its group is frozen", "VCS started it through the platform's own tools",
 		"See holdfast guest --help and docs/tasks/containers.md. Then run holdfast group unfreeze"),
 	"AWSIP AWSRoute53 EBSVol AzureIP AzureDNSZone AzureDisk AzureAuth GoogleIP GoogleDisk": severe("This cloud "+

@@ -95,7 +95,9 @@ func (im *importer) index() {
 		if first("group", g.Name, g.At) {
 			im.groups[g.Name] = g
 		}
-		g.Resources = slices.DeleteFunc(g.Resources, func(r *cf.Object) bool { return !first("resource", r.Name, r.At) })
+		g.Resources = slices.DeleteFunc(g.Resources, func(r *cf.Object) bool {
+			return !first("resource", r.Name, r.At)
+		})
 		for _, r := range g.Resources {
 			im.resources[r.Name], im.groupOf[r.Name] = r, g.Name
 		}
