@@ -55,6 +55,8 @@ var floors = []floor{
 		why: "a virtual machine is described, asked and judged without a cluster"},
 	{packages: []string{"internal/guest/p2v", "internal/guest/cloudinit"},
 		why: "the disks of a new guest are filled through plain devices"},
+	{packages: []string{"internal/top"},
+		why: "the live screen knows tables and keys, and nothing of clusters"},
 	{packages: []string{"internal/servicemap"},
 		why: "a map follows from answers of the API alone"},
 	{packages: []string{"internal/schema"},

@@ -5,7 +5,7 @@
 //	C1  results go to standard output, everything else to standard error
 //	C2  with -o json or yaml the first key is "schema", whose number is raised when a field changes its meaning or goes
 //	C3  an error says what to do next, if anything can be done
-//	C4  only holdfast setup asks questions: every other command does what its line says, or fails
+//	C4  only holdfast setup and holdfast top ask questions: every other command does what its line says, or fails
 //
 // The daemons and the lab are commands of the same binary; cmd/holdfast adds
 // them, so that this package needs to know none of them.
@@ -110,6 +110,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 	root.AddCommand(a.fieldCommands()...)
 	root.AddCommand(a.upgradeCommand())
 	root.AddCommand(a.vxCommands()...)
+	root.AddCommand(append(a.compatCommands(), a.topCommand())...)
 	for _, c := range more {
 		strict(c)
 	}

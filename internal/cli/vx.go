@@ -52,7 +52,9 @@ type vxCall struct {
 
 // Arguments of a process for [Main]. Started through a link such as vxprint, the program is that command.
 func Arguments(argv []string) []string {
-	if name := filepath.Base(argv[0]); strings.HasPrefix(name, "vx") || name == "vradmin" || name == "vrstat" {
+	name := filepath.Base(argv[0])
+	hasIt := func(product string) bool { return slices.Contains(compatNames(product), name) }
+	if name != "holdfast" && (strings.HasPrefix(name, "vx") || slices.ContainsFunc(compatProducts, hasIt)) {
 		return append([]string{name}, argv[1:]...)
 	}
 	return argv[1:]
@@ -231,10 +233,7 @@ func (x *vxCall) native(command string, flags []string, operands ...string) erro
 }
 
 func (x *vxCall) nativeInto(out io.Writer, command string, flags []string, operands ...string) error {
-	quiet := &app{Streams: Streams{In: x.In, Out: out, Err: x.Err, Terminal: x.Terminal}}
-	root := quiet.root()
-	root.SetArgs(slices.Concat(strings.Fields(command), flags, []string{"--api=" + x.api, "--"}, operands))
-	return root.ExecuteContext(x.ctx)
+	return x.runNative(x.ctx, Streams{In: x.In, Out: out, Err: x.Err, Terminal: x.Terminal}, command, flags, operands)
 }
 
 // vxEach runs a form for one operand after the other, up to the first error.

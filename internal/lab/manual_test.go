@@ -26,6 +26,8 @@ var manual = []struct {
 	{"nodes", Options{}, []string{"tasks/monitoring", "tasks/lifecycle", "tasks/replace-node"}},
 	{"backup", Options{Nodes: 2}, []string{"tasks/backup"}},
 	{"veritas", Options{Nodes: 1, Sample: "volumes"}, []string{"reference/veritas"}},
+	{"compat", Options{}, []string{"reference/compat", "tasks/from-vcs", "tasks/from-serviceguard",
+		"tasks/from-pacemaker", "tasks/top"}},
 	{"quorum", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/quorum"}},
 	{"arbiter", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/arbiter"}},
 	{"volumes", Options{Nodes: 1, Sample: "volumes"},
@@ -235,7 +237,7 @@ func (r *reader) rename(text string) string {
 }
 
 func (r *reader) shell(node, command string) string {
-	out, err := r.Output(r.ctx, node, "sh", "-ec", `cd "$1"; PATH=$2:$PATH:/usr/sbin; `+command,
+	out, err := r.Output(r.ctx, node, "sh", "-ec", `cd "$1"; PATH=$2:$1/bin:$PATH:/usr/sbin; `+command,
 		"sh", r.home, filepath.Dir(r.rec.Binary))
 	r.must(err)
 	return string(out)

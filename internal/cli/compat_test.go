@@ -1,0 +1,369 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"log/syslog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/api/apifake"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+)
+
+// A compatSite ends each operation at once, and notes what the cluster was told.
+type compatSite struct {
+	*site
+	mu   sync.Mutex
+	told strings.Builder
+	// refusal, if set, is how operations end.
+	refusal string
+}
+
+func newCompatSite(t *testing.T) *compatSite {
+	types := append(someTypes(), byName(agents.Types(), "PackageService"), byName(agents.Types(), "Subnet"))
+	s := &compatSite{site: siteOf(t, "testdata/compat/cluster.yaml", types)}
+	s.Change(func(st *statepb.State, _ *api.Local) {
+		apifake.Runs(st, "web", "n1")
+		apifake.Runs(st, "db", "n2")
+		apifake.Runs(st, "watch", "n1", "n2")
+		apifake.Runs(st, "billing", "n3")
+	})
+	s.Submitted = s.note
+	return s
+}
+
+func (s *compatSite) note(c *statepb.Command) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c = proto.CloneOf(c)
+	c.Format, c.Proposer, c.Request, c.TimeMs, c.Audit = 0, "", 0, 0, nil
+	line := string(protoyaml.Options{}.JSONLine(c))
+	// Changes of the configuration are shown as differences, and refusals by their messages.
+	if !strings.Contains(line, `"configuration"`) && c.GetNote() == nil {
+		s.told.WriteString("→ " + line)
+	}
+	s.Change(func(st *statepb.State, _ *api.Local) {
+		for _, op := range st.Operations {
+			if op.State == v1.OperationState_OPERATION_STATE_RUNNING {
+				op.State, op.Message = v1.OperationState_OPERATION_STATE_DONE, s.refusal
+				if s.refusal != "" {
+					op.State = v1.OperationState_OPERATION_STATE_FAILED
+				}
+			}
+		}
+	})
+}
+
+// scenes are what a line that begins with ! does to the cluster.
+var scenes = map[string]func(*statepb.State, *api.Local){
+	"a new cluster": func(*statepb.State, *api.Local) {},
+	"troubled":      troubled,
+	"no quorum": func(_ *statepb.State, l *api.Local) {
+		l.Leader, l.Lease = "", api.Lease{Reason: "n2 and n3 silent for 1.2s", Stopped: true}
+	},
+	"watch is offline": func(st *statepb.State, _ *api.Local) { apifake.Runs(st, "watch") },
+	"mail is probed":   func(st *statepb.State, _ *api.Local) { apifake.Runs(st, "mail") },
+	"web is starting": func(st *statepb.State, _ *api.Local) {
+		st.GroupStatus["web"].Instances[""].Online = false
+		st.GroupStatus["web"].Nodes["n1"].Resources["web-server"] = &v1.ResourceStatus{
+			State: v1.ResourceState_RESOURCE_STATE_OFFLINE, Activity: v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE}
+	},
+	"arbiter": func(st *statepb.State, _ *api.Local) {
+		st.Witness = &statepb.Witness{Points: []*v1.CoordinationPoint{{Name: "qs", Kind: &v1.CoordinationPoint_Arbiter{
+			Arbiter: &v1.ArbiterPoint{Address: "192.0.2.9:7947"}}}}}
+	},
+	"the arbiter answers": func(_ *statepb.State, l *api.Local) {
+		l.Points = []api.PointStatus{{Name: "qs", Known: true, Reachable: true}}
+	},
+}
+
+func (s *compatSite) configuration() *v1.Configuration {
+	st, _ := s.State(context.Background())
+	return state.Configuration(st)
+}
+
+// follow runs one line of a script, and returns what belongs below it. $DIR is a directory of the test's own.
+func (s *compatSite) follow(t *testing.T, line string) string {
+	if scene, ok := strings.CutPrefix(line, "! "); ok {
+		if s.refusal, ok = strings.CutPrefix(scene, "refuse: "); !ok {
+			s.refusal = ""
+			s.Change(scenes[scene])
+		}
+		return ""
+	}
+	before, dir := s.configuration(), filepath.Dir(s.socket)
+	printed := s.run(t, fields(strings.ReplaceAll(line[2:], "$DIR", dir))...)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.told.Reset()
+	for change := range strings.Lines(config.Render(config.Diff(before, s.configuration()))) {
+		s.told.WriteString("→ " + change)
+	}
+	return strings.ReplaceAll(s.told.String()+printed, dir, "$DIR")
+}
+
+// TestCompatCommands runs the lines that begin with $ or ! in each golden file, against the real state machine.
+func TestCompatCommands(t *testing.T) {
+	scripts, _ := filepath.Glob("testdata/compat/*.golden") // the pattern is valid
+	unused := map[string]bool{}
+	for _, tool := range compatTools() {
+		for _, f := range tool.forms {
+			unused[tool.usage(&f)] = true
+		}
+	}
+	delete(unused, "hastatus [-group GROUP]...") // these have tests of their own
+	delete(unused, "halog -add MESSAGE [-sev SEVERITY] [-msgid NUMBER]")
+	for _, name := range scripts {
+		script, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := newCompatSite(t)
+		var b strings.Builder
+		for line := range strings.Lines(string(script)) {
+			if !strings.HasPrefix(line, "$ ") && !strings.HasPrefix(line, "! ") {
+				continue
+			}
+			if line == "! a new cluster\n" {
+				s = newCompatSite(t)
+			}
+			b.WriteString(line + s.follow(t, strings.TrimSpace(line)) + "\n")
+			for _, tool := range compatTools() {
+				if words := fields(line[2:]); words[0] == tool.name {
+					if form, _, fault := tool.match(words[1:]); fault == "" {
+						delete(unused, tool.usage(form))
+					}
+				}
+			}
+		}
+		golden(t, strings.TrimSuffix(strings.TrimPrefix(name, "testdata/"), ".golden"), b.String())
+	}
+	for form := range unused {
+		t.Errorf("no script has %s", form)
+	}
+}
+
+// An option that no form has changes nothing, and the message names a command of Holdfast's that exists.
+func TestCompatRefusesUnknownOptions(t *testing.T) {
+	s, root := newCompatSite(t), Command(Streams{})
+	for _, tool := range compatTools() {
+		natives := []string{tool.native}
+		for _, f := range tool.forms {
+			natives = append(natives, cmp.Or(f.native, "status"))
+		}
+		for _, native := range natives {
+			c, rest, err := root.Find(strings.Fields(native))
+			if err != nil || c == root || len(rest) > 0 && c.Flag(strings.TrimPrefix(rest[0], "--")) == nil {
+				t.Errorf("%s names holdfast %s", tool.name, native)
+			}
+		}
+		got := s.follow(t, "$ "+tool.name+" -Z")
+		if !strings.HasPrefix(got, "stderr:") || !strings.Contains(got, "and holdfast ") ||
+			!strings.HasSuffix(got, "exit 2\n") {
+			t.Errorf("%s -Z:\n%s", tool.name, got)
+		}
+	}
+}
+
+// The reference page ends with tables of all forms, which -rewrite renews.
+func TestCompatFormsAreDocumented(t *testing.T) {
+	const path = "../../docs/reference/compat.md"
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, _, _ := strings.Cut(string(page), "\n## Forms of ")
+	for _, family := range compatFamilies() {
+		want += "\n## Forms of " + family.title + "\n\n| form | Holdfast's command |\n|---|---|\n"
+		for _, tool := range family.tools {
+			for _, f := range tool.forms {
+				want += fmt.Sprintf("| `%s` | `%s` |\n", tool.usage(&f), f.own())
+			}
+		}
+	}
+	if *rewrite {
+		page, err = []byte(want), os.WriteFile(path, []byte(want), 0o644)
+	}
+	if err != nil || string(page) != want {
+		t.Errorf("%s is not current (go test ./internal/cli -rewrite writes it): %v", path, err)
+	}
+}
+
+func TestCompatRefusesAnIncompletePackage(t *testing.T) {
+	got := newCompatSite(t).follow(t, "$ cmapplyconf -P testdata/compat/severe.conf")
+	if !strings.HasPrefix(got, "stderr:\nsevere:") || !strings.HasSuffix(got, "exit 2\n") {
+		t.Error(got)
+	}
+}
+
+func TestCompatLinks(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "bin")
+	want := func(status int, args ...string) {
+		t.Helper()
+		if got := run(t, append([]string{"compat"}, args...)...); !strings.HasSuffix(got,
+			fmt.Sprintln("exit", status)) {
+			t.Fatalf("%v:\n%s", args, got)
+		}
+	}
+	names := func() string {
+		entries, _ := os.ReadDir(dir)
+		var all []string
+		for _, e := range entries {
+			all = append(all, e.Name())
+		}
+		return strings.Join(all, " ")
+	}
+	want(2, "install", dir, "--product", "sun")
+	want(0, "install", dir, "--product", "pacemaker")
+	if err := os.WriteFile(dir+"/hagrp", []byte("the vendor's"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if want(4, "install", dir); names() != "crm crm_mon hagrp pcs" {
+		t.Errorf("after a refusal there are %s", names())
+	}
+	if want(0, "remove", dir); names() != "hagrp" {
+		t.Errorf("after remove there are %s", names())
+	}
+	if err := os.Remove(dir + "/hagrp"); err != nil {
+		t.Fatal(err)
+	}
+	want(0, "install", dir)
+	want(0, "install", dir)
+	root := Command(Streams{})
+	for _, name := range strings.Fields(names()) {
+		args := Arguments([]string{filepath.Join(dir, name), "-x"})
+		if c, _, _ := root.Find(args[:1]); c.Name() != name || args[1] != "-x" {
+			t.Errorf("the link %s runs %v", name, args)
+		}
+	}
+}
+
+// A lineChannel gets each line that a command prints.
+func lineChannel(ctx context.Context) (io.Writer, <-chan string) {
+	lines := make(chan string)
+	return lineWriter(func(line string) {
+		select {
+		case lines <- strings.Join(strings.Fields(line), " "):
+		case <-ctx.Done():
+		}
+	}), lines
+}
+
+func TestHastatusFollowsChanges(t *testing.T) {
+	s := newCompatSite(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	out, lines := lineChannel(ctx)
+	status := make(chan int)
+	go func() {
+		status <- Main(ctx, Streams{Out: out, Err: out}, []string{"hastatus", "-group", "db", "--api", s.socket})
+	}()
+	for <-lines != "db-server n3 OFFLINE" {
+	}
+	s.Change(troubled)
+	// A look is several calls, so the change may show in the resource first.
+	got := []string{<-lines, <-lines}
+	if slices.Sort(got); !slices.Equal(got, []string{"db n2 OFFLINE|FAULTED", "db-server n2 FAULTED"}) {
+		t.Errorf("after a fault: %q", got)
+	}
+	if cancel(); <-status != 0 {
+		t.Error("an interrupt is a failure")
+	}
+}
+
+func TestHalogWritesToTheSystemLog(t *testing.T) {
+	path := filepath.Join(filepath.Dir(newCompatSite(t).socket), "log")
+	l, err := net.ListenPacket("unixgram", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	real := systemLog
+	defer func() { systemLog = real }()
+	systemLog = func(p syslog.Priority) (*syslog.Writer, error) { return syslog.Dial("unixgram", path, p, "holdfast") }
+	if got := run(t, "halog", "-add", "disk\nfull", "-sev", "W", "-msgid", "7"); got != "exit 0\n" {
+		t.Fatal(got)
+	}
+	buffer := make([]byte, 1024)
+	n, _, err := l.ReadFrom(buffer)
+	if got := string(buffer[:n]); err != nil || !strings.HasPrefix(got, "<28>") ||
+		!strings.HasSuffix(got, ": 7 disk full\n") {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestHastartStartsOnlyItsOwnUnit(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/systemctl", []byte("#!/bin/sh\necho \"$@\" >>"+dir+"/calls\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	defer func() { unitAPI = defaultAPI }()
+	unitAPI = dir + "/api.sock"
+	got := run(t, "hastart", "--api", dir+"/lab.sock") + run(t, "cmrunnode", "another-machine", "--api", unitAPI) +
+		run(t, "hastart", "--api", unitAPI)
+	calls, _ := os.ReadFile(dir + "/calls")
+	if string(calls) != "start holdfast.service\n" || !strings.Contains(got, "exit 7") ||
+		!strings.HasSuffix(got, "exit 2\nexit 0\n") {
+		t.Errorf("systemctl got %q:\n%s", calls, got)
+	}
+}
+
+func TestCrmMonKeepsMessagesText(t *testing.T) {
+	const message = `"><node name="n9"/> & more`
+	s := newCompatSite(t)
+	s.Change(troubled)
+	s.Change(func(st *statepb.State, _ *api.Local) {
+		st.GroupStatus["db"].Nodes["n2"].Resources["db-server"].Message = message
+	})
+	var m crmResult
+	err := xml.Unmarshal([]byte(s.run(t, "crm_mon", "--output-as=xml")), &m)
+	if err != nil || len(m.Nodes) != 3 || len(m.Failures) != 1 || m.Failures[0].Reason != message {
+		t.Errorf("%+v, %v", m, err)
+	}
+}
+
+// No word of a line that a form accepts is lost.
+func FuzzCompatArguments(f *testing.F) {
+	for _, line := range []string{"-modify web SystemList -add n3 2", "-vf line -pweb", "resource move web --wait=3",
+		"-display a b -sys n1 n2 -attribute State", "-nvv active", "- -- --=", "-1rf --output-as xml"} {
+		f.Add(line)
+	}
+	tools := compatTools()
+	f.Fuzz(func(t *testing.T, text string) {
+		args := strings.Split(text, " ")
+		for _, tool := range tools {
+			form, line, fault := tool.match(args)
+			if fault != "" {
+				_ = tool.refuse(form, fault, args)
+				continue
+			}
+			kept := slices.Concat(parseCompat(form.synopsis).verbs, line.operands)
+			for _, values := range line.options {
+				kept = append(kept, values...)
+			}
+			for _, arg := range args {
+				if !strings.HasPrefix(arg, "-") && !slices.Contains(kept, arg) &&
+					!slices.Contains(kept, tool.spelled(arg)) {
+					t.Errorf("%s loses %q of %q", tool.usage(form), arg, text)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,381 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+func crmMon() compatTool {
+	return compatTool{name: "crm_mon", short: "Show the state of the cluster", native: "status", getopt: true,
+		aliases: map[string]string{"--one-shot": "-1", "--inactive": "-r", "--failcounts": "-f", "--as-xml": "-X",
+			"--show-node-attributes": "-A", "--group-by-node": "-n", "--interval": "-i"},
+		forms: []compatForm{{"[-1] [-r] [-f] [-A] [-n] [-X] [--output-as FORMAT] [-i SECONDS]", "status", crmMonitor}},
+		instead: map[string]string{
+			"-s": "holdfast status --check prints one line for a monitoring system",
+			"-d": "notifiers send events: holdfast notifier --help",
+			"-E": "notifiers send events: holdfast notifier --help",
+		}}
+}
+
+func crmMonitor(x *compatCall) error {
+	format := cmp.Or(x.value("--output-as"), either(x.has("-X"), "xml", "text"))
+	every, err := x.seconds("-i")
+	switch {
+	case err != nil:
+		return err
+	case format == "xml":
+		return withView(crmXML)(x)
+	case format != "text":
+		return usage("--output-as=%s: use text or xml", format).then("holdfast status -o json prints JSON")
+	}
+	show := withView(func(x *compatCall, v *compatView) error { return crmStatus(x, v, x.has("-r")) })
+	if x.has("-1") || x.has("--output-as") || x.Width == 0 {
+		return show(x)
+	}
+	for x.ctx.Err() == nil {
+		fmt.Fprint(x.Out, "\x1b[H\x1b[2J")
+		if err := show(x); err != nil && x.ctx.Err() == nil {
+			x.fail(err)
+		}
+		select {
+		case <-x.ctx.Done():
+		case <-time.After(cmp.Or(every, 2*time.Second)):
+		}
+	}
+	return nil
+}
+
+// A crmResource is a resource in the words of Pacemaker: in a failover group once, else once for each node.
+type crmResource struct {
+	ID      string    `xml:"id,attr"`
+	Agent   string    `xml:"resource_agent,attr"`
+	Role    string    `xml:"role,attr"`
+	Target  string    `xml:"target_role,attr,omitempty"`
+	Active  bool      `xml:"active,attr"`
+	Blocked bool      `xml:"blocked,attr"`
+	Managed bool      `xml:"managed,attr"`
+	Failed  bool      `xml:"failed,attr"`
+	Running int       `xml:"nodes_running_on,attr"`
+	Nodes   []crmName `xml:"node"`
+}
+
+type crmName struct {
+	Name string `xml:"name,attr"`
+	ID   int    `xml:"id,attr"`
+}
+
+func (v *compatView) crmName(node string) crmName { return crmName{node, v.nodeID(node) + 1} }
+
+// crmResource describes a resource on a node; the node is empty if its group is nowhere.
+func (v *compatView) crmResource(g *v1.GroupInfo, info *v1.ResourceInfo, node string) crmResource {
+	name, s := info.GetResource().GetName(), statusOn(info, node)
+	r := crmResource{ID: name, Agent: "holdfast:" + info.GetResource().GetType(), Role: "Stopped",
+		Managed: !g.GetFrozen(), Blocked: s.GetUnableToOffline(), Failed: isFaulted(s) || s.GetUnableToOffline()}
+	if ocf := byName(v.cfg.GetTypes(), info.GetResource().GetType()).GetOcf(); ocf != nil {
+		r.Agent = "ocf:" + ocf.GetProvider() + ":" + ocf.GetAgent()
+	}
+	switch {
+	case s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE:
+		r.Role = "Starting"
+	case s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE:
+		r.Role = "Stopping"
+	case isOnline(s):
+		r.Role = "Started"
+	}
+	if r.Active = r.Role != "Stopped"; r.Active {
+		r.Running, r.Nodes = 1, []crmName{v.crmName(node)}
+	}
+	if g.GetHeldOffline() || slices.ContainsFunc(g.GetHolds(), func(h *v1.Hold) bool {
+		return h.GetKind() == v1.HoldKind_HOLD_KIND_RESOURCE_OFFLINE && h.GetResource() == name
+	}) {
+		r.Target = "Stopped"
+	}
+	return r
+}
+
+func (r crmResource) String() string {
+	text := fmt.Sprintf("%s\t(%s):\t %s", r.ID, r.Agent, either(r.Failed, "FAILED", r.Role))
+	for _, n := range r.Nodes {
+		text += " " + n.Name
+	}
+	notes := slices.DeleteFunc([]string{either(r.Target != "", "disabled", ""), either(r.Blocked, "blocked", ""),
+		either(r.Managed, "", "unmanaged")}, func(s string) bool { return s == "" })
+	return text + either(len(notes) > 0, " ("+strings.Join(notes, ", ")+")", "")
+}
+
+// crmPlaces are the nodes for which a group's resources are listed.
+func crmPlaces(g *v1.GroupInfo) (nodes []string) {
+	if !several(g) {
+		return []string{g.GetNode()}
+	}
+	for _, on := range g.GetNodes() {
+		nodes = append(nodes, on.GetNode())
+	}
+	return nodes
+}
+
+func (v *compatView) crmInstances() (all []crmResource) {
+	for _, g := range v.GetGroups() {
+		for _, node := range crmPlaces(g) {
+			for _, r := range v.resourcesOf(g.GetName()) {
+				all = append(all, v.crmResource(g, r, node))
+			}
+		}
+	}
+	return all
+}
+
+func crmNodeState(n *v1.NodeInfo) string {
+	switch {
+	case n.GetWaitingForProof() != "":
+		return "UNCLEAN (offline)"
+	case n.GetPhase() == v1.NodePhase_NODE_PHASE_JOINING:
+		return "pending"
+	case !isMember(n):
+		return either(n.GetFrozen(), "OFFLINE (standby)", "OFFLINE")
+	case !isHeard(n):
+		return "UNCLEAN (offline)"
+	case n.GetFrozen():
+		return either(len(n.GetGroups()) > 0, "standby (with active resources)", "standby")
+	}
+	return "online"
+}
+
+func crmSummary(x *compatCall, v *compatView) {
+	leader, instances := "NONE", v.crmInstances()
+	if s := v.GetSource(); s.GetLeader() != "" {
+		leader = fmt.Sprintf("%s (version %s)", s.GetLeader(), s.GetVersion())
+	}
+	disabled := len(slices.DeleteFunc(slices.Clone(instances), func(r crmResource) bool { return r.Target == "" }))
+	x.printf("Cluster Summary:\n  * Stack: holdfast\n  * Current DC: %s - partition %s quorum\n  * %s configured\n"+
+		"  * %s configured %s", leader, either(v.GetSource().GetQuorum(), "with", "WITHOUT"),
+		count(len(v.GetNodes()), "node"), count(len(instances), "resource instance"),
+		either(disabled > 0, fmt.Sprintf("(%d DISABLED)", disabled), ""))
+}
+
+func crmNodes(x *compatCall, v *compatView) {
+	x.printf("\nNode List:")
+	plain := map[string][]string{}
+	for _, n := range v.GetNodes() {
+		state := crmNodeState(n)
+		if !x.has("-n") && (state == "online" || state == "OFFLINE") {
+			plain[state] = append(plain[state], n.GetName())
+			continue
+		}
+		x.printf("  * Node %s: %s", n.GetName(), state+either(x.has("-n"), ":", ""))
+		for _, r := range v.crmInstances() {
+			if x.has("-n") && r.Active && r.Nodes[0].Name == n.GetName() {
+				r.Nodes = nil
+				x.printf("    * %s", r)
+			}
+		}
+	}
+	for _, state := range []string{"Online", "OFFLINE"} {
+		if nodes := plain[either(state == "Online", "online", state)]; len(nodes) > 0 {
+			x.printf("  * %s: [ %s ]", state, strings.Join(nodes, " "))
+		}
+	}
+}
+
+// crmGroups lists groups, or with only just that group or resource.
+func crmGroups(x *compatCall, v *compatView, inactive bool, only string) {
+	listed := false
+	for _, g := range v.GetGroups() {
+		resources := slices.DeleteFunc(v.resourcesOf(g.GetName()), func(r *v1.ResourceInfo) bool {
+			return only != "" && only != g.GetName() && only != r.GetResource().GetName()
+		})
+		if len(resources) == 0 || !inactive && len(g.GetActiveOn()) == 0 {
+			continue
+		}
+		listed = true
+		if !several(g) {
+			x.printf("  * Resource Group: %s%s:", g.GetName(), either(g.GetFrozen(), " (unmanaged)", ""))
+			for _, info := range resources {
+				if r := v.crmResource(g, info, g.GetNode()); inactive || r.Active || r.Failed {
+					x.printf("    * %s", r)
+				}
+			}
+			continue
+		}
+		x.printf("  * Clone Set: %s [%s]%s:", g.GetName(), resources[0].GetResource().GetName(),
+			either(g.GetFrozen(), " (unmanaged)", ""))
+		roles := map[string][]string{}
+		for _, on := range g.GetNodes() {
+			switch state := on.GetState(); {
+			case state == v1.GroupState_GROUP_STATE_ONLINE:
+				roles["Started"] = append(roles["Started"], on.GetNode())
+			case slices.Contains(g.GetActiveOn(), on.GetNode()):
+				for _, info := range resources {
+					x.printf("    * %s", v.crmResource(g, info, on.GetNode()))
+				}
+			case inactive:
+				roles["Stopped"] = append(roles["Stopped"], on.GetNode())
+			}
+		}
+		for _, role := range []string{"Started", "Stopped"} {
+			if len(roles[role]) > 0 {
+				x.printf("    * %s: [ %s ]", role, strings.Join(roles[role], " "))
+			}
+		}
+	}
+	if !listed {
+		x.printf("  * No %sresources", either(inactive, "", "active "))
+	}
+}
+
+func crmStatus(x *compatCall, v *compatView, inactive bool) error {
+	crmSummary(x, v)
+	crmNodes(x, v)
+	if !x.has("-n") || inactive {
+		x.printf("\n%s Resources:", either(inactive, "Full List of", "Active"))
+		crmGroups(x, v, inactive, "")
+	}
+	if x.has("-A") {
+		x.printf("\nNode Attributes:")
+		for _, n := range v.GetNodes() {
+			if n.GetSite() != "" {
+				x.printf("  * Node: %s:\n    * site\t: %s", n.GetName(), n.GetSite())
+			}
+		}
+	}
+	if x.has("-f") || x.has("--full") {
+		x.printf("\nMigration Summary:")
+		crmFailCounts(x, v, "")
+	}
+	for i, f := range v.GetFailed() {
+		if i == 0 {
+			x.printf("\nFailed Resource Actions:")
+		}
+		x.printf("  * %s on %s '%s': exitreason='%s'", f.GetResource(), f.GetNode(), resourceState(f.GetStatus()),
+			oneLine(f.GetStatus().GetMessage()))
+	}
+	return nil
+}
+
+// crmFailCounts counts restarts in place. A fault bars the node, as a count of INFINITY does.
+func crmFailCounts(x *compatCall, v *compatView, only string) (any bool) {
+	for _, n := range v.GetNodes() {
+		heading := "  * Node: " + n.GetName() + ":\n"
+		for _, r := range v.resources {
+			s, name := statusOn(r, n.GetName()), r.GetResource().GetName()
+			if (isFaulted(s) || s.GetRestarts() > 0) && (only == "" || only == name || only == r.GetGroup()) {
+				x.printf("%s    * %s: fail-count=%s", heading, name,
+					either(isFaulted(s), "INFINITY", fmt.Sprint(s.GetRestarts())))
+				heading, any = "", true
+			}
+		}
+	}
+	return any
+}
+
+// The parts of Pacemaker's XML that Holdfast has facts for.
+type (
+	crmResult struct {
+		XMLName xml.Name `xml:"pacemaker-result"`
+		Summary struct {
+			Stack struct {
+				Type string `xml:"type,attr"`
+			} `xml:"stack"`
+			Leader struct {
+				Present bool   `xml:"present,attr"`
+				Name    string `xml:"name,attr,omitempty"`
+				Quorum  bool   `xml:"with_quorum,attr"`
+			} `xml:"current_dc"`
+			Nodes     crmNumber `xml:"nodes_configured"`
+			Resources crmNumber `xml:"resources_configured"`
+		} `xml:"summary"`
+		Nodes    []crmNode    `xml:"nodes>node"`
+		Groups   []crmGroup   `xml:"resources>group"`
+		Clones   []crmClone   `xml:"resources>clone"`
+		Failures []crmFailure `xml:"failures>failure"`
+		Status   struct {
+			Code    int    `xml:"code,attr"`
+			Message string `xml:"message,attr"`
+		} `xml:"status"`
+	}
+	crmNumber struct {
+		Number int `xml:"number,attr"`
+	}
+	crmNode struct {
+		crmName
+		Online      bool   `xml:"online,attr"`
+		Standby     bool   `xml:"standby,attr"`
+		Maintenance bool   `xml:"maintenance,attr"`
+		Pending     bool   `xml:"pending,attr"`
+		Unclean     bool   `xml:"unclean,attr"`
+		Shutdown    bool   `xml:"shutdown,attr"`
+		Leader      bool   `xml:"is_dc,attr"`
+		Running     int    `xml:"resources_running,attr"`
+		Type        string `xml:"type,attr"`
+	}
+	crmGroup struct {
+		ID        string        `xml:"id,attr"`
+		Number    int           `xml:"number_resources,attr"`
+		Managed   bool          `xml:"managed,attr"`
+		Disabled  bool          `xml:"disabled,attr"`
+		Resources []crmResource `xml:"resource"`
+	}
+	crmClone struct {
+		ID         string        `xml:"id,attr"`
+		Promotable bool          `xml:"multi_state,attr"`
+		Managed    bool          `xml:"managed,attr"`
+		Disabled   bool          `xml:"disabled,attr"`
+		Resources  []crmResource `xml:"resource"`
+	}
+	crmFailure struct {
+		Key    string `xml:"op_key,attr"`
+		Node   string `xml:"node,attr"`
+		Status string `xml:"exitstatus,attr"`
+		Reason string `xml:"exitreason,attr"`
+	}
+)
+
+func crmXML(x *compatCall, v *compatView) error {
+	var m crmResult
+	s, instances := &m.Summary, v.crmInstances()
+	s.Stack.Type, m.Status.Message = "holdfast", "OK"
+	s.Nodes.Number, s.Resources.Number = len(v.GetNodes()), len(instances)
+	s.Leader.Name, s.Leader.Quorum = v.GetSource().GetLeader(), v.GetSource().GetQuorum()
+	s.Leader.Present = s.Leader.Name != ""
+	for _, n := range v.GetNodes() {
+		state := crmNodeState(n)
+		node := crmNode{crmName: v.crmName(n.GetName()), Online: isMember(n) && isHeard(n), Standby: n.GetFrozen(),
+			Pending: state == "pending", Unclean: strings.HasPrefix(state, "UNCLEAN"), Leader: n.GetLeader(),
+			Shutdown: n.GetPhase() == v1.NodePhase_NODE_PHASE_LEAVING, Type: "member"}
+		for _, r := range instances {
+			if slices.Contains(r.Nodes, node.crmName) {
+				node.Running++
+			}
+		}
+		m.Nodes = append(m.Nodes, node)
+	}
+	for _, g := range v.GetGroups() {
+		var resources []crmResource
+		for _, node := range crmPlaces(g) {
+			for _, r := range v.resourcesOf(g.GetName()) {
+				resources = append(resources, v.crmResource(g, r, node))
+			}
+		}
+		if several(g) {
+			m.Clones = append(m.Clones, crmClone{g.GetName(), false, !g.GetFrozen(), g.GetHeldOffline(), resources})
+		} else {
+			m.Groups = append(m.Groups, crmGroup{g.GetName(), len(resources), !g.GetFrozen(), g.GetHeldOffline(),
+				resources})
+		}
+	}
+	for _, f := range v.GetFailed() {
+		m.Failures = append(m.Failures,
+			crmFailure{f.GetResource(), f.GetNode(), resourceState(f.GetStatus()), f.GetStatus().GetMessage()})
+	}
+	text, err := xml.MarshalIndent(m, "", "  ")
+	if err == nil {
+		x.printf("%s", text)
+	}
+	return err
+}
