@@ -77,6 +77,9 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 				return err
 			}
 		}
+		if now == nil && v.Attached && g.aligned != 0 { // iod ends volumes by itself, too: I8
+			g.noteOutage("the block device of volume %s/%s has ended", config.Name, v.Name)
+		}
 		switch {
 		case now != nil && same(now.Table, t):
 		case now == nil && g.lacking(config, v.Id) != "":
