@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -164,6 +165,8 @@ func (p *plainGuest) start(ctx context.Context, node string, more ...string) (*q
 	arguments = slices.DeleteFunc(arguments, func(a string) bool { return a == "-S" })
 	cmd := exec.Command(emulator, append(arguments, more...)...)
 	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	// Like the other guest: the kernel may share processors by session.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := p.lab.StartOn(node, cmd); err != nil {
 		return nil, err
 	}
