@@ -2,6 +2,7 @@ package lab
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 )
 
+var clusterdKills = flag.Int("clusterd-kills", 0, "TestGuestDemo also kills the source's clusterd so many times")
+
 // The demo checks itself that the guest runs once, keeps its memory, and loses neither a request nor a write.
 func TestGuestDemo(t *testing.T) {
 	s := newSite(t, Options{Nodes: 2, Arbiters: 1, Sample: "volumes"})
@@ -25,12 +28,20 @@ func TestGuestDemo(t *testing.T) {
 	if err == nil {
 		d := &guestDemo{guestLab: g}
 		steps := d.steps()
-		err = d.play(ctx, append(append(steps[:3:3], guestStep{"Kill the source's clusterd in the middle", "n2", false,
-			func(ctx context.Context) error {
-				return d.interrupt(ctx, "n1", "n1", func() error { return d.kill("n2", isDaemon("clusterd")) })
-			}}), steps[3:]...))
+		kill := guestStep{"Kill the source's clusterd in the middle", "n2", false, func(ctx context.Context) error {
+			return d.interrupt(ctx, "n1", "n1", func() error { return d.kill("n2", isDaemon("clusterd")) })
+		}}
+		err = d.play(ctx, slices.Concat(steps[:3], slices.Repeat([]guestStep{kill}, *clusterdKills), steps[3:]))
 	}
 	if t.Log(&out); err != nil {
+		for _, n := range s.rec.Plan.Nodes {
+			log, _ := os.ReadFile(n.LogFile())
+			for line := range strings.Lines(string(log)) {
+				if strings.Contains(line, "daemon=vold") || strings.Contains(line, "daemon=iod") {
+					t.Log(n.Name, strings.TrimSpace(line))
+				}
+			}
+		}
 		t.Fatal(err)
 	}
 }
