@@ -71,7 +71,9 @@ func (l *look) inSystemList(g *v1.Group, node string) error {
 
 func (s *groupServer) Online(ctx context.Context, req *connect.Request[v1.OnlineGroupRequest]) (*connect.Response[v1.OnlineGroupResponse], error) {
 	m := req.Msg
-	op, err := s.begin(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_ONLINE, Group: m.GetGroup(), Node: m.GetNode(), Propagate: m.GetPropagate()})
+	op, err := s.begin(ctx,
+		&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_ONLINE, Group: m.GetGroup(), Node: m.GetNode(),
+			Propagate: m.GetPropagate(), Force: m.GetAcceptLoss()})
 	if err != nil {
 		return nil, err
 	}

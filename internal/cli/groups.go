@@ -31,16 +31,19 @@ func (a *app) groupCommand() *cobra.Command {
 			})
 		}),
 	})
+	acceptLoss := false
 	online := a.groupOperation("online GROUP", "Bring a group online", "node", "on this node (default: the best one)",
 		`Bring a group online: on the node that is named, else on the best one, of a parallel
 group on all nodes. With --propagate the groups that it depends on come first.`, false,
 		func(ctx context.Context, c *client, group string, o *operationFlags) (*v1.Operation, error) {
-			m, err := call(ctx, c, c.groups.Online, &v1.OnlineGroupRequest{Group: group, Node: o.node, Propagate: o.propagate})
+			m, err := call(ctx, c, c.groups.Online,
+				&v1.OnlineGroupRequest{Group: group, Node: o.node, Propagate: o.propagate, AcceptLoss: acceptLoss})
 			return m.GetOperation(), err
 		},
 		func(at *v1.GroupOnNodeName) *v1.SimulateStep {
 			return &v1.SimulateStep{Step: &v1.SimulateStep_Online{Online: at}}
 		})
+	online.Flags().BoolVar(&acceptLoss, "accept-loss", false, "of a leader group: promote a copy that may lack data")
 	offline := a.groupOperation("offline GROUP", "Take a group offline until you bring it online", "node",
 		"on this node only",
 		`Take a group offline, everywhere or on one node, until you bring it online. With

@@ -27,7 +27,7 @@ func (a *app) typeImportOCFCommand() *cobra.Command {
 			return a.printType(t, notes, err)
 		},
 	}
-	c.Flags().BoolVar(&plain, "plain", false, "accept a promotable agent; it is never promoted")
+	c.Flags().BoolVar(&plain, "plain", false, "use a promotable agent without ever promoting it")
 	return c
 }
 

@@ -69,7 +69,7 @@ resources:
 		}
 	}
 	for _, c := range []struct{ line, want string }{
-		{"type import-ocf heartbeat:Stateful", "say so with --plain"},
+		{"type import-ocf --plain heartbeat:conntrackd", "leave out --plain"},
 		{"type import-ocf heartbeat:Dumy", "there is Dummy"},
 		{"type import-script /nowhere", "is no directory"},
 		{"type import-script " + dir + " --attributes A --types x", "give one"},

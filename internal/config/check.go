@@ -77,7 +77,7 @@ func CheckContext(ctx context.Context, cfg *v1.Configuration, types []*v1.Resour
 	for _, n := range cfg.GetNodes() {
 		c.nodes[n.GetName()] = n
 	}
-	for _, t := range types {
+	for _, t := range unshadowed(cfg, types) {
 		c.types[t.GetName()], c.given[t.GetName()] = t, true
 	}
 	defer func() {

@@ -152,7 +152,9 @@ func (c *checker) resource(group protoyaml.Path, g *v1.Group, i int, r *v1.Resou
 	if len(c.faults) == before && t != nil && c.given[t.GetName()] {
 		c.judge(p, g, r)
 		c.inside(p, g, r)
+		c.leader(p, g, r)
 	}
+	c.checks(p, r)
 	c.requires(p, g, r, all)
 }
 

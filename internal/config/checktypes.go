@@ -46,6 +46,7 @@ func (c *checker) ownTypes() {
 		c.agent(p, t)
 		c.declarations(p, t)
 		c.sharedData(p, t)
+		c.promotable(p, t)
 		if ops := t.GetOperations(); t.GetMigrate() && (ops == v1.Operations_OPERATIONS_NONE || ops == v1.Operations_OPERATIONS_ON_ONLY || t.GetScript() == nil && t.GetOcf() == nil) {
 			c.fault(p.Field("migrate"), "has no effect: only what script or OCF agents bring online and offline can be moved while it runs", "remove the line")
 		}
@@ -177,4 +178,20 @@ func plainName(s string) bool {
 		}
 	}
 	return len(s) <= 253
+}
+
+// commonNames are those of bundled types that clusters may have given to types of their own, before these were bundled.
+var commonNames = []string{
+	"Apache", "CoordPoint", "DNS", "FirewallMark", "HAProxy", "ISCSISession", "ISCSITarget", "LVMVolumeGroup", "Leader",
+	"MDArray", "MySQL", "NFS", "NFSRestart", "Named", "Nginx", "NotifierMngr", "PostgreSQL", "RemoteGroup", "Route",
+	"SambaServer", "Share", "SourceAddress",
+}
+
+// unshadowed leaves out the bundled types for which a configuration has its own, so that an upgrade changes no agent.
+func unshadowed(cfg *v1.Configuration, bundled []*v1.ResourceType) []*v1.ResourceType {
+	own := byName(cfg.GetTypes())
+	return slices.DeleteFunc(slices.Clone(bundled), func(t *v1.ResourceType) bool {
+		other := own[t.GetName()]
+		return other.GetAgent() != nil && !other.GetBundled() && slices.Contains(commonNames, t.GetName())
+	})
 }

@@ -362,7 +362,7 @@ func mergeList[T named](base, docs []T, prune bool, keep func(old, new T)) []T {
 func Complete(cfg *v1.Configuration, types []*v1.ResourceType) *v1.Configuration {
 	out := proto.CloneOf(expand(cfg))
 	out.Types = slices.DeleteFunc(out.Types, func(t *v1.ResourceType) bool { return t.GetBundled() })
-	for _, t := range types {
+	for _, t := range unshadowed(out, types) {
 		out.Types = append(out.Types, proto.CloneOf(t))
 	}
 	slices.SortStableFunc(out.Types, func(a, b *v1.ResourceType) int { return cmp.Compare(a.GetName(), b.GetName()) })

@@ -76,6 +76,13 @@ func Forbidden(old, new *v1.Configuration) (faults []Fault) {
 		})
 		resources := byName(was.GetResources())
 		for _, r := range g.GetResources() {
+			if slices.ContainsFunc(r.GetChecks(), func(k *v1.Check) bool {
+				return !slices.ContainsFunc(resources[r.GetName()].GetChecks(),
+					func(o *v1.Check) bool { return proto.Equal(k, o) })
+			}) {
+				refuse(at.Object("resource", r.GetName()).Field("checks"),
+					"connect to servers and run their clients as root")
+			}
 			// On all nodes: the system list may grow later.
 			for _, n := range new.GetNodes() {
 				if problem := ungranted(grants, resources[r.GetName()], r, n.GetName()); problem != "" {

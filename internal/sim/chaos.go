@@ -25,6 +25,7 @@ type Options struct {
 	Rich              bool // groups are of all kinds, and depend on each other
 	Guests            bool // every other group can be moved while it runs, and is, again and again
 	HandOver          bool // guests arrive paused, and are handed over
+	Leaders           bool // the first two groups are a promotable database and its leader group
 	// Which side of a split should win.
 	Preferred     v1.PreferredFencing
 	PreferredSite string

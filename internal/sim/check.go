@@ -325,7 +325,7 @@ func (k *checker) settled() string {
 			}
 		}
 	}
-	if c.o.Rich {
+	if c.o.Rich || c.o.Leaders {
 		return k.richSettled(ref)
 	}
 	for _, g := range c.config.GetGroups() {

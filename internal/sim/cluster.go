@@ -21,6 +21,7 @@ import (
 
 // A cluster is nodes with the real cores in a World.
 type cluster struct {
+	database database
 	*World
 	o      Options
 	nodes  []*node
@@ -85,6 +86,7 @@ func newCluster(o Options) *cluster {
 	cfg := configuration(o, newRand(o.Seed, "configuration"))
 	power(o, cfg)
 	enrich(o, cfg)
+	withLeader(o, cfg)
 	return newClusterOf(o, cfg)
 }
 

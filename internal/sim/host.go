@@ -86,7 +86,7 @@ func (h *host) set(s *service, alive bool, why string) {
 	if alive && !s.alive {
 		h.n.c.runs[s.resource]++
 	}
-	if s.alive == alive {
+	if s.alive == alive || alive && !h.mayRun(s) {
 		return
 	}
 	s.alive = alive
@@ -99,6 +99,7 @@ func (h *host) set(s *service, alive bool, why string) {
 		h.n.notice(agent.Notice{Group: s.group, Resource: s.resource, What: why})
 	}
 	h.n.c.check.processes(s.group)
+	h.roleChanged(s)
 }
 
 // run a call of the engine. Its parts happen at random points of its time.
@@ -106,6 +107,7 @@ func (h *host) run(x agent.Call) {
 	w := h.n.c.World
 	s := h.service(x.Group, x.Resource)
 	c := &call{Call: x, h: h}
+	h.takesTurns(x)
 	h.calls[x.Token] = c
 	w.count("call." + x.Entry.String())
 	if g := h.n.guard; x.Starts && g != nil && g.LeaseHeld(h.n.local()) && !g.Protects(x.Group) {
@@ -227,7 +229,9 @@ func (c *call) monitor(s *service, b behaviour, looks, took time.Duration) {
 		return
 	}
 	state, held, left := v1.ResourceState_RESOURCE_STATE_UNKNOWN, false, false
+	var bid *v1.Bid
 	c.at(looks, func() {
+		bid = c.bid()
 		held, left = s.held, s.left
 		switch {
 		case b.monitorUnknown, s.sending != nil:
@@ -240,7 +244,7 @@ func (c *call) monitor(s *service, b behaviour, looks, took time.Duration) {
 	c.at(took, func() {
 		c.end(agent.Result{
 			State: state, Watched: c.Watch && state == v1.ResourceState_RESOURCE_STATE_ONLINE,
-			Held: held, Intentional: left,
+			Held: held, Intentional: left, Bid: bid,
 		})
 	})
 }

@@ -139,7 +139,7 @@ func (c *cluster) mend() {
 		if s.GetGroups()[g.GetName()].GetFrozen() {
 			_ = c.do("unfreeze " + g.GetName())
 		}
-		if c.online(s, g) && !(c.o.Rich && missing(s, g)) {
+		if c.online(s, g) && !((c.o.Rich || c.o.Leaders) && missing(s, g)) {
 			continue
 		}
 		_ = c.do("clear " + g.GetName())

@@ -650,7 +650,7 @@ func (x GroupDependency_Category) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GroupDependency_Category.Descriptor instead.
 func (GroupDependency_Category) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{9, 0}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{10, 0}
 }
 
 // Location that counts.
@@ -710,7 +710,7 @@ func (x GroupDependency_Location) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GroupDependency_Location.Descriptor instead.
 func (GroupDependency_Location) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{9, 1}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{10, 1}
 }
 
 // Rigidity says what a fault of the child does to the parent.
@@ -766,7 +766,7 @@ func (x GroupDependency_Rigidity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GroupDependency_Rigidity.Descriptor instead.
 func (GroupDependency_Rigidity) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{9, 2}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{10, 2}
 }
 
 // Attribute declares one attribute of a type.
@@ -1210,7 +1210,9 @@ type ResourceType struct {
 	// Its resources can be moved to another node while they run, by migrate of a script agent, or migrate_to and migrate_from of an OCF agent.
 	Migrate bool `protobuf:"varint,18,opt,name=migrate,proto3" json:"migrate,omitempty"`
 	// Of bundled types with migrate: a resource arrives paused, and runs there only when the cluster's log says so.
-	HandOver      bool `protobuf:"varint,80,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`
+	HandOver bool `protobuf:"varint,80,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`
+	// Its resources start as followers, and a resource of type Leader promotes one of them.
+	Promotable    bool `protobuf:"varint,20,opt,name=promotable,proto3" json:"promotable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1387,6 +1389,13 @@ func (x *ResourceType) GetMigrate() bool {
 func (x *ResourceType) GetHandOver() bool {
 	if x != nil {
 		return x.HandOver
+	}
+	return false
+}
+
+func (x *ResourceType) GetPromotable() bool {
+	if x != nil {
+		return x.Promotable
 	}
 	return false
 }
@@ -1645,8 +1654,10 @@ type Resource struct {
 	RequiresAtLeast []*AtLeast `protobuf:"bytes,12,rep,name=requires_at_least,json=requiresAtLeast,proto3" json:"requires_at_least,omitempty"`
 	// Triggers of this resource that are run: resfault, resnotoff, resrestart, resstatechange, resadminwait. Those of the group come on top.
 	TriggersEnabled []string `protobuf:"bytes,13,rep,name=triggers_enabled,json=triggersEnabled,proto3" json:"triggers_enabled,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Asked after each monitor that finds it online. If one fails, the resource has failed.
+	Checks        []*Check `protobuf:"bytes,15,rep,name=checks,proto3" json:"checks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Resource) Reset() {
@@ -1770,6 +1781,122 @@ func (x *Resource) GetTriggersEnabled() []string {
 	return nil
 }
 
+func (x *Resource) GetChecks() []*Check {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
+// Check asks a service as its clients do. It has one of http, tcp and sql.
+type Check struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// URL to get. The status must be below 400; redirects are not followed.
+	Http string `protobuf:"bytes,1,opt,name=http,proto3" json:"http,omitempty"`
+	// HOST:PORT to connect to.
+	Tcp string `protobuf:"bytes,2,opt,name=tcp,proto3" json:"tcp,omitempty"`
+	// Database to ask with psql or mysql: postgresql://USER@HOST:PORT/NAME or mysql://USER@HOST:PORT/NAME. No password.
+	Sql string `protobuf:"bytes,3,opt,name=sql,proto3" json:"sql,omitempty"`
+	// Statement for sql. Unset: SELECT 1.
+	Query string `protobuf:"bytes,4,opt,name=query,proto3" json:"query,omitempty"`
+	// Text that the first 64 KiB of the answer must contain.
+	Expect string `protobuf:"bytes,5,opt,name=expect,proto3" json:"expect,omitempty"`
+	// Local user who runs the client for sql, and whose .pgpass or .my.cnf has the password. Unset: root.
+	User string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
+	// How long the answer may take. It gets at most half of the time that the monitor has left.
+	Timeout *durationpb.Duration `protobuf:"bytes,7,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Accept any certificate of an https server.
+	Insecure      bool `protobuf:"varint,8,opt,name=insecure,proto3" json:"insecure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Check) Reset() {
+	*x = Check{}
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Check) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Check) ProtoMessage() {}
+
+func (x *Check) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Check.ProtoReflect.Descriptor instead.
+func (*Check) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Check) GetHttp() string {
+	if x != nil {
+		return x.Http
+	}
+	return ""
+}
+
+func (x *Check) GetTcp() string {
+	if x != nil {
+		return x.Tcp
+	}
+	return ""
+}
+
+func (x *Check) GetSql() string {
+	if x != nil {
+		return x.Sql
+	}
+	return ""
+}
+
+func (x *Check) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
+func (x *Check) GetExpect() string {
+	if x != nil {
+		return x.Expect
+	}
+	return ""
+}
+
+func (x *Check) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Check) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *Check) GetInsecure() bool {
+	if x != nil {
+		return x.Insecure
+	}
+	return false
+}
+
 // Values are attributes by name.
 type Values struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1780,7 +1907,7 @@ type Values struct {
 
 func (x *Values) Reset() {
 	*x = Values{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1919,7 @@ func (x *Values) String() string {
 func (*Values) ProtoMessage() {}
 
 func (x *Values) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1932,7 @@ func (x *Values) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Values.ProtoReflect.Descriptor instead.
 func (*Values) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Values) GetValues() map[string]string {
@@ -1832,7 +1959,7 @@ type GroupDependency struct {
 
 func (x *GroupDependency) Reset() {
 	*x = GroupDependency{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1971,7 @@ func (x *GroupDependency) String() string {
 func (*GroupDependency) ProtoMessage() {}
 
 func (x *GroupDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +1984,7 @@ func (x *GroupDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDependency.ProtoReflect.Descriptor instead.
 func (*GroupDependency) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GroupDependency) GetGroup() string {
@@ -1982,7 +2109,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2121,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2134,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Group) GetName() string {
@@ -2393,7 +2520,7 @@ type Package struct {
 
 func (x *Package) Reset() {
 	*x = Package{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2532,7 @@ func (x *Package) String() string {
 func (*Package) ProtoMessage() {}
 
 func (x *Package) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2545,7 @@ func (x *Package) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Package.ProtoReflect.Descriptor instead.
 func (*Package) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Package) GetName() string {
@@ -2620,7 +2747,7 @@ type PackageDependency struct {
 
 func (x *PackageDependency) Reset() {
 	*x = PackageDependency{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2759,7 @@ func (x *PackageDependency) String() string {
 func (*PackageDependency) ProtoMessage() {}
 
 func (x *PackageDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2772,7 @@ func (x *PackageDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageDependency.ProtoReflect.Descriptor instead.
 func (*PackageDependency) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PackageDependency) GetName() string {
@@ -2689,7 +2816,7 @@ type PackageSubnet struct {
 
 func (x *PackageSubnet) Reset() {
 	*x = PackageSubnet{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2701,7 +2828,7 @@ func (x *PackageSubnet) String() string {
 func (*PackageSubnet) ProtoMessage() {}
 
 func (x *PackageSubnet) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2714,7 +2841,7 @@ func (x *PackageSubnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageSubnet.ProtoReflect.Descriptor instead.
 func (*PackageSubnet) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PackageSubnet) GetSubnet() string {
@@ -2750,7 +2877,7 @@ type PackageService struct {
 
 func (x *PackageService) Reset() {
 	*x = PackageService{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +2889,7 @@ func (x *PackageService) String() string {
 func (*PackageService) ProtoMessage() {}
 
 func (x *PackageService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +2902,7 @@ func (x *PackageService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageService.ProtoReflect.Descriptor instead.
 func (*PackageService) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PackageService) GetName() string {
@@ -2828,7 +2955,7 @@ type PackageGenericResource struct {
 
 func (x *PackageGenericResource) Reset() {
 	*x = PackageGenericResource{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2840,7 +2967,7 @@ func (x *PackageGenericResource) String() string {
 func (*PackageGenericResource) ProtoMessage() {}
 
 func (x *PackageGenericResource) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2853,7 +2980,7 @@ func (x *PackageGenericResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageGenericResource.ProtoReflect.Descriptor instead.
 func (*PackageGenericResource) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PackageGenericResource) GetName() string {
@@ -2902,7 +3029,7 @@ type PackageMount struct {
 
 func (x *PackageMount) Reset() {
 	*x = PackageMount{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2914,7 +3041,7 @@ func (x *PackageMount) String() string {
 func (*PackageMount) ProtoMessage() {}
 
 func (x *PackageMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2927,7 +3054,7 @@ func (x *PackageMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageMount.ProtoReflect.Descriptor instead.
 func (*PackageMount) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PackageMount) GetName() string {
@@ -3072,7 +3199,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x11_imf_monitor_freqB\x1b\n" +
 	"\x19_imf_register_retry_limitB\x19\n" +
 	"\x17_level_two_monitor_freqB\x1c\n" +
-	"\x1a_alert_on_monitor_timeouts\"\xc9\b\n" +
+	"\x1a_alert_on_monitor_timeouts\"\xe9\b\n" +
 	"\fResourceType\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12U\n" +
 	"\n" +
@@ -3110,7 +3237,10 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"private_if\x18\x11 \x03(\tR\tprivateIf\x128\n" +
 	"\amigrate\x18\x12 \x01(\bB\x1e\xa2\xbb\x18\x1a\n" +
 	"\x13SupportedOperations\x12\x036.2R\amigrate\x12\x1b\n" +
-	"\thand_over\x18P \x01(\bR\bhandOverB\a\n" +
+	"\thand_over\x18P \x01(\bR\bhandOver\x12\x1e\n" +
+	"\n" +
+	"promotable\x18\x14 \x01(\bR\n" +
+	"promotableB\a\n" +
 	"\x05agentB\x14\n" +
 	"\x12_fault_propagationB\x0e\n" +
 	"\f_num_threadsB\x12\n" +
@@ -3127,7 +3257,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x02of\x18\x01 \x03(\tB\x0e\xa2\xbb\x18\n" +
 	":\bresourceR\x02of\x12*\n" +
 	"\x05count\x18\x02 \x01(\rB\x14\xa2\xbb\x18\x10\n" +
-	"\x04-min\x12\x038.2 \x01(\xe8\aR\x05count\"\xd4\b\n" +
+	"\x04-min\x12\x038.2 \x01(\xe8\aR\x05count\"\x88\t\n" +
 	"\bResource\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\x04type\x18\x02 \x01(\tB\n" +
@@ -3156,7 +3286,8 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x10hares -link -min\x12\x038.2R\x0frequiresAtLeast\x12\x85\x01\n" +
 	"\x10triggers_enabled\x18\r \x03(\tBZ\xa2\xbb\x18V\n" +
 	"\x0fTriggersEnabled\x12\x0412.32\bresfault2\tresnotoff2\n" +
-	"resrestart2\x0eresstatechange2\fresadminwaitR\x0ftriggersEnabled\x1a=\n" +
+	"resrestart2\x0eresstatechange2\fresadminwaitR\x0ftriggersEnabled\x122\n" +
+	"\x06checks\x18\x0f \x03(\v2\x12.holdfast.v1.CheckB\x06\xa2\xbb\x18\x02X\bR\x06checks\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aV\n" +
@@ -3166,7 +3297,17 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\t_criticalB\n" +
 	"\n" +
 	"\b_enabledB\r\n" +
-	"\v_auto_start\"|\n" +
+	"\v_auto_start\"\xe2\x01\n" +
+	"\x05Check\x12\x12\n" +
+	"\x04http\x18\x01 \x01(\tR\x04http\x12\x10\n" +
+	"\x03tcp\x18\x02 \x01(\tR\x03tcp\x12\x10\n" +
+	"\x03sql\x18\x03 \x01(\tR\x03sql\x12\x14\n" +
+	"\x05query\x18\x04 \x01(\tR\x05query\x12\x16\n" +
+	"\x06expect\x18\x05 \x01(\tR\x06expect\x12\x12\n" +
+	"\x04user\x18\x06 \x01(\tR\x04user\x12C\n" +
+	"\atimeout\x18\a \x01(\v2\x19.google.protobuf.DurationB\x0e\xa2\xbb\x18\n" +
+	"\x1a\x0310s \x01(\x90\x1cR\atimeout\x12\x1a\n" +
+	"\binsecure\x18\b \x01(\bR\binsecure\"|\n" +
 	"\x06Values\x127\n" +
 	"\x06values\x18\x01 \x03(\v2\x1f.holdfast.v1.Values.ValuesEntryR\x06values\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
@@ -3504,7 +3645,7 @@ func file_api_holdfast_v1_groups_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_api_holdfast_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_api_holdfast_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_api_holdfast_v1_groups_proto_goTypes = []any{
 	(Takeover)(0),                  // 0: holdfast.v1.Takeover
 	(Operations)(0),                // 1: holdfast.v1.Operations
@@ -3527,98 +3668,101 @@ var file_api_holdfast_v1_groups_proto_goTypes = []any{
 	(*SystemdAgent)(nil),           // 18: holdfast.v1.SystemdAgent
 	(*AtLeast)(nil),                // 19: holdfast.v1.AtLeast
 	(*Resource)(nil),               // 20: holdfast.v1.Resource
-	(*Values)(nil),                 // 21: holdfast.v1.Values
-	(*GroupDependency)(nil),        // 22: holdfast.v1.GroupDependency
-	(*Group)(nil),                  // 23: holdfast.v1.Group
-	(*Package)(nil),                // 24: holdfast.v1.Package
-	(*PackageDependency)(nil),      // 25: holdfast.v1.PackageDependency
-	(*PackageSubnet)(nil),          // 26: holdfast.v1.PackageSubnet
-	(*PackageService)(nil),         // 27: holdfast.v1.PackageService
-	(*PackageGenericResource)(nil), // 28: holdfast.v1.PackageGenericResource
-	(*PackageMount)(nil),           // 29: holdfast.v1.PackageMount
-	nil,                            // 30: holdfast.v1.Resource.AttributesEntry
-	nil,                            // 31: holdfast.v1.Resource.NodeAttributesEntry
-	nil,                            // 32: holdfast.v1.Values.ValuesEntry
-	nil,                            // 33: holdfast.v1.Group.SystemZonesEntry
-	nil,                            // 34: holdfast.v1.Group.PrerequisitesEntry
-	nil,                            // 35: holdfast.v1.Group.LoadEntry
-	nil,                            // 36: holdfast.v1.Group.LoadThousandthsEntry
-	nil,                            // 37: holdfast.v1.Package.WeightsEntry
-	nil,                            // 38: holdfast.v1.Package.PevEntry
-	nil,                            // 39: holdfast.v1.Package.WeightsThousandthsEntry
-	(*durationpb.Duration)(nil),    // 40: google.protobuf.Duration
+	(*Check)(nil),                  // 21: holdfast.v1.Check
+	(*Values)(nil),                 // 22: holdfast.v1.Values
+	(*GroupDependency)(nil),        // 23: holdfast.v1.GroupDependency
+	(*Group)(nil),                  // 24: holdfast.v1.Group
+	(*Package)(nil),                // 25: holdfast.v1.Package
+	(*PackageDependency)(nil),      // 26: holdfast.v1.PackageDependency
+	(*PackageSubnet)(nil),          // 27: holdfast.v1.PackageSubnet
+	(*PackageService)(nil),         // 28: holdfast.v1.PackageService
+	(*PackageGenericResource)(nil), // 29: holdfast.v1.PackageGenericResource
+	(*PackageMount)(nil),           // 30: holdfast.v1.PackageMount
+	nil,                            // 31: holdfast.v1.Resource.AttributesEntry
+	nil,                            // 32: holdfast.v1.Resource.NodeAttributesEntry
+	nil,                            // 33: holdfast.v1.Values.ValuesEntry
+	nil,                            // 34: holdfast.v1.Group.SystemZonesEntry
+	nil,                            // 35: holdfast.v1.Group.PrerequisitesEntry
+	nil,                            // 36: holdfast.v1.Group.LoadEntry
+	nil,                            // 37: holdfast.v1.Group.LoadThousandthsEntry
+	nil,                            // 38: holdfast.v1.Package.WeightsEntry
+	nil,                            // 39: holdfast.v1.Package.PevEntry
+	nil,                            // 40: holdfast.v1.Package.WeightsThousandthsEntry
+	(*durationpb.Duration)(nil),    // 41: google.protobuf.Duration
 }
 var file_api_holdfast_v1_groups_proto_depIdxs = []int32{
 	2,  // 0: holdfast.v1.Attribute.kind:type_name -> holdfast.v1.AttributeKind
-	40, // 1: holdfast.v1.Limits.monitor_interval:type_name -> google.protobuf.Duration
-	40, // 2: holdfast.v1.Limits.offline_monitor_interval:type_name -> google.protobuf.Duration
-	40, // 3: holdfast.v1.Limits.online_timeout:type_name -> google.protobuf.Duration
-	40, // 4: holdfast.v1.Limits.offline_timeout:type_name -> google.protobuf.Duration
-	40, // 5: holdfast.v1.Limits.monitor_timeout:type_name -> google.protobuf.Duration
-	40, // 6: holdfast.v1.Limits.clean_timeout:type_name -> google.protobuf.Duration
-	40, // 7: holdfast.v1.Limits.conf_interval:type_name -> google.protobuf.Duration
-	40, // 8: holdfast.v1.Limits.open_timeout:type_name -> google.protobuf.Duration
-	40, // 9: holdfast.v1.Limits.close_timeout:type_name -> google.protobuf.Duration
-	40, // 10: holdfast.v1.Limits.action_timeout:type_name -> google.protobuf.Duration
-	40, // 11: holdfast.v1.Limits.info_timeout:type_name -> google.protobuf.Duration
-	40, // 12: holdfast.v1.Limits.info_interval:type_name -> google.protobuf.Duration
-	40, // 13: holdfast.v1.Limits.attr_changed_timeout:type_name -> google.protobuf.Duration
-	40, // 14: holdfast.v1.Limits.migrate_timeout:type_name -> google.protobuf.Duration
+	41, // 1: holdfast.v1.Limits.monitor_interval:type_name -> google.protobuf.Duration
+	41, // 2: holdfast.v1.Limits.offline_monitor_interval:type_name -> google.protobuf.Duration
+	41, // 3: holdfast.v1.Limits.online_timeout:type_name -> google.protobuf.Duration
+	41, // 4: holdfast.v1.Limits.offline_timeout:type_name -> google.protobuf.Duration
+	41, // 5: holdfast.v1.Limits.monitor_timeout:type_name -> google.protobuf.Duration
+	41, // 6: holdfast.v1.Limits.clean_timeout:type_name -> google.protobuf.Duration
+	41, // 7: holdfast.v1.Limits.conf_interval:type_name -> google.protobuf.Duration
+	41, // 8: holdfast.v1.Limits.open_timeout:type_name -> google.protobuf.Duration
+	41, // 9: holdfast.v1.Limits.close_timeout:type_name -> google.protobuf.Duration
+	41, // 10: holdfast.v1.Limits.action_timeout:type_name -> google.protobuf.Duration
+	41, // 11: holdfast.v1.Limits.info_timeout:type_name -> google.protobuf.Duration
+	41, // 12: holdfast.v1.Limits.info_interval:type_name -> google.protobuf.Duration
+	41, // 13: holdfast.v1.Limits.attr_changed_timeout:type_name -> google.protobuf.Duration
+	41, // 14: holdfast.v1.Limits.migrate_timeout:type_name -> google.protobuf.Duration
 	1,  // 15: holdfast.v1.ResourceType.operations:type_name -> holdfast.v1.Operations
 	13, // 16: holdfast.v1.ResourceType.attributes:type_name -> holdfast.v1.Attribute
 	14, // 17: holdfast.v1.ResourceType.limits:type_name -> holdfast.v1.Limits
 	16, // 18: holdfast.v1.ResourceType.script:type_name -> holdfast.v1.ScriptAgent
 	17, // 19: holdfast.v1.ResourceType.ocf:type_name -> holdfast.v1.OcfAgent
 	18, // 20: holdfast.v1.ResourceType.systemd:type_name -> holdfast.v1.SystemdAgent
-	30, // 21: holdfast.v1.Resource.attributes:type_name -> holdfast.v1.Resource.AttributesEntry
+	31, // 21: holdfast.v1.Resource.attributes:type_name -> holdfast.v1.Resource.AttributesEntry
 	14, // 22: holdfast.v1.Resource.limits:type_name -> holdfast.v1.Limits
-	31, // 23: holdfast.v1.Resource.node_attributes:type_name -> holdfast.v1.Resource.NodeAttributesEntry
+	32, // 23: holdfast.v1.Resource.node_attributes:type_name -> holdfast.v1.Resource.NodeAttributesEntry
 	3,  // 24: holdfast.v1.Resource.manage_faults:type_name -> holdfast.v1.ManageFaults
 	19, // 25: holdfast.v1.Resource.requires_at_least:type_name -> holdfast.v1.AtLeast
-	32, // 26: holdfast.v1.Values.values:type_name -> holdfast.v1.Values.ValuesEntry
-	10, // 27: holdfast.v1.GroupDependency.category:type_name -> holdfast.v1.GroupDependency.Category
-	11, // 28: holdfast.v1.GroupDependency.location:type_name -> holdfast.v1.GroupDependency.Location
-	12, // 29: holdfast.v1.GroupDependency.rigidity:type_name -> holdfast.v1.GroupDependency.Rigidity
-	20, // 30: holdfast.v1.Group.resources:type_name -> holdfast.v1.Resource
-	0,  // 31: holdfast.v1.Group.takeover:type_name -> holdfast.v1.Takeover
-	33, // 32: holdfast.v1.Group.system_zones:type_name -> holdfast.v1.Group.SystemZonesEntry
-	22, // 33: holdfast.v1.Group.depends_on:type_name -> holdfast.v1.GroupDependency
-	5,  // 34: holdfast.v1.Group.auto_start_policy:type_name -> holdfast.v1.AutoStartPolicy
-	4,  // 35: holdfast.v1.Group.fail_over_policy:type_name -> holdfast.v1.FailOverPolicy
-	40, // 36: holdfast.v1.Group.online_retry_interval:type_name -> google.protobuf.Duration
-	3,  // 37: holdfast.v1.Group.manage_faults:type_name -> holdfast.v1.ManageFaults
-	34, // 38: holdfast.v1.Group.prerequisites:type_name -> holdfast.v1.Group.PrerequisitesEntry
-	35, // 39: holdfast.v1.Group.load:type_name -> holdfast.v1.Group.LoadEntry
-	8,  // 40: holdfast.v1.Group.sys_down_policy:type_name -> holdfast.v1.SysDownPolicy
-	7,  // 41: holdfast.v1.Group.external_state_change:type_name -> holdfast.v1.ExternalStateChange
-	40, // 42: holdfast.v1.Group.auto_clear_interval:type_name -> google.protobuf.Duration
-	6,  // 43: holdfast.v1.Group.failback:type_name -> holdfast.v1.Failback
-	40, // 44: holdfast.v1.Group.pre_online_timeout:type_name -> google.protobuf.Duration
-	40, // 45: holdfast.v1.Group.pre_offline_timeout:type_name -> google.protobuf.Duration
-	40, // 46: holdfast.v1.Group.pre_switch_timeout:type_name -> google.protobuf.Duration
-	24, // 47: holdfast.v1.Group.package:type_name -> holdfast.v1.Package
-	40, // 48: holdfast.v1.Group.successor_halt_timeout:type_name -> google.protobuf.Duration
-	36, // 49: holdfast.v1.Group.load_thousandths:type_name -> holdfast.v1.Group.LoadThousandthsEntry
-	9,  // 50: holdfast.v1.Package.type:type_name -> holdfast.v1.PackageType
-	40, // 51: holdfast.v1.Package.run_script_timeout:type_name -> google.protobuf.Duration
-	40, // 52: holdfast.v1.Package.halt_script_timeout:type_name -> google.protobuf.Duration
-	40, // 53: holdfast.v1.Package.successor_halt_timeout:type_name -> google.protobuf.Duration
-	25, // 54: holdfast.v1.Package.dependencies:type_name -> holdfast.v1.PackageDependency
-	37, // 55: holdfast.v1.Package.weights:type_name -> holdfast.v1.Package.WeightsEntry
-	26, // 56: holdfast.v1.Package.monitored_subnets:type_name -> holdfast.v1.PackageSubnet
-	27, // 57: holdfast.v1.Package.services:type_name -> holdfast.v1.PackageService
-	28, // 58: holdfast.v1.Package.generic_resources:type_name -> holdfast.v1.PackageGenericResource
-	29, // 59: holdfast.v1.Package.mounts:type_name -> holdfast.v1.PackageMount
-	38, // 60: holdfast.v1.Package.pev:type_name -> holdfast.v1.Package.PevEntry
-	0,  // 61: holdfast.v1.Package.takeover:type_name -> holdfast.v1.Takeover
-	39, // 62: holdfast.v1.Package.weights_thousandths:type_name -> holdfast.v1.Package.WeightsThousandthsEntry
-	40, // 63: holdfast.v1.PackageService.halt_timeout:type_name -> google.protobuf.Duration
-	21, // 64: holdfast.v1.Resource.NodeAttributesEntry.value:type_name -> holdfast.v1.Values
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	21, // 26: holdfast.v1.Resource.checks:type_name -> holdfast.v1.Check
+	41, // 27: holdfast.v1.Check.timeout:type_name -> google.protobuf.Duration
+	33, // 28: holdfast.v1.Values.values:type_name -> holdfast.v1.Values.ValuesEntry
+	10, // 29: holdfast.v1.GroupDependency.category:type_name -> holdfast.v1.GroupDependency.Category
+	11, // 30: holdfast.v1.GroupDependency.location:type_name -> holdfast.v1.GroupDependency.Location
+	12, // 31: holdfast.v1.GroupDependency.rigidity:type_name -> holdfast.v1.GroupDependency.Rigidity
+	20, // 32: holdfast.v1.Group.resources:type_name -> holdfast.v1.Resource
+	0,  // 33: holdfast.v1.Group.takeover:type_name -> holdfast.v1.Takeover
+	34, // 34: holdfast.v1.Group.system_zones:type_name -> holdfast.v1.Group.SystemZonesEntry
+	23, // 35: holdfast.v1.Group.depends_on:type_name -> holdfast.v1.GroupDependency
+	5,  // 36: holdfast.v1.Group.auto_start_policy:type_name -> holdfast.v1.AutoStartPolicy
+	4,  // 37: holdfast.v1.Group.fail_over_policy:type_name -> holdfast.v1.FailOverPolicy
+	41, // 38: holdfast.v1.Group.online_retry_interval:type_name -> google.protobuf.Duration
+	3,  // 39: holdfast.v1.Group.manage_faults:type_name -> holdfast.v1.ManageFaults
+	35, // 40: holdfast.v1.Group.prerequisites:type_name -> holdfast.v1.Group.PrerequisitesEntry
+	36, // 41: holdfast.v1.Group.load:type_name -> holdfast.v1.Group.LoadEntry
+	8,  // 42: holdfast.v1.Group.sys_down_policy:type_name -> holdfast.v1.SysDownPolicy
+	7,  // 43: holdfast.v1.Group.external_state_change:type_name -> holdfast.v1.ExternalStateChange
+	41, // 44: holdfast.v1.Group.auto_clear_interval:type_name -> google.protobuf.Duration
+	6,  // 45: holdfast.v1.Group.failback:type_name -> holdfast.v1.Failback
+	41, // 46: holdfast.v1.Group.pre_online_timeout:type_name -> google.protobuf.Duration
+	41, // 47: holdfast.v1.Group.pre_offline_timeout:type_name -> google.protobuf.Duration
+	41, // 48: holdfast.v1.Group.pre_switch_timeout:type_name -> google.protobuf.Duration
+	25, // 49: holdfast.v1.Group.package:type_name -> holdfast.v1.Package
+	41, // 50: holdfast.v1.Group.successor_halt_timeout:type_name -> google.protobuf.Duration
+	37, // 51: holdfast.v1.Group.load_thousandths:type_name -> holdfast.v1.Group.LoadThousandthsEntry
+	9,  // 52: holdfast.v1.Package.type:type_name -> holdfast.v1.PackageType
+	41, // 53: holdfast.v1.Package.run_script_timeout:type_name -> google.protobuf.Duration
+	41, // 54: holdfast.v1.Package.halt_script_timeout:type_name -> google.protobuf.Duration
+	41, // 55: holdfast.v1.Package.successor_halt_timeout:type_name -> google.protobuf.Duration
+	26, // 56: holdfast.v1.Package.dependencies:type_name -> holdfast.v1.PackageDependency
+	38, // 57: holdfast.v1.Package.weights:type_name -> holdfast.v1.Package.WeightsEntry
+	27, // 58: holdfast.v1.Package.monitored_subnets:type_name -> holdfast.v1.PackageSubnet
+	28, // 59: holdfast.v1.Package.services:type_name -> holdfast.v1.PackageService
+	29, // 60: holdfast.v1.Package.generic_resources:type_name -> holdfast.v1.PackageGenericResource
+	30, // 61: holdfast.v1.Package.mounts:type_name -> holdfast.v1.PackageMount
+	39, // 62: holdfast.v1.Package.pev:type_name -> holdfast.v1.Package.PevEntry
+	0,  // 63: holdfast.v1.Package.takeover:type_name -> holdfast.v1.Takeover
+	40, // 64: holdfast.v1.Package.weights_thousandths:type_name -> holdfast.v1.Package.WeightsThousandthsEntry
+	41, // 65: holdfast.v1.PackageService.halt_timeout:type_name -> google.protobuf.Duration
+	22, // 66: holdfast.v1.Resource.NodeAttributesEntry.value:type_name -> holdfast.v1.Values
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_groups_proto_init() }
@@ -3634,16 +3778,16 @@ func file_api_holdfast_v1_groups_proto_init() {
 		(*ResourceType_Systemd)(nil),
 	}
 	file_api_holdfast_v1_groups_proto_msgTypes[7].OneofWrappers = []any{}
-	file_api_holdfast_v1_groups_proto_msgTypes[10].OneofWrappers = []any{}
 	file_api_holdfast_v1_groups_proto_msgTypes[11].OneofWrappers = []any{}
-	file_api_holdfast_v1_groups_proto_msgTypes[16].OneofWrappers = []any{}
+	file_api_holdfast_v1_groups_proto_msgTypes[12].OneofWrappers = []any{}
+	file_api_holdfast_v1_groups_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_groups_proto_rawDesc), len(file_api_holdfast_v1_groups_proto_rawDesc)),
 			NumEnums:      13,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2533,6 +2533,8 @@ type ResourceStatus struct {
 	// Of UNKNOWN: no monitor has been able to tell anything since the node came, and nothing was started. So no attributes are in force,
 	// and corrected ones count at once.
 	Untouched bool `protobuf:"varint,17,opt,name=untouched,proto3" json:"untouched,omitempty"`
+	// Of a resource of type Leader: how fit this node is to lead. Unset: not known.
+	Bid *Bid `protobuf:"bytes,20,opt,name=bid,proto3" json:"bid,omitempty"`
 	// What the node has of it around a live migration.
 	Transit       Transit `protobuf:"varint,80,opt,name=transit,proto3,enum=holdfast.v1.Transit" json:"transit,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2688,11 +2690,100 @@ func (x *ResourceStatus) GetUntouched() bool {
 	return false
 }
 
+func (x *ResourceStatus) GetBid() *Bid {
+	if x != nil {
+		return x.Bid
+	}
+	return nil
+}
+
 func (x *ResourceStatus) GetTransit() Transit {
 	if x != nil {
 		return x.Transit
 	}
 	return Transit_TRANSIT_UNSPECIFIED
+}
+
+// Bid says how fit the copy of a promotable resource on one node is to lead.
+type Bid struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ballot that it answers: its monitor began after that had opened. 0: none.
+	Ballot uint64 `protobuf:"varint,1,opt,name=ballot,proto3" json:"ballot,omitempty"`
+	// Why it cannot lead; empty: it can.
+	Refusal string `protobuf:"bytes,2,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// Rises with each promotion, as PostgreSQL's timeline does; 0: the agent does not count.
+	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	// How far its data reaches in that generation. Only in a ballot, as it changes all the time otherwise.
+	Position uint64 `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
+	// Decides between copies with the same data: the higher one leads.
+	Score         int64 `protobuf:"varint,5,opt,name=score,proto3" json:"score,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Bid) Reset() {
+	*x = Bid{}
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Bid) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Bid) ProtoMessage() {}
+
+func (x *Bid) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Bid.ProtoReflect.Descriptor instead.
+func (*Bid) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Bid) GetBallot() uint64 {
+	if x != nil {
+		return x.Ballot
+	}
+	return 0
+}
+
+func (x *Bid) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *Bid) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Bid) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *Bid) GetScore() int64 {
+	if x != nil {
+		return x.Score
+	}
+	return 0
 }
 
 // Event is something that happened. Numbers have no gaps; the replicated state keeps the last 1,000, and each node
@@ -2722,7 +2813,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2825,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2838,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Event) GetNumber() uint64 {
@@ -2859,7 +2950,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +2962,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +2975,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Decision) GetNumber() uint64 {
@@ -2968,7 +3059,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2980,7 +3071,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2993,7 +3084,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Rejection) GetNode() string {
@@ -3035,6 +3126,7 @@ type Operation struct {
 	// For NODE_STOP: what runs goes on, without the cluster (live application detach).
 	Detach bool `protobuf:"varint,14,opt,name=detach,proto3" json:"detach,omitempty"`
 	// For offline: without waiting for PreOffline, and over a halt that was aborted.
+	// For online of a leader group: whatever data its copy lacks.
 	Force bool `protobuf:"varint,15,opt,name=force,proto3" json:"force,omitempty"`
 	// For GROUP_MIGRATE: most bytes per second. 0: as the resource says.
 	Bandwidth     uint64 `protobuf:"varint,80,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
@@ -3044,7 +3136,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3056,7 +3148,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3069,7 +3161,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Operation) GetId() uint64 {
@@ -3207,7 +3299,7 @@ type FenceOperation struct {
 
 func (x *FenceOperation) Reset() {
 	*x = FenceOperation{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3219,7 +3311,7 @@ func (x *FenceOperation) String() string {
 func (*FenceOperation) ProtoMessage() {}
 
 func (x *FenceOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3232,7 +3324,7 @@ func (x *FenceOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceOperation.ProtoReflect.Descriptor instead.
 func (*FenceOperation) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FenceOperation) GetNumber() uint64 {
@@ -3495,7 +3587,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1d.holdfast.v1.User.GroupsEntryR\x06groups\x1aL\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xa4\a\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xc8\a\n" +
 	"\x0eResourceStatus\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.holdfast.v1.ResourceStateR\x05state\x129\n" +
 	"\bactivity\x18\x02 \x01(\x0e2\x1d.holdfast.v1.ResourceActivityR\bactivity\x12*\n" +
@@ -3520,14 +3612,23 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x12monitor_average_ms\x18\x0e \x01(\rR\x10monitorAverageMs\x12,\n" +
 	"\x12monitor_longest_ms\x18\x0f \x01(\rR\x10monitorLongestMs\x12%\n" +
 	"\x0emonitor_unsure\x18\x10 \x01(\bR\rmonitorUnsure\x12\x1c\n" +
-	"\tuntouched\x18\x11 \x01(\bR\tuntouched\x12.\n" +
+	"\tuntouched\x18\x11 \x01(\bR\tuntouched\x12\"\n" +
+	"\x03bid\x18\x14 \x01(\v2\x10.holdfast.v1.BidR\x03bid\x12.\n" +
 	"\atransit\x18P \x01(\x0e2\x14.holdfast.v1.TransitR\atransit\x1a7\n" +
 	"\tInfoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xde\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x89\x01\n" +
+	"\x03Bid\x12\x16\n" +
+	"\x06ballot\x18\x01 \x01(\x04R\x06ballot\x12\x18\n" +
+	"\arefusal\x18\x02 \x01(\tR\arefusal\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x03 \x01(\x04R\n" +
+	"generation\x12\x1a\n" +
+	"\bposition\x18\x04 \x01(\x04R\bposition\x12\x14\n" +
+	"\x05score\x18\x05 \x01(\x03R\x05score\"\xde\x02\n" +
 	"\x05Event\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x121\n" +
@@ -3704,7 +3805,7 @@ func file_api_holdfast_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FailFastAction)(0),         // 0: holdfast.v1.FailFastAction
 	(SnmpVersion)(0),            // 1: holdfast.v1.SnmpVersion
@@ -3739,85 +3840,87 @@ var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(*Configuration)(nil),       // 30: holdfast.v1.Configuration
 	(*User)(nil),                // 31: holdfast.v1.User
 	(*ResourceStatus)(nil),      // 32: holdfast.v1.ResourceStatus
-	(*Event)(nil),               // 33: holdfast.v1.Event
-	(*Decision)(nil),            // 34: holdfast.v1.Decision
-	(*Rejection)(nil),           // 35: holdfast.v1.Rejection
-	(*Operation)(nil),           // 36: holdfast.v1.Operation
-	(*FenceOperation)(nil),      // 37: holdfast.v1.FenceOperation
-	nil,                         // 38: holdfast.v1.Cluster.MeterWeightEntry
-	nil,                         // 39: holdfast.v1.FenceDevice.ParametersEntry
-	nil,                         // 40: holdfast.v1.FenceDevice.PlugsEntry
-	nil,                         // 41: holdfast.v1.LockDiskPoint.PathsEntry
-	nil,                         // 42: holdfast.v1.Node.CapacityEntry
-	nil,                         // 43: holdfast.v1.Node.LimitsEntry
-	nil,                         // 44: holdfast.v1.Node.ReservedCapacityEntry
-	nil,                         // 45: holdfast.v1.User.GroupsEntry
-	nil,                         // 46: holdfast.v1.ResourceStatus.InfoEntry
-	nil,                         // 47: holdfast.v1.ResourceStatus.AttributesEntry
-	(*durationpb.Duration)(nil), // 48: google.protobuf.Duration
-	(*ResourceType)(nil),        // 49: holdfast.v1.ResourceType
-	(*Group)(nil),               // 50: holdfast.v1.Group
+	(*Bid)(nil),                 // 33: holdfast.v1.Bid
+	(*Event)(nil),               // 34: holdfast.v1.Event
+	(*Decision)(nil),            // 35: holdfast.v1.Decision
+	(*Rejection)(nil),           // 36: holdfast.v1.Rejection
+	(*Operation)(nil),           // 37: holdfast.v1.Operation
+	(*FenceOperation)(nil),      // 38: holdfast.v1.FenceOperation
+	nil,                         // 39: holdfast.v1.Cluster.MeterWeightEntry
+	nil,                         // 40: holdfast.v1.FenceDevice.ParametersEntry
+	nil,                         // 41: holdfast.v1.FenceDevice.PlugsEntry
+	nil,                         // 42: holdfast.v1.LockDiskPoint.PathsEntry
+	nil,                         // 43: holdfast.v1.Node.CapacityEntry
+	nil,                         // 44: holdfast.v1.Node.LimitsEntry
+	nil,                         // 45: holdfast.v1.Node.ReservedCapacityEntry
+	nil,                         // 46: holdfast.v1.User.GroupsEntry
+	nil,                         // 47: holdfast.v1.ResourceStatus.InfoEntry
+	nil,                         // 48: holdfast.v1.ResourceStatus.AttributesEntry
+	(*durationpb.Duration)(nil), // 49: google.protobuf.Duration
+	(*ResourceType)(nil),        // 50: holdfast.v1.ResourceType
+	(*Group)(nil),               // 51: holdfast.v1.Group
 }
 var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
-	48, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
-	48, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
-	48, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
+	49, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
+	49, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
+	49, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
 	15, // 3: holdfast.v1.Cluster.timers:type_name -> holdfast.v1.Timers
-	48, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
+	49, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
 	2,  // 5: holdfast.v1.Cluster.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	48, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	49, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
 	23, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
 	18, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
-	38, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
-	48, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
+	39, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
+	49, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
 	0,  // 11: holdfast.v1.Cluster.fail_fast_action:type_name -> holdfast.v1.FailFastAction
 	17, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
 	10, // 13: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
-	48, // 14: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
+	49, // 14: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
 	19, // 15: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
 	20, // 16: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
 	21, // 17: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
 	22, // 18: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
-	48, // 19: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
+	49, // 19: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
 	1,  // 20: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
-	48, // 21: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
-	39, // 22: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
-	40, // 23: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
-	48, // 24: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
+	49, // 21: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
+	40, // 22: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
+	41, // 23: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
+	49, // 24: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
 	26, // 25: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
 	27, // 26: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
-	41, // 27: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
+	42, // 27: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
 	28, // 28: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
 	24, // 29: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
-	42, // 30: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
-	43, // 31: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
-	44, // 32: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
-	48, // 33: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
+	43, // 30: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
+	44, // 31: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
+	45, // 32: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
+	49, // 33: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
 	16, // 34: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
 	29, // 35: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
-	49, // 36: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
-	50, // 37: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
+	50, // 36: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
+	51, // 37: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
 	3,  // 38: holdfast.v1.User.role:type_name -> holdfast.v1.Role
-	45, // 39: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
+	46, // 39: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
 	4,  // 40: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
 	5,  // 41: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
 	7,  // 42: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
 	8,  // 43: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
-	46, // 44: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
-	47, // 45: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
-	6,  // 46: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
-	10, // 47: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
-	34, // 48: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
-	35, // 49: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
-	11, // 50: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
-	12, // 51: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
-	14, // 52: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
-	3,  // 53: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	47, // 44: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
+	48, // 45: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
+	33, // 46: holdfast.v1.ResourceStatus.bid:type_name -> holdfast.v1.Bid
+	6,  // 47: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
+	10, // 48: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
+	35, // 49: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
+	36, // 50: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
+	11, // 51: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
+	12, // 52: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
+	14, // 53: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
+	3,  // 54: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_objects_proto_init() }
@@ -3845,7 +3948,7 @@ func file_api_holdfast_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_objects_proto_rawDesc), len(file_api_holdfast_v1_objects_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5068,7 +5068,9 @@ type OnlineGroupRequest struct {
 	// Empty: the best one.
 	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	// The groups that it depends on first.
-	Propagate     bool `protobuf:"varint,3,opt,name=propagate,proto3" json:"propagate,omitempty"`
+	Propagate bool `protobuf:"varint,3,opt,name=propagate,proto3" json:"propagate,omitempty"`
+	// Of a leader group: promote a copy although it may lack data that another one has.
+	AcceptLoss    bool `protobuf:"varint,4,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5120,6 +5122,13 @@ func (x *OnlineGroupRequest) GetNode() string {
 func (x *OnlineGroupRequest) GetPropagate() bool {
 	if x != nil {
 		return x.Propagate
+	}
+	return false
+}
+
+func (x *OnlineGroupRequest) GetAcceptLoss() bool {
+	if x != nil {
+		return x.AcceptLoss
 	}
 	return false
 }
@@ -13463,11 +13472,13 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12,\n" +
 	"\x05group\x18\x02 \x01(\v2\x16.holdfast.v1.GroupInfoR\x05group\x128\n" +
 	"\rconfiguration\x18\x03 \x01(\v2\x12.holdfast.v1.GroupR\rconfiguration\x127\n" +
-	"\tresources\x18\x04 \x03(\v2\x19.holdfast.v1.ResourceInfoR\tresources\"\\\n" +
+	"\tresources\x18\x04 \x03(\v2\x19.holdfast.v1.ResourceInfoR\tresources\"}\n" +
 	"\x12OnlineGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1c\n" +
-	"\tpropagate\x18\x03 \x01(\bR\tpropagate\"K\n" +
+	"\tpropagate\x18\x03 \x01(\bR\tpropagate\x12\x1f\n" +
+	"\vaccept_loss\x18\x04 \x01(\bR\n" +
+	"acceptLoss\"K\n" +
 	"\x13OnlineGroupResponse\x124\n" +
 	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"s\n" +
 	"\x13OfflineGroupRequest\x12\x14\n" +

@@ -86,6 +86,7 @@ func Anew(s *pb.State, node, lineage string) (*pb.State, error) {
 		for key, b := range old.GetInstances() {
 			n.GroupStatus[name].Instances[key] = &pb.Instance{
 				HeldOffline: b.GetHeldOffline(), AutoStarted: b.GetHeldOffline(), LastOnline: b.GetLastOnline(),
+				Generation: b.GetGeneration(), Promoting: true, // there may have been leaders since
 			}
 		}
 	}

@@ -55,4 +55,6 @@
 //	    A copy that is handed over runs only by receive, and online is not called by an order whose receive has failed
 //	A11 what is still up though guard has stopped everything, a mounted file system say, is taken offline without an order, in any
 //	    later incarnation too, and what it requires is not started before
+//	A12 a resource of type Leader and the resource that it promotes never have calls under way at once, but for
+//	    close; a bid names a ballot only if its monitor began while that was open (lead.go)
 package agent

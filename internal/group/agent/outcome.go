@@ -21,6 +21,7 @@ func (r *Runtime) Done(now time.Duration, wallMs int64, d Done) {
 	if u.act != nil {
 		r.acted(u, d)
 	}
+	r.releasePartners()
 	x := u.x
 	if x == nil {
 		if g := r.groups[u.key.group]; g != nil && g.byName[u.key.resource] != nil {
@@ -40,6 +41,7 @@ func (r *Runtime) Done(now time.Duration, wallMs int64, d Done) {
 	case u.entry == Monitor:
 		delete(r.looking, x)
 		r.timed(x, now, now-u.since, d.TimedOut)
+		x.bid = x.bidOf(d.Result)
 		r.monitored(x, now, d.Result)
 	case u.entry == Open:
 		x.openNote = d.failure(x, Open)

@@ -61,6 +61,8 @@ type group struct {
 	// resources by age, which is the order of the configuration when it was first seen.
 	resources []*resource
 	byName    map[string]*resource
+	// leader is its resource of type Leader; nil: it has none.
+	leader *resource
 	// unprobed and unheard count enabled resources of which it is not known yet whether they are online, and of those that
 	// no monitor has told anything of, not even that it does not know.
 	unprobed, unheard int
@@ -213,6 +215,9 @@ type resource struct {
 	seen                                           outlook
 	inDirty, inChanged, forgotten                  bool
 	countedUnprobed, countedUnheard, countedActive bool
+	// bid of a Leader, and the ballot that the monitor under way answers.
+	bid    bid
+	ballot uint64
 	// unguarded is the last Result.Unguarded.
 	unguarded string
 }

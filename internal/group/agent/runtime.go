@@ -33,6 +33,8 @@ type Runtime struct {
 	looking map[*resource]bool
 	// ghosts are forgotten resources of which close has yet to be called.
 	ghosts map[key]*resource
+	// deferred resources wait for a call of their partner to end (A12).
+	deferred []*resource
 	// pools of calls by type; those in short have resources that wait.
 	pools     map[string]*pool
 	short     []*pool
@@ -123,6 +125,7 @@ func (r *Runtime) desireGroup(now time.Duration, d Group) {
 	sameConfig := g.Config == d.Config && maps.Equal(g.Types, d.Types)
 	before := g.Migration.GetStep()
 	sameOrder := g.Intent == d.Intent && g.Want == d.Want && g.Frozen == d.Frozen && maps.Equal(g.ResourceWants, d.ResourceWants)
+	ballot := g.Ballot
 	g.Group = d
 	if !sameConfig {
 		r.configure(now, g)
@@ -132,6 +135,9 @@ func (r *Runtime) desireGroup(now time.Duration, d Group) {
 	}
 	if !sameOrder {
 		r.seek(now, g)
+	}
+	if g.leader != nil && ballot != g.Ballot {
+		r.look(g.leader, now)
 	}
 	if !sameConfig || !sameOrder {
 		r.touch(g)
@@ -160,6 +166,7 @@ func (r *Runtime) configure(now time.Duration, g *group) {
 		}
 	}
 	g.connect()
+	g.leader = g.byName[state.LeaderOf(g.Config).GetName()]
 }
 
 // meet makes the record of a resource that is new to this runtime.

@@ -40,6 +40,7 @@ type status struct {
 	info             *info
 	attributes       *info
 	monitors         monitorTimes
+	bid              bid
 }
 
 // monitorTimes are in milliseconds.
@@ -97,7 +98,7 @@ func (s *status) proto() *v1.ResourceStatus {
 		Message: s.message, Restarts: s.restarts, ChangedMs: s.changedMs, Confidence: uint32(s.confidence),
 		Verdict: s.verdict, AdminWait: s.adminWait, Intentional: s.intentional, Info: s.info.get(), Attributes: s.attributes.get(),
 		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
-		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit,
+		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit, Bid: s.bid.proto(),
 	}
 }
 
@@ -107,7 +108,7 @@ func (s *status) knownAs(k *v1.ResourceStatus) bool {
 		k.GetMonitorTimedOut() == s.timedOut && k.GetMonitorUnsure() == s.unsure && k.GetMessage() == s.message && k.GetRestarts() == s.restarts &&
 		k.GetConfidence() == uint32(s.confidence) && k.GetVerdict() == s.verdict && k.GetAdminWait() == s.adminWait &&
 		k.GetIntentional() == s.intentional && k.GetUntouched() == s.untouched && k.GetTransit() == s.transit &&
-		maps.Equal(k.GetInfo(), s.info.get()) &&
+		maps.Equal(k.GetInfo(), s.info.get()) && bidFrom(k.GetBid()) == s.bid &&
 		maps.Equal(k.GetAttributes(), s.attributes.get()) &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
 }
@@ -123,6 +124,7 @@ func (x *resource) bareStatus(mayAct bool) status {
 		state: x.state, activity: v1.ResourceActivity_RESOURCE_ACTIVITY_NONE,
 		unable: x.unable, timedOut: x.timedOut, message: x.message, restarts: x.restarts, changedMs: x.changedMs,
 		confidence: x.confidence, adminWait: x.adminWait, intentional: x.intentional && x.state == offline, info: x.info, attributes: x.kept, monitors: x.monitors,
+		bid: x.bid,
 	}
 	switch {
 	case x.note != "":

@@ -31,6 +31,7 @@ func (r *Runtime) settle(now time.Duration) {
 		if o := x.outlook(); o != x.seen {
 			x.seen = o
 			r.spread(x)
+			r.lookAtRole(x, now)
 		}
 	}
 	r.dirty = r.dirty[:0]
@@ -67,7 +68,7 @@ func (r *Runtime) dispatch(now time.Duration) {
 	for _, p := range r.short {
 		for x := p.pick(); x != nil; x = p.pick() {
 			p.remove(x)
-			if e, _ := r.next(x, now); e != 0 {
+			if e, _ := r.next(x, now); e != 0 && !r.partnerBusy(x) {
 				r.begin(x, p, e, now)
 				r.arm(x, now)
 			}
@@ -140,7 +141,7 @@ func (r *Runtime) step(x *resource, now time.Duration) {
 func (r *Runtime) taken(x *resource) bool {
 	k := x.key()
 	ghost := r.ghosts[k]
-	return r.busy[k] != 0 || ghost != nil && ghost != x
+	return r.busy[k] != 0 || ghost != nil && ghost != x || r.partnerBusy(x)
 }
 
 // hurry ends a call that must not hold up what is to be done next.
@@ -355,6 +356,12 @@ func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
 	case AttrChanged:
 		u.changed = x.changed
 		c.Changed, x.changed = u.changed, nil
+	}
+	if x == x.g.leader {
+		r.lead(x, &c)
+	}
+	if e == Online || e == Monitor && (x.phase == steady || x.phase == appearing) {
+		c.Checks = x.config.GetChecks()
 	}
 	r.out.Calls = append(r.out.Calls, c)
 }

@@ -42,6 +42,8 @@ type Group struct {
 	Takeover bool
 	// Migration is what the order says of a move of what goes on running; nil: there is none.
 	Migration *statepb.Migration
+	// Ballot is open for a leader group; 0: none is.
+	Ballot uint64
 }
 
 // EntryPoint is one thing that an agent can be asked to do with a resource.
@@ -66,6 +68,11 @@ const (
 	Receive
 	// Await, of types that are handed over, takes in what Migrate sends from the peer, and leaves it paused.
 	Await
+	// Promote makes a follower the leader, Demote makes it a follower again, and Role tells which it is: ONLINE if it
+	// leads. The agent of a resource of type Leader calls them, as its online, offline and monitor.
+	Promote
+	Demote
+	Role
 )
 
 func (e EntryPoint) String() string {
@@ -94,6 +101,12 @@ func (e EntryPoint) String() string {
 		return "receive"
 	case Await:
 		return "await"
+	case Promote:
+		return "promote"
+	case Demote:
+		return "demote"
+	case Role:
+		return "role"
 	}
 	return fmt.Sprintf("entry point %d", uint8(e))
 }
@@ -175,6 +188,10 @@ type Call struct {
 	Changed []string
 	// Definition of the type, for agents that carry out many types (scripts, OCF).
 	Definition *v1.ResourceType
+	// Led, of a resource of type Leader, describes the resource that it promotes; nil: this node has none of that name.
+	Led *Call
+	// Checks, of an online or a monitor: the resource is online only if they pass.
+	Checks []*v1.Check
 	// Starts: something may run afterwards that guard must be able to stop. Guard must have answered the group's
 	// Protect before the call is run; if it refuses, the call is answered with an Err and not run.
 	Starts bool
@@ -222,6 +239,8 @@ type Result struct {
 	Verdict v1.Verdict
 	// Info, of info: what to show; what goes beyond 4 KiB in all is left out.
 	Info map[string]string
+	// Bid, of role and of the monitor of a Leader, without a ballot; nil: not known yet.
+	Bid *v1.Bid
 	// Output, of an action: at most 64 KiB.
 	Output string
 }

@@ -129,7 +129,7 @@ func (h *Host) carryOut(ctx context.Context, c agent.Call) agent.Result {
 	if c.Entry == agent.Close {
 		defer h.unwatch(key{c.Group, c.Resource})
 	}
-	r := kind.run(ctx, h, c)
+	r := h.checked(ctx, c, kind.run(ctx, h, c))
 	if r.Err != "" || c.Entry == agent.Monitor && r.State != v1.ResourceState_RESOURCE_STATE_ONLINE {
 		if p := (place{h: h, group: c.Group, resource: c.Resource}); !missing(p.logFile()) {
 			r.LastWords, r.Log = lastLines(p.logTail()), p.logFile()

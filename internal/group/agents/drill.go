@@ -50,8 +50,12 @@ var drills = map[string]func(ctx context.Context, a map[string]string, d *findin
 
 // withDrills has the types that have a drill know the action.
 func withDrills(list []kind) []kind {
+	list = append(list, everydayKinds...)
 	for i := range list {
 		k := &list[i]
+		if k.drill != nil {
+			drills[k.typ.GetName()] = k.drill
+		}
 		if drills[k.typ.GetName()] == nil {
 			continue
 		}

@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,10 @@ type Options struct {
 	RunDir string
 	// LogDir holds what services print, and outlives a reboot. Empty: a directory in RunDir.
 	LogDir string
+	// ToolDir holds programs that agents call, so it must allow to run them. Empty: a directory in RunDir.
+	ToolDir string
+	// APISocket is where this node serves its API.
+	APISocket string
 	// CgroupRoot is the control group (version 2) below which holdfast-NODE is made. Empty: that of this process.
 	CgroupRoot string
 	// Changed is called when the answer of Protect for a group has changed: without control groups the processes of a
@@ -91,6 +96,8 @@ type Host struct {
 	giveUpAfter time.Duration
 
 	logDir      string
+	toolDir     string
+	apiSocket   string
 	logsBounded sync.Once
 	// trimming keeps readers from a log that is half cut.
 	trimming sync.RWMutex
@@ -121,6 +128,7 @@ func NewHost(o Options) (*Host, error) {
 		mayStart: o.MayStart, vold: o.Vold, notices: newMailbox(), records: records{all: map[key]record{}},
 		pool: newPool(cpus()), calls: map[uint64]context.CancelFunc{}, stuck: map[key]bool{}, adapted: map[key]adapted{}, ocfRoot: ocfRoot, kindOf: kindOf, giveUpAfter: stuckTime,
 	}
+	h.toolDir, h.apiSocket = cmp.Or(o.ToolDir, filepath.Join(h.runDir, "tools")), o.APISocket
 	err := os.MkdirAll(h.recordsDir(), 0o700)
 	if err == nil {
 		h.logDir, err = makeLogDir(h.runDir, o.LogDir)

@@ -26,6 +26,8 @@ type kind struct {
 	check func(attributes map[string]string) []error
 	// run carries out an entry point. It returns soon after ctx has ended.
 	run func(ctx context.Context, h *Host, c agent.Call) agent.Result
+	// drill, if not nil, is added to drills.
+	drill func(ctx context.Context, a map[string]string, d *findings)
 }
 
 var kinds = withDrills([]kind{

@@ -87,6 +87,10 @@ func runOCF(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		return o.migrate(ctx)
 	case agent.Receive:
 		return o.start(ctx, "migrate_from")
+	case agent.Promote, agent.Demote:
+		return o.changeRole(ctx, c.Entry.String())
+	case agent.Role:
+		return o.role(ctx)
 	case agent.Action:
 		return o.action(ctx)
 	case agent.AttrChanged:
@@ -163,7 +167,12 @@ func (o ocfAgent) prepare(action string, timeout, interval time.Duration) (launc
 		"OCF_RESKEY_CRM_meta_timeout=" + strconv.FormatInt(timeout.Milliseconds(), 10),
 		"OCF_RESKEY_CRM_meta_interval=" + strconv.FormatInt(interval.Milliseconds(), 10),
 	}
-	if o.call.Instances > 1 && !slices.Contains(ocfAlone, def.GetProvider()+":"+def.GetAgent()) {
+	promotable, err := o.promotableEnv()
+	if err != nil {
+		return launch{}, err
+	}
+	env = append(env, promotable...)
+	if promotable != nil || o.call.Instances > 1 && !slices.Contains(ocfAlone, def.GetProvider()+":"+def.GetAgent()) {
 		env = append(env, "OCF_RESKEY_CRM_meta_clone="+strconv.Itoa(o.call.Instance),
 			"OCF_RESKEY_CRM_meta_clone_max="+strconv.Itoa(o.call.Instances),
 			"OCF_RESKEY_CRM_meta_clone_node_max=1", "OCF_RESKEY_CRM_meta_globally_unique=false",
@@ -243,17 +252,21 @@ func cutLast(s, sep string) (before, after string, found bool) {
 	return s, "", false
 }
 
+// interval of the next monitor, as an agent is told it; 0: that is a probe.
+func (o ocfAgent) interval() time.Duration {
+	if !o.recall().online {
+		return 0
+	}
+	if d := o.call.Definition.GetLimits().GetMonitorInterval().AsDuration(); d >= time.Millisecond {
+		return d
+	}
+	return time.Minute
+}
+
 func (o ocfAgent) monitor(ctx context.Context) agent.Result {
 	learned := o.learnAddress()
 	expected := o.recall().online
-	interval := time.Duration(0)
-	if expected {
-		interval = o.call.Definition.GetLimits().GetMonitorInterval().AsDuration()
-		if interval < time.Millisecond {
-			interval = time.Minute
-		}
-	}
-	l, err := o.prepare("monitor", o.call.Timeout, interval)
+	l, err := o.prepare("monitor", o.call.Timeout, o.interval())
 	if err != nil {
 		return failed(err)
 	}
@@ -348,6 +361,7 @@ func (o ocfAgent) migrate(ctx context.Context) agent.Result {
 
 // halt runs stop once.
 func (o ocfAgent) halt(ctx context.Context, timeout time.Duration) error {
+	o.stepDown(ctx)
 	l, err := o.prepare("stop", timeout, 0)
 	if err != nil {
 		return err

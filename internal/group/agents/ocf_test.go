@@ -579,19 +579,22 @@ func TestOCFCleanFails(t *testing.T) {
 
 func TestImportOCFRefuses(t *testing.T) {
 	for name, want := range map[string]string{
-		"heartbeat:Stateful":   "--plain",
-		"heartbeat:conntrackd": "runs promoted and demoted only",
-		"heartbeat:IPaddr3":    "there is IPaddr, IPaddr2",
-		"nobody:IPaddr2":       "resource-agents",
-		"heartbeat:../Dummy":   "does not name an agent",
-		":":                    "does not name an agent",
-		"":                     "does not name an agent",
+		"heartbeat:IPaddr3":  "there is IPaddr, IPaddr2",
+		"nobody:IPaddr2":     "resource-agents",
+		"heartbeat:../Dummy": "does not name an agent",
+		":":                  "does not name an agent",
+		"":                   "does not name an agent",
 	} {
 		if _, _, err := ImportOCF(t.Context(), name, false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, notes, err := ImportOCF(t.Context(), "Stateful", true); err != nil || len(notes) != 1 || !strings.Contains(notes[0], "plain mode only") {
+	if _, _, err := ImportOCF(t.Context(), "conntrackd", true); err == nil ||
+		!strings.Contains(err.Error(), "--plain") {
+		t.Error(err)
+	}
+	if typ, notes, err := ImportOCF(t.Context(), "Stateful", true); err != nil || typ.Promotable || len(notes) != 1 ||
+		!strings.Contains(notes[0], "plain mode only") {
 		t.Errorf("%v, %v", notes, err)
 	}
 }

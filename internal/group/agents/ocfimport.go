@@ -22,7 +22,7 @@ import (
 const metadataTime = 10 * time.Second
 
 // ImportOCF asks the OCF agent "PROVIDER:AGENT" of this machine for its description and makes a type of it. Notes are what
-// a person should know. An agent that can be promoted is refused unless plain says that it is to be used without that.
+// a person should know. The type of an agent that can be promoted is promotable, unless plain.
 func ImportOCF(ctx context.Context, name string, plain bool) (t *v1.ResourceType, notes []string, err error) {
 	return importOCF(ctx, ocfRoot, name, plain)
 }
@@ -47,13 +47,22 @@ func importOCF(ctx context.Context, root, name string, plain bool) (*v1.Resource
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s meta-data: %w", file, err)
 	}
-	switch promotable, alone := m.promotable(); {
-	case promotable && !alone:
-		return nil, nil, fmt.Errorf("%s:%s runs promoted and demoted only (master and slave), which Holdfast does not do", provider, program)
-	case promotable && !plain:
-		return nil, nil, fmt.Errorf("%s:%s can be promoted (master and slave), and Holdfast uses agents in their plain mode only; if it is of use without being promoted, as pgsql is, say so with --plain", provider, program)
-	}
 	t, notes := m.resourceType(provider, program)
+	switch promotable, alone := m.promotable(); {
+	case !promotable:
+	case plain && !alone:
+		return nil, nil, fmt.Errorf("%s:%s runs promoted and demoted only: leave out --plain", provider, program)
+	case plain:
+		notes = append(notes, "it can be promoted; Holdfast uses it in its plain mode only and never promotes it")
+	default:
+		t.Promotable = true
+		notes = append(notes, "it is promotable: run it in a parallel group, and promote it by a resource of type "+
+			"Leader")
+		if slices.Contains(ocfClusterWide, provider+":"+program) {
+			notes = append(notes, "its replication needs Pacemaker's notifications or the attributes of other nodes, "+
+				"which Holdfast does not provide: use --plain, or a bundled type")
+		}
+	}
 	return t, notes, nil
 }
 
@@ -147,4 +156,10 @@ func OCFAgents() (out []string) {
 		}
 	}
 	return out
+}
+
+// ocfClusterWide are promotable agents that need more of Pacemaker than a promotion score.
+var ocfClusterWide = []string{
+	"heartbeat:conntrackd", "heartbeat:db2", "heartbeat:galera", "heartbeat:mariadb", "heartbeat:mpathpersist",
+	"heartbeat:mysql", "heartbeat:pgsql", "heartbeat:rabbitmq-server-ha", "heartbeat:redis", "heartbeat:sg_persist",
 }

@@ -242,7 +242,6 @@ func (p *ocfParameter) attribute() *v1.Attribute {
 // actions become limits and actions of the type. The result is the action that tells changed attributes; empty: none.
 func (m *ocfMetadata) actions(t *v1.ResourceType, note func(string, ...any)) (reload string) {
 	has := map[string]bool{}
-	plain := false
 	var start, stop, monitor, interval, check, told, migrate time.Duration
 	for _, a := range m.Actions {
 		timeout := ocfTime(a.Timeout)
@@ -258,7 +257,6 @@ func (m *ocfMetadata) actions(t *v1.ResourceType, note func(string, ...any)) (re
 			if role != "" && role != "started" && role != "stopped" {
 				continue
 			}
-			plain = true
 			if depth, err := strconv.Atoi(a.Depth); a.Depth == "" || err == nil && depth == 0 {
 				if i := ocfTime(a.Interval); i > 0 && interval == 0 {
 					interval = i
@@ -299,12 +297,6 @@ func (m *ocfMetadata) actions(t *v1.ResourceType, note func(string, ...any)) (re
 		if has[action] {
 			t.SupportedActions = append(t.SupportedActions, action)
 		}
-	}
-	switch {
-	case has["promote"] && !plain:
-		note("it runs promoted and demoted only, which Holdfast does not do: it can't be used")
-	case has["promote"]:
-		note("it can be promoted; Holdfast uses it in its plain mode only and never promotes it")
 	}
 	switch {
 	case has["reload-agent"]:

@@ -32,6 +32,8 @@ type record struct {
 	Starting bool `json:"starting,omitempty"`
 	// Stage of a resource of which nothing else tells whether it is online.
 	Stage stage `json:"stage,omitempty"`
+	// Route as it was before a SourceAddress changed it.
+	Route formerRoute `json:"route,omitzero"`
 	// Card that is the active one of several.
 	Card string `json:"card,omitempty"`
 	// Health of the inside of a virtual machine.

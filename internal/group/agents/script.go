@@ -55,6 +55,10 @@ func runScript(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		return s.clean(ctx)
 	case agent.Migrate:
 		return s.migrate(ctx)
+	case agent.Promote, agent.Demote:
+		return s.changeRole(ctx)
+	case agent.Role:
+		return s.role(ctx)
 	case agent.Action:
 		return s.action(ctx)
 	case agent.Info:
@@ -415,6 +419,9 @@ func checkScripts(t *v1.ResourceType) (errs []error) {
 	required := requiredScripts(t.GetOperations())
 	if t.GetMigrate() {
 		required = append(required, "migrate")
+	}
+	if t.GetPromotable() {
+		required = append(required, "promote", "demote", "role")
 	}
 	for _, name := range required {
 		if err := executable(filepath.Join(dir, name)); err != nil {

@@ -65,6 +65,8 @@ type group struct {
 	weight uint32
 	// The same, and of all that give way to it: the greatest has the first turn.
 	turn uint32
+	// What a leader group asks of a ballot; nil: it is another kind of group.
+	election *state.Election
 	// Number within the plan of this group's latest decision.
 	decision uint64
 }
@@ -100,6 +102,10 @@ type work struct {
 	run    *statepb.TriggerRun
 	newRun uint32
 	gated  bool
+	// Its ballot is open in this pass, and the wait for bids is over.
+	polling, counted bool
+	// The operation that is being judged accepts that data is lost.
+	acceptsLoss bool
 	// It looks for a node and has found none so far ([work.strand]).
 	stranded *stranding
 	// Why it has not moved to the node that awaited it, as was found in this pass; empty: nothing was.
@@ -141,6 +147,7 @@ func (p *pass) newGroup(g *v1.Group) *group {
 	gr := &group{pass: p, g: g, attr: p.unset.attributes(g), st: p.s.GetGroupStatus()[g.GetName()]}
 	gr.off = gr.st.GetSwitchingOff()
 	gr.readResources()
+	gr.election = state.ElectionOf(g)
 	byKey := map[string]*work{}
 	var w *work
 	add := func(sp *spot, node string, listed bool) {

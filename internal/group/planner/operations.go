@@ -47,8 +47,8 @@ func (gr *group) describe(op *v1.Operation) string {
 
 // refuse says why an operation cannot be begun, and what to do; empty: it can.
 func (w *work) refuse(op *v1.Operation) string {
-	w.bringsChildren = op.GetPropagate()
-	defer func() { w.bringsChildren = w.op.GetPropagate() }()
+	w.bringsChildren, w.acceptsLoss = op.GetPropagate(), acceptsLoss(op)
+	defer func() { w.bringsChildren, w.acceptsLoss = w.op.GetPropagate(), false }()
 	switch op.GetKind() {
 	case opOnline:
 		return w.refuseOnline(op)
@@ -440,6 +440,11 @@ func (w *work) operateOnline() bool {
 	if op.GetKind() == opSwitch && w.off != w.st.GetSwitchingOff() { // the halt has said so
 		w.giveUp(w.off)
 		return true
+	}
+	if why := w.pollFor(); why != "" {
+		b.Waiting = ""
+		w.progress(why)
+		return false
 	}
 	targets := w.targets(op, source)
 	w.bringsChildren = false

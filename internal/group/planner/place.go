@@ -74,6 +74,9 @@ func (w *work) found() bool {
 		second = "externalStateChange has the rest of " + g + " follow"
 	}
 	switch {
+	case w.leaderless(best) != "":
+		w.takeOff(best, why, w.leaderless(best))
+		return false
 	case !mayVeto(w.g) || w.wholly(best):
 		w.bring(best, nil, why, second)
 	case w.vetoed(best) != "":
@@ -243,6 +246,10 @@ func (w *work) place() {
 	w.recovered()
 	r := search.rank()
 	if why := w.awaitsChildren(r); why != "" {
+		b.Waiting = why
+		return
+	}
+	if why := w.poll(); why != "" {
 		b.Waiting = why
 		return
 	}

@@ -79,6 +79,7 @@ func (c *choice) sentence() string {
 // choose takes the first eligible node of a ranking. A node that the instance
 // is bound for comes before all others.
 func (w *work) choose(r ranking, manual bool) choice {
+	r = w.byBids(r)
 	c := choice{inputs: []string{r.policy}}
 	for _, n := range r.nodes {
 		sp := w.spot(n.node)
@@ -140,6 +141,9 @@ func (w *work) atOdds(sp *spot, manual bool) *rejection {
 	why := w.givesWay(sp)
 	if why == "" && !w.bringsChildren {
 		why = w.childless(sp)
+	}
+	if why == "" {
+		why = w.outbid(sp)
 	}
 	if why == "" && manual && w.g.GetPackage() != nil && sp != w.home() && w.evicting(sp) != "" {
 		why = fmt.Sprintf("%s would have to make room there (%s), and a package that is run by hand displaces nobody: halt the other one first", w.g.GetName(), w.evicting(sp))

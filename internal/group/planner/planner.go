@@ -166,6 +166,7 @@ func (gr *group) finish() {
 		gr.tidy()
 	}
 	for _, w := range gr.instances {
+		w.noteBallot()
 		w.write()
 	}
 	gr.writeFlags()

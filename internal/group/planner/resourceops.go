@@ -81,6 +81,9 @@ func (w *work) refuseResourceOnline(sp *spot, i int) string {
 	if h != nil {
 		return fmt.Sprintf("%s is wanted online on %s: nothing of it may run on %s", g, h.node, sp.node)
 	}
+	if w.election != nil {
+		return fmt.Sprintf("%s runs only where it has been elected: holdfast group online %s --node %s", g, g, sp.node)
+	}
 	if no := w.reject(sp, true); no != nil {
 		return no.text()
 	}

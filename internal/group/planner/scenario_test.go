@@ -29,6 +29,7 @@ import (
 //	run [quiet]                     agents and plans in turn until nothing changes; quiet: prints nothing of that
 //	report n1 web [ip=STATE[/ACTIVITY]] ... [msg="..."] [old]         old: made before the newest order was seen
 //	stuck n1 web ip
+//	bid n1 web [generation=2] [position=9] [old]       of its resource with leads=NAME; old: to the ballot before
 //	evict n1 ... | proven n1 | join n1 | reboot n1 | start            as the log has them; start is a cold start
 //	online|offline|switch|migrate web [n2], resource-online|resource-offline web ip [n1], stop n1 [evacuate]
 //	levels n1                       it can be switched off; fencing n1 n2: by n2; fenced off|failed|lied: how that ended; confirm n1
@@ -105,6 +106,7 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 	case "cluster":
 		b.cfg = &v1.Configuration{Cluster: &v1.Cluster{Name: "test"}, Types: []*v1.ResourceType{
 			{Name: "any", Operations: v1.Operations_OPERATIONS_ON_OFF},
+			{Name: state.LeaderType, Operations: v1.Operations_OPERATIONS_ON_OFF},
 			{Name: "nic", Operations: v1.Operations_OPERATIONS_NONE},
 			{Name: "once", Operations: v1.Operations_OPERATIONS_ON_ONLY},
 			{Name: "shared", Operations: v1.Operations_OPERATIONS_ON_OFF, SharedData: true, PrivateIf: []string{"opt=ro"}},
@@ -143,6 +145,8 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 		t.Fatalf("the cluster does not come to rest: %s", b.out.String())
 	case "report":
 		b.report(t, d, words)
+	case "bid":
+		b.bid(t, d, word(0), word(1))
 	case "stuck":
 		st := b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)]
 		st.State, st.UnableToOffline, st.Activity = v1.ResourceState_RESOURCE_STATE_ONLINE, true, v1.ResourceActivity_RESOURCE_ACTIVITY_NONE
@@ -256,6 +260,8 @@ func parseGroup(t *testing.T, d *datadriven.TestData, name string) *v1.Group {
 			switch {
 			case w == "nic" || w == "once" || w == "quiet" || w == "shared" || w == "guest":
 				r.Type = w
+			case strings.HasPrefix(w, "leads="):
+				r.Type, r.Attributes = state.LeaderType, map[string]string{"Resource": w[len("leads="):]}
 			case w == "uncritical":
 				r.Critical = proto.Bool(false)
 			case w == "disabled":

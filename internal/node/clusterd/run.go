@@ -175,6 +175,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 		Changed: func(group string) { n.post(func() { n.protect(group, false) }) },
 		Look:    n.look, MayStart: n.mayStart,
 		OpenStream: func(ctx context.Context, node string) (net.Conn, error) { return transport.OpenStream(ctx, node) },
+		ToolDir:    filepath.Join(n.o.StateDir, "ocf"), APISocket: filepath.Join(n.o.RunDir, APISocket),
 		Vold: agents.VolumeDaemon{
 			Process: func() int { return keeper.Vold(n.o.RunDir) },
 			Keeper:  func() int { return keeper.Process(n.o.RunDir) },

@@ -210,12 +210,13 @@ func (e *Engine) desire() {
 			if _, asked := g.protected[name]; asked && (before.group != config.group || !maps.Equal(before.types, config.types)) {
 				e.protect(name) // what guard has to stop follows from the configuration
 			}
-			last := state.Book(gs, state.InstanceAt(config.group, e.node)).GetLastOnline()
+			book := state.Book(gs, state.InstanceAt(config.group, e.node))
+			last := book.GetLastOnline()
 			d.Groups = append(d.Groups, agent.Group{
 				Config: config.group, Types: config.types, Intent: on.GetIntent(), Want: on.GetWant(),
 				ResourceWants: maps.Clone(on.GetResourceWants()), Frozen: e.leftAlone(config.group, gs),
 				Known: on.GetResources(), KnownIntent: on.GetReportedIntent(), Takeover: last != "" && last != e.node,
-				Migration: on.GetMigration(),
+				Migration: on.GetMigration(), Ballot: book.GetBallot(),
 			})
 		}
 	}

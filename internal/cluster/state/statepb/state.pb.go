@@ -2572,7 +2572,14 @@ type Instance struct {
 	// The node to which it is to move while it runs, until that is decided either way.
 	MigratesTo string `protobuf:"bytes,80,opt,name=migrates_to,json=migratesTo,proto3" json:"migrates_to,omitempty"`
 	// Why its last migration has failed; empty: it has not.
-	Stayed        string `protobuf:"bytes,81,opt,name=stayed,proto3" json:"stayed,omitempty"`
+	Stayed string `protobuf:"bytes,81,opt,name=stayed,proto3" json:"stayed,omitempty"`
+	// Of a leader group: the open ballot, 0 if none is, and the reading of clock_ms when it opened.
+	Ballot   uint64 `protobuf:"varint,40,opt,name=ballot,proto3" json:"ballot,omitempty"`
+	BallotMs int64  `protobuf:"varint,41,opt,name=ballot_ms,json=ballotMs,proto3" json:"ballot_ms,omitempty"`
+	// Of a leader group: the generation of the data on the node that led last.
+	Generation uint64 `protobuf:"varint,42,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Of a leader group: a promotion has been ordered, and its generation has not been reported.
+	Promoting     bool `protobuf:"varint,43,opt,name=promoting,proto3" json:"promoting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2857,6 +2864,34 @@ func (x *Instance) GetStayed() string {
 		return x.Stayed
 	}
 	return ""
+}
+
+func (x *Instance) GetBallot() uint64 {
+	if x != nil {
+		return x.Ballot
+	}
+	return 0
+}
+
+func (x *Instance) GetBallotMs() int64 {
+	if x != nil {
+		return x.BallotMs
+	}
+	return 0
+}
+
+func (x *Instance) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Instance) GetPromoting() bool {
+	if x != nil {
+		return x.Promoting
+	}
+	return false
 }
 
 // GroupOnNode is a group on one node.
@@ -8295,7 +8330,8 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.state.v1.InstanceR\x05value:\x028\x01\x1a;\n" +
 	"\rDisabledEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xa1\t\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\x94\n" +
+	"\n" +
 	"\bInstance\x12\x14\n" +
 	"\x05tried\x18\x02 \x03(\tR\x05tried\x12\x1f\n" +
 	"\vlast_online\x18\x03 \x01(\tR\n" +
@@ -8344,7 +8380,13 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"evacuation\x12\x1f\n" +
 	"\vmigrates_to\x18P \x01(\tR\n" +
 	"migratesTo\x12\x16\n" +
-	"\x06stayed\x18Q \x01(\tR\x06stayed\x1a9\n" +
+	"\x06stayed\x18Q \x01(\tR\x06stayed\x12\x16\n" +
+	"\x06ballot\x18( \x01(\x04R\x06ballot\x12\x1b\n" +
+	"\tballot_ms\x18) \x01(\x03R\bballotMs\x12\x1e\n" +
+	"\n" +
+	"generation\x18* \x01(\x04R\n" +
+	"generation\x12\x1c\n" +
+	"\tpromoting\x18+ \x01(\bR\tpromoting\x1a9\n" +
 	"\vVetoesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x06\n" +

@@ -1,0 +1,85 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+)
+
+// promotable checks that a type which says so has an agent that can promote.
+func (c *checker) promotable(p protoyaml.Path, t *v1.ResourceType) {
+	ops := t.GetOperations()
+	stoppable := ops != v1.Operations_OPERATIONS_NONE && ops != v1.Operations_OPERATIONS_ON_ONLY
+	if t.GetPromotable() && !t.GetBundled() && (!stoppable || t.GetScript() == nil && t.GetOcf() == nil) {
+		c.fault(p.Field("promotable"),
+			"has no effect: only what script or OCF agents bring online and offline can be promoted", "remove the line")
+	}
+}
+
+// leader checks what keeps a resource of type Leader from ever making two leaders, or none.
+func (c *checker) leader(p protoyaml.Path, g *v1.Group, r *v1.Resource) {
+	if r.GetType() != state.LeaderType {
+		return
+	}
+	name, at := r.GetAttributes()["Resource"], p.Field("attributes").Field("Resource")
+	switch {
+	case g.GetParallel() || g.GetHybrid():
+		c.fault(p.Field("type"),
+			fmt.Sprintf("would lead on several nodes, as group %s does not fail over", g.GetName()),
+			"move it to a failover group")
+		return
+	case name != "" && state.LeaderOf(g) != r:
+		c.fault(p.Field("type"), "is the second Leader of its group", "give each Leader a group of its own")
+		return
+	case len(r.GetNodeAttributes()) > 0:
+		c.fault(p.Field("nodeAttributes"), "must be empty: all nodes take part in one ballot", "write attributes")
+		return
+	}
+	if e := state.ElectionOf(g); e != nil && (e.MinCandidates < 1 || e.MinCandidates > len(g.GetSystemList())) {
+		c.fault(p.Field("attributes").Field("MinCandidates"),
+			fmt.Sprintf("is not between 1 and the %d nodes of systemList", len(g.GetSystemList())), "")
+	}
+	var copies *v1.Group
+	for _, other := range c.cfg.GetGroups() {
+		if byName(other.GetResources())[name] != nil {
+			copies = other
+		}
+		if other != g && other.GetName() < g.GetName() && state.LeaderOf(other).GetAttributes()["Resource"] == name {
+			c.fault(at, fmt.Sprintf("group %s promotes %s too", other.GetName(), name), "keep one Leader for it")
+		}
+	}
+	led := byName(copies.GetResources())[name]
+	switch {
+	case led == nil:
+		c.fault(at, fmt.Sprintf("there is no resource %q", name), "name a promotable resource of a parallel group")
+	case !c.types[led.GetType()].GetPromotable():
+		c.fault(at, fmt.Sprintf("%s is of type %s, which is not promotable", name, led.GetType()),
+			"write promotable: true in the type if its agent can promote and demote")
+	case led.GetType() == "PostgreSQL" && c.given["PostgreSQL"] && led.GetAttributes()["LeaderHosts"] == "" &&
+		len(led.GetNodeAttributes()) == 0:
+		c.fault(at, name+" would start as a primary on every node", "set its attribute LeaderHosts")
+	case !copies.GetParallel():
+		c.fault(at, fmt.Sprintf("%s has no followers, as group %s runs on one node", name, copies.GetName()),
+			"write parallel: true in that group")
+	case !slices.ContainsFunc(g.GetDependsOn(), func(d *v1.GroupDependency) bool { return firmlyOn(d, copies) }):
+		c.fault(at, fmt.Sprintf("%s could be promoted where it does not run", name),
+			fmt.Sprintf("write dependsOn: [{group: %s}] in group %s", copies.GetName(), g.GetName()))
+	default:
+		for _, node := range g.GetSystemList() {
+			if !slices.Contains(copies.GetSystemList(), node) {
+				c.fault(at, fmt.Sprintf("%s does not run on %s", name, node),
+					fmt.Sprintf("add %s to the systemList of %s, or remove it from that of %s", node, copies.GetName(),
+						g.GetName()))
+			}
+		}
+	}
+}
+
+// firmlyOn: the dependency is online, local and firm, and on that group.
+func firmlyOn(d *v1.GroupDependency, child *v1.Group) bool {
+	return d.GetGroup() == child.GetName() && d.GetCategory() != v1.GroupDependency_OFFLINE &&
+		d.GetLocation() <= v1.GroupDependency_LOCAL && d.GetRigidity() != v1.GroupDependency_SOFT
+}

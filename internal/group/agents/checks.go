@@ -1,0 +1,201 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+)
+
+const (
+	// checkTime is how long a service may take to answer, unless its check says otherwise.
+	checkTime = 10 * time.Second
+	// maxAnswer is how much of an answer is searched.
+	maxAnswer = 64 << 10
+)
+
+// checked adds the checks of a resource to what its agent has said: online waits for them, and a monitor finds the
+// resource broken without them.
+func (h *Host) checked(ctx context.Context, c agent.Call, r agent.Result) agent.Result {
+	if len(c.Checks) == 0 || r.Err != "" {
+		return r
+	}
+	p := place{h: h, group: c.Group, resource: c.Resource}
+	all := func(ctx context.Context) error {
+		for _, k := range c.Checks {
+			if err := p.check(ctx, k); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	switch {
+	case c.Entry == agent.Online:
+		if err := persist(ctx, all); err != nil {
+			return failed(err)
+		}
+	case r.State == v1.ResourceState_RESOURCE_STATE_ONLINE:
+		r.Watched, r.WatchedPartly = false, r.Watched || r.WatchedPartly // nothing tells when an answer changes
+		if err := twice(ctx, all); err != nil {
+			return unanswered(ctx, err)
+		}
+	}
+	return r
+}
+
+// unanswered is what a monitor says of a service that runs and does not answer.
+func unanswered(ctx context.Context, err error) agent.Result {
+	if ctx.Err() != nil || errors.Is(err, errNotInstalled) {
+		return failed(err) // that says nothing about the service
+	}
+	return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: err.Error()}
+}
+
+// twice gives a busy service a second chance: a restart costs more than a late answer.
+func twice(ctx context.Context, try func(context.Context) error) error {
+	if try(ctx) == nil {
+		return nil
+	}
+	return try(ctx)
+}
+
+// final is an error that waiting does not mend.
+type final struct{ error }
+
+func (f final) Unwrap() error { return f.error }
+
+// persist repeats try while it fails. When ctx ends it returns the last failure that was not due to that.
+func persist(ctx context.Context, try func(context.Context) error) error {
+	var last error
+	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+		err := try(ctx)
+		if err == nil || errors.As(err, &final{}) {
+			return err
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		select {
+		case <-ctx.Done():
+			return last
+		case <-time.After(pause):
+		}
+	}
+}
+
+// promptly gives a question at most limit, and half of what the call has left.
+func promptly(ctx context.Context, limit time.Duration, ask func(context.Context) error) error {
+	limit = min(limit, timeLeft(ctx)/2)
+	short, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	began := time.Now()
+	err := ask(short)
+	if err != nil && time.Since(began) >= limit { // a deadline of a socket may pass before that of the context
+		return fmt.Errorf("no answer within %s", limit.Round(100*time.Millisecond))
+	}
+	return err
+}
+
+func (p place) check(ctx context.Context, k *v1.Check) error {
+	err := promptly(ctx, cmp.Or(k.GetTimeout().AsDuration(), checkTime), func(ctx context.Context) error {
+		switch {
+		case k.GetHttp() != "":
+			return askHTTP(ctx, k)
+		case k.GetSql() != "":
+			return p.askSQL(ctx, k)
+		}
+		return askTCP(ctx, k)
+	})
+	if err != nil {
+		return fmt.Errorf("check of %s: %w", cmp.Or(k.GetHttp(), k.GetSql(), k.GetTcp()), err)
+	}
+	return nil
+}
+
+// expect reads until it has seen the text.
+func expect(r io.Reader, text string) error {
+	var got []byte
+	part := make([]byte, 4096)
+	for r = io.LimitReader(r, maxAnswer); !strings.Contains(string(got), text); {
+		n, err := r.Read(part)
+		got = append(got, part[:n]...)
+		if err != nil && !strings.Contains(string(got), text) {
+			return fmt.Errorf("the answer lacks %q; it begins with %q", text, got[:min(len(got), 60)])
+		}
+	}
+	return nil
+}
+
+func askHTTP(ctx context.Context, k *v1.Check) error {
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, k.GetHttp(), nil)
+	if err != nil {
+		return err
+	}
+	q.Header.Set("User-Agent", "holdfast-check")
+	// Without a proxy and without redirects: it is this service that has to answer.
+	direct := &http.Transport{DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: k.GetInsecure()}}
+	r, err := direct.RoundTrip(q)
+	if err != nil {
+		return err
+	}
+	defer r.Body.Close()
+	if r.StatusCode >= http.StatusBadRequest {
+		return fmt.Errorf("status %d %s", r.StatusCode, http.StatusText(r.StatusCode))
+	}
+	return expect(r.Body, k.GetExpect())
+}
+
+// converse connects, and ends the connection with ctx.
+func converse(ctx context.Context, network, address string, talk func(net.Conn) error) error {
+	c, err := (&net.Dialer{}).DialContext(ctx, network, address)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	return talk(c)
+}
+
+func askTCP(ctx context.Context, k *v1.Check) error {
+	return converse(ctx, "tcp", k.GetTcp(), func(c net.Conn) error { return expect(c, k.GetExpect()) })
+}
+
+// askSQL uses the database's own client, which knows all its ways to log in.
+func (p place) askSQL(ctx context.Context, k *v1.Check) error {
+	u, err := url.Parse(k.GetSql())
+	if err != nil {
+		return err
+	}
+	query := cmp.Or(k.GetQuery(), "SELECT 1")
+	names, args := []string{"psql"}, []string{"-XAtw", "--dbname=" + k.GetSql(), "--command=" + query}
+	if u.Scheme == "mysql" {
+		names, args = []string{"mariadb", "mysql"}, []string{"--batch", "--skip-column-names", "--execute=" + query}
+		given := map[string]string{"user": u.User.Username(), "host": u.Hostname(), "port": u.Port(),
+			"database": strings.TrimPrefix(u.Path, "/"), "socket": u.Query().Get("socket")}
+		for _, option := range sortedKeys(given) {
+			if given[option] != "" {
+				args = append(args, "--"+option+"="+given[option])
+			}
+		}
+	}
+	client, err := installed(names...)
+	if err != nil {
+		return err
+	}
+	out, err := p.output(ctx, launch{argv: append([]string{client}, args...), user: k.GetUser()})
+	if err != nil {
+		return err
+	}
+	return expect(strings.NewReader(out), k.GetExpect())
+}

@@ -1,0 +1,121 @@
+package agents
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+)
+
+// lead calls the Leader of a resource.
+func (p programmed) lead(e agent.EntryPoint) agent.Result {
+	p.t.Helper()
+	led := &agent.Call{Group: "web", Resource: "app", Type: p.typ.GetName(), Definition: p.typ,
+		Attributes: p.attributes}
+	return p.call(agent.Call{Group: "leader", Resource: "lead", Type: "Leader", Entry: e, Led: led,
+		Attributes: map[string]string{"Resource": "app"}})
+}
+
+func (p programmed) wantRole(state v1.ResourceState, bid *v1.Bid) {
+	p.t.Helper()
+	if res := p.lead(agent.Monitor); res.State != state || !proto.Equal(res.Bid, bid) {
+		p.t.Fatalf("want %s with %v: %+v", state, bid, res)
+	}
+}
+
+func (p programmed) mustLead(e agent.EntryPoint) {
+	p.t.Helper()
+	if res := p.lead(e); res.Err != "" {
+		p.t.Fatalf("%s: %+v", e, res)
+	}
+}
+
+// The agent Stateful of the package runs unchanged.
+func TestOCFPromotable(t *testing.T) {
+	p := imported(t, newRig(t, "cgroups"), "Stateful", map[string]string{"state": filepath.Join(t.TempDir(), "state")})
+	stopped := &v1.Bid{Refusal: "it does not run"}
+	p.wantRole(isOffline, stopped)
+	if res := p.lead(agent.Online); !strings.Contains(res.Err, "Stateful promote: not running (7)") {
+		t.Fatalf("%+v", res)
+	}
+	p.must(agent.Online)
+	p.wantRole(isOffline, &v1.Bid{Score: 5})
+	p.mustLead(agent.Online)
+	p.reopen()
+	p.wantRole(isOnline, &v1.Bid{Score: 10})
+	p.want(isOnline)
+	p.mustLead(agent.Offline)
+	p.wantRole(isOffline, &v1.Bid{Score: 5})
+	p.mustLead(agent.Online)
+	p.mustLead(agent.Clean)
+	p.wantRole(isOffline, &v1.Bid{Score: 5})
+
+	// Its stop refuses to end a leader, as after the end of a lease.
+	p.mustLead(agent.Online)
+	p.must(agent.Offline)
+	p.wantRole(isOffline, stopped)
+	p.mustLead(agent.Offline)
+}
+
+func TestOCFPromotionScores(t *testing.T) {
+	for commands, want := range map[string]*v1.Bid{
+		"true":                                  {Refusal: "its agent has set no promotion score"},
+		"crm_master -Q -l reboot -v 1000":       {Score: 1000},
+		"crm_master --lifetime=forever -v 7":    {Score: 7},
+		"crm_attribute --promotion -v INFINITY": {Score: ocfInfinity},
+		"crm_master -v -INFINITY": {Score: -ocfInfinity,
+			Refusal: `its agent has set the promotion score "-INFINITY"`},
+		"crm_master -v 3; crm_master -D": {Refusal: "its agent has set no " +
+			"promotion score"},
+		"crm_master -N other -v 3": {Refusal: "its agent has set no " +
+			"promotion score"},
+		"crm_master -N $(crm_node -n) --update 4":                                 {Score: 4},
+		"crm_attribute -n x -v 6; crm_master -v $(crm_attribute -n x -G -q)":      {Score: 6},
+		"crm_attribute -n y -G || crm_master -v $(crm_attribute -n y -G -q -d 2)": {Score: 2},
+	} {
+		t.Run(commands, func(t *testing.T) {
+			p := fakeOCF(t, newRig(t, "sessions"), commands, "exit 0")
+			t.Cleanup(func() { os.RemoveAll(p.h.stateDir()) })
+			p.typ.Promotable = true
+			p.wantRole(isOffline, want)
+		})
+	}
+}
+
+func TestScriptPromotable(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "role")
+	p, _ := scripts(t, newRig(t, "cgroups"), map[string]string{
+		"online": "echo follower position=7 >" + file, "offline": "true", "monitor": "exit 110",
+		"clean": "echo stopped >" + file, "role": "echo a warning; cat " + file,
+		"promote": "echo leader generation=2 score=-1 >" + file, "demote": "echo it hangs; exit 1",
+	})
+	p.typ.Promotable = true
+	p.must(agent.Online)
+	p.wantRole(isOffline, &v1.Bid{Position: 7})
+	p.mustLead(agent.Online)
+	p.wantRole(isOnline, &v1.Bid{Generation: 2, Score: -1})
+	if res := p.lead(agent.Offline); !strings.Contains(res.Err, "it hangs") {
+		t.Fatalf("%+v", res)
+	}
+	p.mustLead(agent.Clean)
+	p.wantRole(isOffline, &v1.Bid{Refusal: "it does not run"})
+}
+
+func FuzzParseRole(f *testing.F) {
+	for _, line := range []string{"leader", "follower position=1 refusal=too old", "follower position=-1", "Leader",
+		""} {
+		f.Add(line)
+	}
+	f.Fuzz(func(t *testing.T, line string) {
+		r := parseRole(agent.Call{}, line)
+		if (r.Err == "") != (r.Bid != nil) || r.State == isOnline &&
+			!strings.HasPrefix(strings.TrimSpace(line), "leader") {
+			t.Fatalf("%q: %+v", line, r)
+		}
+	})
+}

@@ -1,0 +1,61 @@
+package agents
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+var sambaServer = server{
+	name: "SambaServer", description: "Samba's file server with the shares of its configuration. Each monitor " +
+		"negotiates SMB with it.",
+	notes: "Put `private dir` and `state directory` on the shared file system, so that users and the server's " +
+		"identity move with it. Clients connect again after a move; open files and locks are lost.",
+	attributes: []*v1.Attribute{
+		configFileAttribute,
+		{Name: "Address", Kind: text, Default: "127.0.0.1",
+			Description: "Where the monitor connects; port 445 if it has none."},
+	},
+	check:    func(r *rules) { r.must("Address", isEndpoint(r.a["Address"]), anEndpoint) },
+	programs: []string{"smbd"}, stop: unix.SIGTERM, reload: unix.SIGHUP,
+	command: func(program string, a map[string]string) []string {
+		return []string{program, "--foreground", "--no-process-group", "--configfile=" + a["ConfigFile"]}
+	},
+	verify: func(program string, a map[string]string) []string {
+		return []string{filepath.Join(filepath.Dir(program), "../bin/testparm"), "--suppress-prompt", a["ConfigFile"]}
+	},
+	ask: func(ctx context.Context, s served) error {
+		return converse(ctx, "tcp", withPort(s.attributes["Address"], "445"), negotiateSMB)
+	},
+}
+
+// negotiateSMB sends the first request of SMB 2 (MS-SMB2 2.2.3). Any answer in that protocol will do, also a refusal
+// of the dialects: smbd has forked and read the request then.
+func negotiateSMB(c net.Conn) error {
+	const magic, headerSize, requestSize = "\xfeSMB", 64, 36
+	dialects := []uint16{0x0202, 0x0210, 0x0300, 0x0302}
+	m := make([]byte, headerSize+requestSize)
+	copy(m, magic)
+	m[4], m[headerSize], m[headerSize+2], m[headerSize+4] = headerSize, requestSize, byte(len(dialects)), 1 // may sign
+	for _, d := range dialects {
+		m = binary.LittleEndian.AppendUint16(m, d)
+	}
+	if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(m))), m...)); err != nil {
+		return err
+	}
+	var answer [8]byte
+	if _, err := io.ReadFull(c, answer[:]); err != nil {
+		return fmt.Errorf("%s does not negotiate SMB: %w", c.RemoteAddr(), err)
+	}
+	if string(answer[4:]) != magic {
+		return fmt.Errorf("%s answers %q, which is not SMB 2", c.RemoteAddr(), answer)
+	}
+	return nil
+}
