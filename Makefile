@@ -13,7 +13,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-replica demo-replica bench-replica demo-guest
-.PHONY: package install test-all test-install test-import test-upgrade tidy-check
+.PHONY: package install test-all test-install test-import test-upgrade tidy-check test-vm-agents
 
 build: ## bin/holdfast
 	$(GO) build -o bin/holdfast ./cmd/holdfast
@@ -51,6 +51,9 @@ test-all: ## as root: test, test-install and test-vm, in less time than one afte
 
 test-vm: ## what needs a kernel of its own: reservations, resets by a watchdog; in QEMU, at most 10 minutes
 	$(GO) run ./internal/vmtest
+
+test-vm-agents: ## the agents for NFS, LVM, md and iSCSI against a kernel that has them, in QEMU
+	$(GO) run ./internal/vmtest -only agents
 
 INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/installtest
 

@@ -35,6 +35,10 @@ type machine struct {
 	// Kernel modules, without what they depend on, and arguments for some of them.
 	modules   []string
 	arguments map[string]string
+	// Debian packages, and the programs and other files of them that it has.
+	packages, files []string
+	// It runs only if -only names it.
+	onRequest bool
 	// It needs a kernel that is newer than that of Debian's release.
 	recent bool
 	// Further arguments of qemu.
@@ -53,6 +57,7 @@ type machine struct {
 }
 
 var machines = []machine{
+	agentsMachine,
 	{
 		name: "reservations", pkg: "./internal/cluster/fence", run: "^TestVM",
 		modules: []string{"iscsi_target_mod", "target_core_iblock", "iscsi_tcp", "crc32c_generic", "sd_mod",
@@ -129,10 +134,11 @@ func fetch(ctx context.Context) error {
 }
 
 func runAll(ctx context.Context, only string, verbose bool) error {
-	chosen := slices.Clone(machines)
+	chosen := slices.DeleteFunc(slices.Clone(machines), func(m machine) bool { return m.onRequest })
 	if only != "" {
 		names := strings.Split(only, ",")
-		chosen = slices.DeleteFunc(chosen, func(m machine) bool { return !slices.Contains(names, m.name) })
+		chosen = slices.DeleteFunc(slices.Clone(machines),
+			func(m machine) bool { return !slices.Contains(names, m.name) })
 		if len(chosen) != len(names) {
 			var all []string
 			for _, m := range machines {
@@ -231,6 +237,9 @@ func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (
 	a.File("bin/busybox", k.Busybox, 0o755)
 	a.Link("usr/bin/env", "/bin/busybox")
 	a.Link("bin/sh", "/bin/busybox")
+	if err := m.addPackages(ctx, a); err != nil {
+		return "", err
+	}
 	for i, path := range load {
 		content, err := bootimage.ReadModule(ctx, path)
 		if err != nil {
