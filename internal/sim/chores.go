@@ -83,7 +83,8 @@ func (c *cluster) reconfigure(g *v1.Group, change func(*v1.Group)) error {
 // leftWrong names a group whose mistake is not corrected yet; empty: there is none.
 func (c *cluster) leftWrong() string {
 	for _, name := range state.SortedKeys(c.check.newest.GetGroups()) {
-		if len(c.check.newest.Groups[name].Resources[0].GetAttributes()) > 0 {
+		g := c.check.newest.Groups[name]
+		if len(g.Resources[0].GetAttributes()) > 0 && state.LeaderOf(g) == nil {
 			return name
 		}
 	}
