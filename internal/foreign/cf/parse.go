@@ -158,7 +158,7 @@ func (p *parser) statement() {
 		p.include(p.pos(first), p.take().text)
 	case first.keyword("requires") && p.peek(1).keyword("group"):
 		p.need()
-	case first.class == word && p.peek(1).keyword("requires"):
+	case first.value() && p.peek(1).keyword("requires"):
 		p.link()
 	case first.class == word && p.peek(1).value() && (p.peek(2).is("(") || p.peek(1).line == first.line &&
 		(p.peek(2).line > first.line || p.peek(2).class == end)):
