@@ -67,7 +67,7 @@ func (im *importer) primitive(r *resource) {
 	r.keep, r.out.Type = true, t.Name
 	foreign.SetAttributes(r.out, im.NodeNames(), params)
 	im.limits(r, t)
-	if clone := r.outermost(); clone.leader != nil && isPromotable(t) && !clone.leader.keep {
+	if clone := r.outermost(); clone.leader != nil && t.Promotable && !clone.leader.keep {
 		clone.leader.keep, clone.leader.out.Type = true, "Leader"
 		clone.leader.out.Attributes = map[string]string{"Resource": r.out.Name}
 		im.report(clone, value{}, "", leaderGroup)
@@ -127,7 +127,7 @@ func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1
 	case clone != nil && equals[agent].to == "IP":
 		im.report(r, value{}, agent, clonedAddress)
 		return nil
-	case promotable && strings.HasPrefix(name, "heartbeat:pgsql") && im.Bundled["PostgreSQL"] != nil:
+	case promotable && strings.HasPrefix(name, "heartbeat:pgsql"):
 		im.report(r, value{}, agent, postgres)
 		return become("PostgreSQL", im.postgres)
 	case promotable && (im.truth(im.meta(r, "notify"), false) || slices.Contains(clusterWide, name)):
@@ -196,7 +196,7 @@ func (im *importer) ocfType(r *resource, params map[string]map[string]string, pr
 	if promotable && (len(r.outermost().leaves()) == 1 || slices.ContainsFunc(im.operations(r), func(op values) bool {
 		return promoted(op["role"].text) || op["name"].text == "promote"
 	})) {
-		setPromotable(t, true)
+		t.Promotable = true
 	}
 	t.Migrate = t.Migrate || im.truth(im.meta(r, "allow-migrate"), false)
 	return t
@@ -212,7 +212,7 @@ func (im *importer) describe(r *resource, provider, program string) *v1.Resource
 					a.Required, a.Unique, a.Words, a.Kind = false, false, nil, 0
 				}
 			}
-			setPromotable(t, false)
+			t.Promotable = false
 			t.Migrate = false
 			return t
 		}

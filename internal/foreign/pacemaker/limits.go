@@ -65,7 +65,7 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	if stop := l.OfflineTimeout.AsDuration(); stop > 0 && !t.Bundled { // clean may call stop twice
 		l.CleanTimeout = span(min(2*stop+10*time.Second, longestTime))
 	}
-	if leader := r.outermost().leader; leader != nil && isPromotable(t) {
+	if leader := r.outermost().leader; leader != nil && t.Promotable {
 		leader.out.Limits = &v1.Limits{OnlineTimeout: span(timeouts["promote"]),
 			OfflineTimeout: span(timeouts["demote"])}
 		foreign.TrimLimits(leader.out, im.Bundled["Leader"])
