@@ -72,7 +72,9 @@ func TestKnownAs(t *testing.T) {
 		case protoreflect.StringKind:
 			m.Set(f, protoreflect.ValueOfString("m"))
 		case protoreflect.MessageKind:
-			m.Mutable(f).Map().Set(protoreflect.ValueOfString("a").MapKey(), protoreflect.ValueOfString("b"))
+			if v := m.Mutable(f); f.IsMap() { // a message is set by that alone
+				v.Map().Set(protoreflect.ValueOfString("a").MapKey(), protoreflect.ValueOfString("b"))
+			}
 		default:
 			t.Fatalf("%s is of a new kind", f.Name())
 		}
