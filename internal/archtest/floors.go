@@ -53,6 +53,8 @@ var floors = []floor{
 		why: "QEMU's protocol, and how a migration comes to an end, need no description of a machine"},
 	{packages: []string{"internal/guest/qemu", "internal/guest/vitals"},
 		why: "a virtual machine is described, asked and judged without a cluster"},
+	{packages: []string{"internal/guest/virt"},
+		why: "a domain of libvirt is checked like a machine of our own"},
 	{packages: []string{"internal/guest/p2v", "internal/guest/cloudinit"},
 		why: "the disks of a new guest are filled through plain devices"},
 	{packages: []string{"internal/top"},

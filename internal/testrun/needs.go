@@ -50,6 +50,8 @@ var programs = []need{
 	{"nbdcopy", "libnbd-bin"},
 	{"nbdsh", "python3-libnbd"},
 	{"qemu-io", "qemu-utils"},
+	{"libvirtd", "libvirt-daemon libvirt-daemon-driver-qemu"},
+	{"virsh", "libvirt-clients"},
 	{"fio", "fio"},
 	{"mkfs.ext4", "e2fsprogs"},
 	{"mkfs.xfs", "xfsprogs"},

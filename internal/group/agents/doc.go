@@ -17,6 +17,7 @@
 //	    notices, at most one a second for each resource, and nothing else
 //	H7  a container, and every service inside of it, runs below /holdfast-containers in a control group that
 //	    [Host.Protect] names
+//	H8  the cluster lets a domain of libvirt run only after guard has been told its process group
 //
 // The caller tells guard what [Host.Protect] returns before a group's first
 // call with Starts is run, and calls [Host.Release] when nothing of it runs.

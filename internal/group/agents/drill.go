@@ -35,6 +35,7 @@ var drills = map[string]func(ctx context.Context, a map[string]string, d *findin
 	"GenericResource": drillGenericResource,
 	"IP":              drillIP,
 	"IPMultiNIC":      drillIPMultiNIC,
+	"Libvirt":         drillLibvirt,
 	"Mount":           drillMount,
 	"PackageScript":   drillPackageScript,
 	"PackageService":  drillPackageService,

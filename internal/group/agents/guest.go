@@ -126,6 +126,19 @@ func (g guest) exec(ctx context.Context, attribute string) (vitals.Finding, erro
 	return finding, fmt.Errorf("%s in the guest: %s", attribute, said)
 }
 
+// askToStop is for a guest in which nothing listens to the power button. Its agent does not answer this command.
+func (g guest) askToStop(ctx context.Context) {
+	if !g.hasAgent() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	if c, err := g.dial(ctx); err == nil {
+		defer c.Close()
+		_ = c.Execute(ctx, "guest-shutdown", nil, nil)
+	}
+}
+
 // awaitBoot returns when the guest is healthy. lost says why it never will be.
 func (g guest) awaitBoot(ctx context.Context, lost func() error) error {
 	if !g.hasAgent() {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
+	"github.com/holdfast-ha/holdfast/internal/guest/virt"
 )
 
 // guestLinks are the host's connections to the hypervisors of its guests.
@@ -20,6 +21,10 @@ type guestLink struct {
 	// turn is held while the connection is made.
 	turn   chan struct{}
 	client *qmp.Client
+	// following: the events of libvirt are read, until life ends.
+	following atomic.Bool
+	life      context.Context
+	end       context.CancelFunc
 }
 
 func (g *guestLinks) of(k key) *guestLink {
@@ -29,15 +34,19 @@ func (g *guestLinks) of(k key) *guestLink {
 		g.all = map[key]*guestLink{}
 	}
 	if g.all[k] == nil {
-		g.all[k] = &guestLink{turn: make(chan struct{}, 1)}
+		life, end := context.WithCancel(context.Background())
+		g.all[k] = &guestLink{turn: make(chan struct{}, 1), life: life, end: end}
 	}
 	return g.all[k]
 }
 
-// forget a guest that has ended, which has closed its connection.
+// forget a guest that has ended, or is no longer managed.
 func (g *guestLinks) forget(k key) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if l := g.all[k]; l != nil {
+		l.end()
+	}
 	delete(g.all, k)
 }
 
@@ -81,4 +90,20 @@ func (l *guestLink) connect(ctx, life context.Context, socket string, notice fun
 	}()
 	l.client = c
 	return c, nil
+}
+
+// follow the events of a domain, until the host ends. If libvirt ends first, the next monitor begins again.
+func (l *guestLink) follow(host context.Context, open func(context.Context) (*virt.Domain, error), changed func()) {
+	if l.following.Swap(true) {
+		return
+	}
+	go func() {
+		defer l.following.Store(false)
+		ctx, cancel := context.WithCancel(l.life)
+		defer cancel()
+		defer context.AfterFunc(host, cancel)()
+		if d, err := open(ctx); err == nil {
+			_ = d.Follow(ctx, changed, func() { l.reset.Store(true) }) // monitors go on without events
+		}
+	}()
 }

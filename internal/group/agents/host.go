@@ -44,6 +44,8 @@ type Options struct {
 	MayStart func(context.Context) error
 	// OpenStream connects to [Host.Admit] of another node. May be nil: then no guest can be sent.
 	OpenStream func(ctx context.Context, node string) (net.Conn, error)
+	// Guard adds a process group to what guard stops of a group, and waits for its answer. May be nil.
+	Guard func(ctx context.Context, group string, processGroup int) error
 	// Vold of this node; the zero value: it has no volumes.
 	Vold VolumeDaemon
 	Log  *slog.Logger
@@ -75,6 +77,7 @@ type Host struct {
 	named     named
 	look      func(context.Context, Target) (v1.ResourceState, error)
 	mayStart  func(context.Context) error
+	guard     func(context.Context, string, int) error
 	vold      VolumeDaemon
 	adopting  sync.Mutex   // what has lost its keeper
 	keeper    atomic.Int64 // the process that a monitor has found last
@@ -129,6 +132,7 @@ func NewHost(o Options) (*Host, error) {
 		pool: newPool(cpus()), calls: map[uint64]context.CancelFunc{}, stuck: map[key]bool{}, adapted: map[key]adapted{}, ocfRoot: ocfRoot, kindOf: kindOf, giveUpAfter: stuckTime,
 	}
 	h.toolDir, h.apiSocket = cmp.Or(o.ToolDir, filepath.Join(h.runDir, "tools")), o.APISocket
+	h.guard = o.Guard
 	err := os.MkdirAll(h.recordsDir(), 0o700)
 	if err == nil {
 		h.logDir, err = makeLogDir(h.runDir, o.LogDir)

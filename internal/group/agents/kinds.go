@@ -31,7 +31,7 @@ type kind struct {
 }
 
 var kinds = withDrills([]kind{
-	containerKind, machineKind, replicaKind, replicaPrimaryKind,
+	containerKind, machineKind, libvirtKind, replicaKind, replicaPrimaryKind,
 	applicationKind, cvmClusterKind, cvmVolDgKind, diskGroupKind, elifNoneKind, fileNoneKind, fileOnOffKind, fileOnOnlyKind, genericResourceKind, ipKind, ipMultiNICKind, mountKind, multiNICKind, nicKind, packageScriptKind,
 	packageServiceKind, persistentGenericResourceKind, phantomKind, processKind, proxyKind, subnetKind, systemdUnitKind, volumeDaemonKind, volumeKind,
 })

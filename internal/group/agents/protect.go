@@ -52,6 +52,10 @@ func (h *Host) Protect(group *v1.Group, types map[string]*v1.ResourceType) (*gua
 			out.Addresses = append(out.Addresses, a["Address"]+" "+a["Device"])
 		case r.GetType() == containerType && h.cgroupTop != "":
 			out.OtherCgroups = append(out.OtherCgroups, h.containerDir(r.GetName()))
+		case r.GetType() == libvirtType:
+			if rec := (place{h: h, group: k.group, resource: k.resource}).record(); rec.Main.alive() {
+				out.ProcessGroups = append(out.ProcessGroups, int32(rec.Session))
+			}
 		case name != "":
 			err = h.protectUnit(out, unit{h: h, key: k, name: name})
 		case out.Cgroup == "":

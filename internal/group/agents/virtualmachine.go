@@ -78,6 +78,9 @@ func (m machine) online(ctx context.Context) error {
 		return errors.Join(errs...)
 	}
 	if err := m.boot(ctx); err != nil {
+		if r := m.record(); m.h.ctx.Err() != nil && r.Main.alive() && !r.Starting {
+			return err // the next engine adopts the guest, which is still booting
+		}
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), killTime)
 		defer cancel()
 		return errors.Join(err, m.remove(undo))
@@ -318,7 +321,9 @@ func (m machine) offline(ctx context.Context) agent.Result {
 			break
 		}
 		_ = m.execute(patient, "system_powerdown") // the kill follows if that fails
-		m.endsWithin(patient, pressAgain)
+		if !m.endsWithin(patient, pressAgain) {
+			m.guest().askToStop(patient)
+		}
 	}
 	return stoppedWithin("StopWait", wait, m.record().Main.alive(), m.remove(ctx))
 }

@@ -36,7 +36,11 @@ type testGuest struct {
 }
 
 func newTestGuest(t *testing.T, typ string, a map[string]string) *testGuest {
-	g := &testGuest{rig: newRig(t, "cgroups"), typ: typ, a: a}
+	mode := "cgroups"
+	if typ == libvirtType {
+		mode = "sessions" // libvirt starts it, and one test has two nodes
+	}
+	g := &testGuest{rig: newRig(t, mode), typ: typ, a: a}
 	t.Cleanup(func() { g.succeed(agent.Clean) })
 	return g
 }
@@ -90,7 +94,11 @@ func (g *testGuest) shell(line string) {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(g.t.Context(), bootTime)
 	defer cancel()
-	c, err := g.machine().guest().dial(ctx)
+	inside := g.machine().guest()
+	if g.typ == libvirtType {
+		inside = domain{a: g.a}.guest()
+	}
+	c, err := inside.dial(ctx)
 	g.check(err)
 	defer c.Close()
 	g.check(c.Execute(ctx, "guest-exec", map[string]any{"path": "/bin/sh", "arg": []string{"-c", line}}, nil))
@@ -119,7 +127,8 @@ func counterFiles(t *testing.T, flags uintptr) (kernel, initrd string, inside bo
 	if !inNamespaces(t, syscall.CLONE_NEWNET|flags) {
 		return "", "", false
 	}
-	lines := "ip link set lo up && ip link add br0 type bridge && ip address add 10.9.0.1/24 dev br0 && ip link set br0 up"
+	lines := "ip link set lo up && " +
+		"ip link add br0 type bridge && ip address add 10.9.0.1/24 dev br0 && ip link set br0 up"
 	if out, err := exec.Command("sh", "-c", lines).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

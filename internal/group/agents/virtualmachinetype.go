@@ -1,8 +1,10 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -81,7 +83,24 @@ func (m machine) usesKVM() bool { return m.a["Accelerator"] != "tcg" && qemu.Has
 
 // check returns what this node lacks to run the guest. It starts and changes nothing.
 func (m machine) check(ctx context.Context) []error {
-	errs := append(m.config.Check(ctx), m.checkVolumes(ctx)...)
+	return append(m.checkVolumes(ctx), m.checkNode(ctx, container{place: m.place}.output)...)
+}
+
+// MachineLacks returns what this node lacks to run a resource of type VirtualMachine, its volumes aside.
+func MachineLacks(ctx context.Context, r *v1.Resource) []error {
+	m := machine{a: map[string]string{}}
+	for _, a := range machineKind.typ.GetAttributes() {
+		m.a[a.Name] = cmp.Or(r.Attributes[a.Name], a.Default)
+	}
+	m.config, _ = qemu.Parse(r.Name, m.a, words) // the cluster has checked them
+	return m.checkNode(ctx, func(ctx context.Context, argv ...string) (string, error) {
+		out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output()
+		return string(out), err
+	})
+}
+
+func (m machine) checkNode(ctx context.Context, output func(context.Context, ...string) (string, error)) []error {
+	errs := m.config.Check(ctx)
 	if m.a["Accelerator"] == "kvm" && !m.usesKVM() {
 		errs = append(errs, faultOf("Accelerator", "this node has no KVM"))
 	}
@@ -91,7 +110,7 @@ func (m machine) check(ctx context.Context) []error {
 	}
 	for attribute, option := range map[string]string{"Machine": "-machine", "CPUModel": "-cpu"} {
 		name, _, _ := strings.Cut(m.a[attribute], ",")
-		help, err := container{place: m.place}.output(ctx, emulator, option, "help")
+		help, err := output(ctx, emulator, option, "help")
 		switch {
 		case err != nil:
 			return append(errs, faultOf("Emulator", "%w", err))

@@ -55,6 +55,7 @@ type guardSide struct {
 	calls uint64
 	// What the driver's calls are about, by number.
 	protecting map[uint64]string
+	awaited    map[uint64]chan error
 	stats      map[uint64]chan *guardpb.Stats
 	// What guard was told, by group: without guard it is for this process to stop.
 	protected map[string]*guardpb.Protect
@@ -88,7 +89,7 @@ const (
 
 func (g *guardSide) init() {
 	g.protecting, g.stats, g.protected = map[uint64]string{}, map[uint64]chan *guardpb.Stats{}, map[string]*guardpb.Protect{}
-	g.taking = map[string]string{}
+	g.taking, g.awaited = map[string]string{}, map[uint64]chan error{}
 }
 
 // send a frame, if there is a connection. A guard that does not read is as good as gone.
@@ -265,6 +266,7 @@ func (n *node) guardAnswered(d *guardpb.Done) {
 	if n.guardHasKeys(d) {
 		return
 	}
+	n.guard.protectedNow(d.GetCall(), d.GetError())
 	if group, ok := n.guard.protecting[d.GetCall()]; ok {
 		delete(n.guard.protecting, d.GetCall())
 		n.step(engine.Protected{Group: group, Err: d.GetError()})

@@ -1,0 +1,282 @@
+// Package virt asks the libvirt daemon of this node about one domain. It decides nothing.
+//
+//	L1  every call returns when the context of its connection ends
+//	L2  the process of a domain is found without the daemon, which may be down while the domain runs
+package virt
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/digitalocean/go-libvirt"
+	"github.com/digitalocean/go-libvirt/socket/dialers"
+
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
+)
+
+// ErrUndefined says that the daemon does not know the domain.
+var ErrUndefined = errors.New("libvirt on this node has no such domain")
+
+// Domain is a connection to the daemon, for one domain.
+type Domain struct {
+	l      *libvirt.Libvirt
+	id     libvirt.Domain
+	hangUp func()
+}
+
+// Open a domain through the daemon whose sockets are in dir. The connection ends with ctx.
+func Open(ctx context.Context, dir, name string) (*Domain, error) {
+	conn, err := qmp.Connect(ctx, filepath.Join(dir, "virtqemud-sock"))
+	if err != nil {
+		conn, err = qmp.Connect(ctx, filepath.Join(dir, "libvirt-sock"))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("libvirt does not run on this node: %w", err)
+	}
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	d := &Domain{l: libvirt.NewWithDialer(dialers.NewAlreadyConnected(conn)), hangUp: func() { stop(); conn.Close() }}
+	if err = d.l.ConnectToURI(libvirt.QEMUSystem); err == nil {
+		d.id, err = d.l.DomainLookupByName(name)
+	}
+	switch {
+	case err == nil:
+		return d, nil
+	case libvirt.IsNotFound(err):
+		err = ErrUndefined
+	default:
+		err = fmt.Errorf("libvirt does not answer: %w", err)
+	}
+	d.hangUp()
+	return nil, err
+}
+
+// Close the connection. The daemon would log one that just breaks off.
+func (d *Domain) Close() {
+	_ = d.l.Disconnect()
+	d.hangUp()
+}
+
+// Process returns the number of the domain's QEMU; 0: there is none.
+func Process(dir, name string) int {
+	text, _ := os.ReadFile(filepath.Join(dir, "qemu", name+".pid"))
+	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	if !bytes.Contains(line, []byte("\x00guest="+strings.ReplaceAll(name, ",", ",,")+",")) {
+		return 0
+	}
+	return pid
+}
+
+// States of a domain beside QEMU's own run states, such as running, paused and io-error.
+const (
+	// Moving: it stands still for a migration, in or out, or is being set up.
+	Moving = "moving"
+	// Gone: it runs on another node, or was saved. In post-copy its process is still here.
+	Gone    = "gone"
+	Off     = "off"
+	Crashed = "crashed"
+)
+
+var pausedFor = map[libvirt.DomainPausedReason]string{
+	libvirt.DomainPausedMigration: Moving, libvirt.DomainPausedStartingUp: Moving,
+	libvirt.DomainPausedPostcopy: Gone, libvirt.DomainPausedPostcopyFailed: Gone,
+	libvirt.DomainPausedIoerror: "io-error", libvirt.DomainPausedWatchdog: "watchdog",
+	libvirt.DomainPausedCrashed: "guest-panicked",
+}
+
+// State of the domain.
+func (d *Domain) State() (string, error) {
+	state, reason, err := d.l.DomainGetState(d.id, 0)
+	if libvirt.IsNotFound(err) {
+		return "", ErrUndefined
+	} else if err != nil {
+		return "", fmt.Errorf("libvirt does not answer: %w", err)
+	}
+	switch libvirt.DomainState(state) {
+	case libvirt.DomainPaused:
+		if why := pausedFor[libvirt.DomainPausedReason(reason)]; why != "" {
+			return why, nil
+		}
+		return "paused", nil
+	case libvirt.DomainPmsuspended:
+		return "suspended", nil
+	case libvirt.DomainCrashed:
+		return "guest-panicked", nil
+	case libvirt.DomainShutoff:
+		switch libvirt.DomainShutoffReason(reason) {
+		case libvirt.DomainShutoffMigrated, libvirt.DomainShutoffSaved:
+			return Gone, nil
+		case libvirt.DomainShutoffCrashed:
+			return Crashed, nil
+		}
+		return Off, nil
+	}
+	return "running", nil
+}
+
+// Create starts the domain with its processors stopped. It discards a saved memory, because another node may have
+// written the disks since.
+func (d *Domain) Create() error {
+	_, err := d.l.DomainCreateWithFlags(d.id, uint32(libvirt.DomainStartPaused|libvirt.DomainStartForceBoot))
+	return err
+}
+
+// Resume lets its processors run.
+func (d *Domain) Resume() error { return d.l.DomainResume(d.id) }
+
+// PressButton asks the guest to switch itself off.
+func (d *Domain) PressButton() error {
+	return d.l.DomainShutdownFlags(d.id, libvirt.DomainShutdownAcpiPowerBtn)
+}
+
+// Destroy switches it off.
+func (d *Domain) Destroy() error { return d.l.DomainDestroy(d.id) }
+
+// Autostarts says whether libvirt starts it at the node's boot.
+func (d *Domain) Autostarts() bool {
+	on, _ := d.l.DomainGetAutostart(d.id)
+	return on != 0
+}
+
+// Migrate moves it to the daemon at uri, where it stays paused. bandwidth is in bytes per second; 0: no limit.
+func (d *Domain) Migrate(uri string, bandwidth uint64) error {
+	var limits []libvirt.TypedParam
+	if bandwidth > 0 {
+		limits = append(limits, libvirt.TypedParam{
+			Field: libvirt.MigrateParamBandwidth, Value: *libvirt.NewTypedParamValueUllong(max(1, bandwidth>>20)),
+		})
+	}
+	const how = libvirt.MigrateLive | libvirt.MigratePeer2peer | libvirt.MigratePaused | libvirt.MigrateAutoConverge |
+		libvirt.MigrateAbortOnError
+	_, err := d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, limits, nil, how)
+	return err
+}
+
+// Abort a migration. That its caller has hung up does not end it.
+func (d *Domain) Abort() error { return d.l.DomainAbortJob(d.id) }
+
+// Execute a command of the guest agent, and decode its answer into out. arguments and out may be nil.
+func (d *Domain) Execute(_ context.Context, command string, arguments, out any) error {
+	q := map[string]any{"execute": command}
+	if arguments != nil {
+		q["arguments"] = arguments
+	}
+	line, err := json.Marshal(q)
+	if err != nil {
+		return err
+	}
+	const seconds = 5
+	answer, err := d.l.QEMUDomainAgentCommand(d.id, string(line), seconds, 0)
+	// libvirt passes the agent's refusal on only as text.
+	if _, why, refused := strings.Cut(fmt.Sprint(err), "unable to execute QEMU agent command '"+command+"': "); refused {
+		return fmt.Errorf("%s: %w", command, &qmp.Error{Desc: why})
+	}
+	if err != nil || len(answer) == 0 {
+		return qmp.ErrSilent
+	}
+	return json.Unmarshal([]byte(answer[0]), &struct{ Return any }{out})
+}
+
+// Follow calls changed when the domain's state changes, and rebooted when it resets, until the connection ends.
+func (d *Domain) Follow(ctx context.Context, changed, rebooted func()) error {
+	states, err := d.l.SubscribeEvents(ctx, libvirt.DomainEventIDLifecycle, nil)
+	if err != nil {
+		return err
+	}
+	resets, err := d.l.SubscribeEvents(ctx, libvirt.DomainEventIDReboot, nil)
+	if err != nil {
+		d.hangUp()
+	}
+	for states != nil || resets != nil {
+		select {
+		case e, open := <-states:
+			if !open {
+				states = nil
+			} else if m, ok := e.(*libvirt.DomainEventCallbackLifecycleMsg); ok && m.Msg.Dom.Name == d.id.Name {
+				changed()
+			}
+		case e, open := <-resets:
+			if !open {
+				resets = nil
+			} else if m, ok := e.(*libvirt.DomainEventCallbackRebootMsg); ok && m.Msg.Dom.Name == d.id.Name {
+				rebooted()
+			}
+		}
+	}
+	return err
+}
+
+// definition is what Check reads of a domain's XML.
+type definition struct {
+	Type string `xml:"type,attr"`
+	// Memory is in KiB, whatever its author wrote.
+	Memory int64 `xml:"currentMemory"`
+	OS     struct {
+		Arch    string `xml:"arch,attr"`
+		Machine string `xml:"machine,attr"`
+	} `xml:"os>type"`
+	Emulator string `xml:"devices>emulator"`
+	Disks    []struct {
+		Device string `xml:"device,attr"`
+		Driver struct {
+			Type string `xml:"type,attr"`
+		} `xml:"driver"`
+		Source struct {
+			File   string `xml:"file,attr"`
+			Dev    string `xml:"dev,attr"`
+			Policy string `xml:"startupPolicy,attr"`
+		} `xml:"source"`
+	} `xml:"devices>disk"`
+	Cards []struct {
+		Bridge string `xml:"bridge,attr"`
+	} `xml:"devices>interface>source"`
+}
+
+// Check returns what this node lacks to start the domain. It changes nothing.
+func (d *Domain) Check(ctx context.Context) (errs []error) {
+	var def definition
+	text, err := d.l.DomainGetXMLDesc(d.id, libvirt.DomainXMLInactive)
+	if err == nil {
+		err = xml.Unmarshal([]byte(text), &def)
+	}
+	if err != nil {
+		return []error{err}
+	}
+	note := func(err error) {
+		if err != nil {
+			errs = append(errs, err)
+		}
+	}
+	note(qemu.CheckRoom(def.Memory << 10))
+	_, err = d.l.ConnectGetDomainCapabilities(libvirt.OptString{def.Emulator}, libvirt.OptString{def.OS.Arch},
+		libvirt.OptString{def.OS.Machine}, libvirt.OptString{def.Type}, 0)
+	note(err)
+	for _, disk := range def.Disks {
+		switch path := disk.Source.File + disk.Source.Dev; {
+		case path == "" || disk.Source.Policy == "optional":
+		case disk.Device == "disk" && (disk.Driver.Type == "raw" || disk.Driver.Type == "qcow2"):
+			note(qemu.Disk{Path: path, Format: disk.Driver.Type}.Check(ctx))
+		default:
+			if _, err := os.Stat(path); err != nil {
+				note(fmt.Errorf("this node has no %s", path))
+			}
+		}
+	}
+	for _, card := range def.Cards {
+		// It may be a bridge of Open vSwitch.
+		if _, err := net.InterfaceByName(card.Bridge); card.Bridge != "" && err != nil {
+			note(fmt.Errorf("this node has no bridge %s", card.Bridge))
+		}
+	}
+	return errs
+}
