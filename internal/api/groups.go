@@ -92,6 +92,9 @@ func (s *groupServer) Offline(ctx context.Context, req *connect.Request[v1.Offli
 
 func (s *groupServer) Switch(ctx context.Context, req *connect.Request[v1.SwitchGroupRequest]) (*connect.Response[v1.SwitchGroupResponse], error) {
 	m := req.Msg
+	if err := s.checkGuests(ctx, m); err != nil {
+		return nil, err
+	}
 	op, err := s.begin(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_SWITCH, Group: m.GetGroup(), Node: m.GetNode(), Propagate: m.GetPropagate()})
 	if err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/group/agents"
 )
 
 func (a *app) guestCommand() *cobra.Command {
@@ -127,6 +128,9 @@ func (g *newGuest) check(ctx context.Context, diskGroup string) ([]*v1.VolumeInf
 	if _, err := call(ctx, g.c, g.c.config.Apply, q); err != nil {
 		return nil, err
 	}
+	if err := g.checkHere(ctx, q.Documents.Groups[0]); err != nil {
+		return nil, err
+	}
 	if _, err := os.Lstat(g.file); err == nil || unix.Access(filepath.Dir(g.file), unix.W_OK) != nil {
 		return nil, usage("%s exists already, or can't be written; name another file with --out", g.file)
 	}
@@ -136,6 +140,23 @@ func (g *newGuest) check(ctx context.Context, diskGroup string) ([]*v1.VolumeInf
 			next: "guests need a shared one: holdfast dg create --shared"}
 	}
 	return m.GetVolumes(), err
+}
+
+// checkHere finds what this node lacks to run the guest, before a source is stopped for it. The cluster can ask its
+// other nodes only once it has the group.
+func (g *newGuest) checkHere(ctx context.Context, group *v1.Group) error {
+	m, err := call(ctx, g.v.client, g.v.groups.ShowCluster, &v1.ShowVolumeClusterRequest{})
+	if err != nil || !slices.Contains(group.SystemList, m.Node) {
+		return err
+	}
+	for _, lack := range agents.MachineLacks(ctx, group.Resources[0]) {
+		text := fmt.Sprintf("the guest could not start on %s: %v", m.Node, lack)
+		if g.start {
+			return &failure{code: errcode.Conflict, message: text, next: "repair that, or leave this node out of --nodes"}
+		}
+		g.report.Warnings = append(g.report.Warnings, text)
+	}
+	return nil
 }
 
 func (g *newGuest) writeGroup(ctx context.Context) error {

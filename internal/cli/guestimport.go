@@ -227,7 +227,7 @@ func (g *guestImport) adapt(ctx context.Context) error {
 	if boot.UEFI && !slices.ContainsFunc(g.settings, func(s string) bool { return strings.HasPrefix(s, "Firmware=") }) {
 		boot.Warnings = append(boot.Warnings, "the disk has an EFI partition; if it boots by UEFI, set Firmware")
 	}
-	g.report.Changes, g.report.Warnings = boot.Changes, boot.Warnings
+	g.report.Changes, g.report.Warnings = boot.Changes, append(g.report.Warnings, boot.Warnings...)
 	return err
 }
 

@@ -119,6 +119,7 @@ func onlineOf(g *v1.GroupOnNodeInfo) string {
 func (a *app) nodeSilenceCommand() *cobra.Command {
 	var length time.Duration
 	var over bool
+	var monitor string
 	c := a.withOutput(&cobra.Command{
 		Use: "silence NODE (--for TIME | --end)", Short: "Announce that a node will not be heard for a while", Args: args(1, 1), ValidArgsFunction: a.complete(nodeNames),
 		Long: `Announce that a node will not be heard for a while (it is about to be paused or
@@ -128,6 +129,9 @@ silence has ended, even if the node is lost.`,
 		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
 			if over == (length != 0) {
 				return usage("give either --for TIME or --end")
+			}
+			if monitor != "" {
+				return a.silenceOnMigration(ctx, c, args[0], monitor, length)
 			}
 			if length < 0 {
 				return usage("--for %s: a silence takes 1s to 10m", length)
@@ -143,6 +147,7 @@ silence has ended, even if the node is lost.`,
 		}),
 	})
 	c.Flags().DurationVar(&length, "for", 0, "length of the silence, 1s to 10m")
+	c.Flags().StringVar(&monitor, "qmp", "", "stay, and announce it whenever the QEMU with this monitor socket migrates")
 	c.Flags().BoolVar(&over, "end", false, "end a silence that was announced")
 	return c
 }

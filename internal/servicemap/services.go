@@ -77,7 +77,8 @@ func (g *graph) addResources(group *part, x Group) {
 		if p.State = resourceState(on.GetStatus()); p.State != healthy && p.State != offline {
 			p.Condition = on.GetStatus().GetMessage()
 		}
-		what := cmp.Or(a["PathName"], a["Address"], a["Unit"], a["Image"], a["DiskGroup"], a["CVMDiskGroup"])
+		what := cmp.Or(a["PathName"], a["Address"], a["Unit"], a["Image"], a["Domain"], a["DiskGroup"],
+			a["CVMDiskGroup"])
 		if p.Detail = strings.TrimSpace(r.Type + " " + what); p.Kind == "filesystem" {
 			p.mountPoint = cmp.Or(a["MountPoint"], a["directory"])
 			p.Detail = cmp.Or(a["FSType"], a["fstype"]) + " at " + p.mountPoint
@@ -138,7 +139,12 @@ func resourceState(s *v1.ResourceStatus) v1.MapPart_State {
 	return unknown
 }
 
-var volumeDevice = regexp.MustCompile(`/dev/holdfast/([\w.-]+/[\w.-]+)`)
+var (
+	volumeDevice = regexp.MustCompile(`/dev/holdfast/([\w.-]+/[\w.-]+)`)
+	// A guest's disk is a word of a list, with quotes and options.
+	quotedWord = regexp.MustCompile(`('[^']*'|"[^"]*"|\S)+`)
+	diskSyntax = regexp.MustCompile(`['"]|,(readonly|format=\w+)\b`)
+)
 
 // linkStorage finds what a resource stores its data on. siblings are the resources of its group.
 func (g *graph) linkStorage(p *part, a map[string]string, siblings []*part) {
@@ -159,8 +165,13 @@ func (g *graph) linkStorage(p *part, a map[string]string, siblings []*part) {
 		for text := range strings.FieldsSeq(a["RootFS"] + " " + a["Mounts"]) {
 			files = append(files, strings.Split(text, ":")[0])
 		}
-		for text := range strings.FieldsSeq(a["Disks"] + " " + a["ISO"]) {
-			files = append(files, strings.Split(text, ",")[0])
+		for _, text := range quotedWord.FindAllString(a["Disks"], -1) {
+			files = append(files, diskSyntax.ReplaceAllString(text, ""))
+		}
+		for _, name := range []string{"ISO", "Kernel", "Initrd", "FirmwareVariables"} {
+			if a[name] != "" {
+				files = append(files, a[name])
+			}
 		}
 	case "filesystem":
 		files = strings.Fields(cmp.Or(a["BlockDevice"], a["device"]))

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
+)
+
+// silenceAfterMove is how long a silence outlasts its migration. The source says "completed" before the target runs.
+const silenceAfterMove = 3 * time.Second
+
+// silenceOnMigration announces a silence whenever the QEMU that runs a node begins to migrate, until that QEMU ends.
+func (a *app) silenceOnMigration(ctx context.Context, c *client, node, socket string, length time.Duration) error {
+	if length < time.Second || length > 10*time.Minute {
+		return usage("--qmp needs --for, with 1s to 10m")
+	}
+	// A wrong name or certificate must not wait for the first migration to be noticed.
+	m, err := call(ctx, c, c.nodes.List, &v1.ListNodesRequest{})
+	if err != nil {
+		return err
+	}
+	if names := namesOf(m.Nodes); !slices.Contains(names, node) {
+		return notThere("node", node, names)
+	}
+	if !slices.ContainsFunc(m.Nodes, func(n *v1.NodeInfo) bool { return n.Name == node && n.Self }) {
+		return usage("only %s can announce its silence: name its API with --api", node)
+	}
+	q, steps, err := followMigrations(ctx, socket)
+	if err != nil {
+		return &failure{code: errcode.BadRequest, message: err.Error(),
+			next: "give QEMU a monitor for this alone: -qmp unix:" + socket + ",server=on,wait=off"}
+	}
+	defer q.Close()
+	fmt.Fprintf(a.Out, "waiting for migrations of %s\n", node)
+	announce := func(length time.Duration, text string) bool {
+		_, err := call(ctx, c, c.nodes.Silence, &v1.SilenceNodeRequest{Node: node, Length: durationpb.New(length)})
+		if err != nil {
+			text = err.Error()
+		}
+		fmt.Fprintln(a.Out, text)
+		return err == nil
+	}
+	var end <-chan time.Time
+	for announced, gone := false, q.Done(); gone != nil || announced; {
+		select {
+		case step := <-steps:
+			switch step {
+			case "setup":
+				end = nil
+				announced = announced || announce(length, node+" may be silent for "+length.String())
+			case "completed", "failed", "cancelled":
+				end = time.After(silenceAfterMove)
+			}
+		case <-gone:
+			if gone = nil; end == nil {
+				end = time.After(silenceAfterMove)
+			}
+		case <-end:
+			if announced {
+				announce(0, "the silence of "+node+" has ended")
+			}
+			announced, end = false, nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+// followMigrations returns the statuses that migrations of a QEMU go through.
+func followMigrations(ctx context.Context, socket string) (*qmp.Client, <-chan string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	q, err := qmp.Dial(ctx, socket)
+	if err != nil {
+		return nil, nil, err
+	}
+	steps := make(chan string, 256)
+	q.Subscribe(func(e qmp.Event) {
+		var data struct{ Status string }
+		if e.Name == "MIGRATION" && json.Unmarshal(e.Data, &data) == nil && len(steps) < cap(steps) {
+			steps <- data.Status
+		}
+	})
+	events := map[string]any{"capabilities": []any{map[string]any{"capability": "events", "state": true}}}
+	if err := q.Execute(ctx, "migrate-set-capabilities", events, nil); err != nil {
+		q.Close()
+		return nil, nil, err
+	}
+	return q, steps, nil
+}
