@@ -14,13 +14,10 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 )
 
-// silenceAfterMove is how long a silence outlasts its migration. The source says "completed" before the target runs.
-const silenceAfterMove = 3 * time.Second
-
 // silenceOnMigration announces a silence whenever the QEMU that runs a node begins to migrate, until that QEMU ends.
 func (a *app) silenceOnMigration(ctx context.Context, c *client, node, socket string, length time.Duration) error {
-	if length < time.Second || length > 10*time.Minute {
-		return usage("--qmp needs --for, with 1s to 10m")
+	if length < time.Second || length > time.Minute {
+		return usage("--qmp needs --for, with 1s to 1m")
 	}
 	// A wrong name or certificate must not wait for the first migration to be noticed.
 	m, err := call(ctx, c, c.nodes.List, &v1.ListNodesRequest{})
@@ -40,39 +37,24 @@ func (a *app) silenceOnMigration(ctx context.Context, c *client, node, socket st
 	}
 	defer q.Close()
 	fmt.Fprintf(a.Out, "waiting for migrations of %s\n", node)
-	announce := func(length time.Duration, text string) bool {
-		_, err := call(ctx, c, c.nodes.Silence, &v1.SilenceNodeRequest{Node: node, Length: durationpb.New(length)})
-		if err != nil {
-			text = err.Error()
-		}
-		fmt.Fprintln(a.Out, text)
-		return err == nil
-	}
-	var end <-chan time.Time
-	for announced, gone := false, q.Done(); gone != nil || announced; {
+	for {
 		select {
 		case step := <-steps:
-			switch step {
-			case "setup":
-				end = nil
-				announced = announced || announce(length, node+" may be silent for "+length.String())
-			case "completed", "failed", "cancelled":
-				end = time.After(silenceAfterMove)
+			if step != "setup" {
+				continue
 			}
-		case <-gone:
-			if gone = nil; end == nil {
-				end = time.After(silenceAfterMove)
+			_, err := call(ctx, c, c.nodes.Silence, &v1.SilenceNodeRequest{Node: node, Length: durationpb.New(length)})
+			if err != nil {
+				fmt.Fprintf(a.Err, "%s migrates unannounced: %v\n", node, err)
+			} else {
+				fmt.Fprintf(a.Out, "%s may be silent for %s\n", node, length)
 			}
-		case <-end:
-			if announced {
-				announce(0, "the silence of "+node+" has ended")
-			}
-			announced, end = false, nil
+		case <-q.Done():
+			return nil
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	return nil
 }
 
 // followMigrations returns the statuses that migrations of a QEMU go through.

@@ -225,12 +225,9 @@ func TestHooksAnnounceSilence(t *testing.T) {
 		t.Error("a migration may begin without its silence")
 	}
 	s.must(hook(nowhere, "stranger", "migrate", "begin", "-"))
-	for range 2 {
-		s.must(hook("FOR=5m API="+api(2), "n2", "migrate", "begin", "-"))
-	}
-	s.awaitCLI("n1", "n2 may be silent for 5m", "events")
-	s.must(hook("API="+api(2), "n2", "release", "end", "-"))
-	s.refused("announced no silence", "node", "silence", "n2", "--end")
+	s.must(hook(nowhere, "n2", "start", "begin", "-"))
+	s.must(hook("FOR=55s API="+api(2), "n2", "migrate", "begin", "-"))
+	s.awaitCLI("n1", "n2 may be silent for 55s", "events")
 
 	machine := exec.CommandContext(s.ctx, "qemu-system-x86_64", "-S", "-m", "32", "-nodefaults", "-display", "none",
 		"-qmp", "unix:hook,server=on,wait=off", "-qmp", "unix:admin,server=on,wait=off")
@@ -242,8 +239,8 @@ func TestHooksAnnounceSilence(t *testing.T) {
 		s.must(pause(s.ctx, 20*time.Millisecond))
 	}
 	defer admin.Close()
-	s.refused("only n3 can announce", "node", "silence", "n3", "--for", "4m", "--qmp", s.file("hook"))
-	follower := exec.CommandContext(s.ctx, s.rec.Binary, "--api", api(3), "node", "silence", "n3", "--for", "4m",
+	s.refused("only n3 can announce", "node", "silence", "n3", "--for", "1m", "--qmp", s.file("hook"))
+	follower := exec.CommandContext(s.ctx, s.rec.Binary, "--api", api(3), "node", "silence", "n3", "--for", "1m",
 		"--qmp", s.file("hook"))
 	follower.Stderr = os.Stderr
 	said, err := follower.StdoutPipe()
@@ -257,8 +254,7 @@ func TestHooksAnnounceSilence(t *testing.T) {
 	}
 	expect("waiting for migrations of n3")
 	s.must(admin.Execute(s.ctx, "migrate", map[string]string{"uri": "exec:cat >/dev/null"}, nil))
-	expect("n3 may be silent for 4m0s")
-	expect("the silence of n3 has ended")
+	expect("n3 may be silent for 1m0s")
 	s.must(errors.Join(machine.Process.Kill(), follower.Wait()))
-	s.awaitCLI("n1", "n3 may be silent for 4m", "events")
+	s.awaitCLI("n1", "n3 may be silent for 1m", "events")
 }

@@ -193,8 +193,7 @@ func TestLibvirt(t *testing.T) {
 	if got := slices.Concat(a.guarded, b.guarded); !slices.Equal(got, slices.Repeat([]string{"paused"}, 4)) {
 		t.Errorf("guard was asked in the states %q", got)
 	}
-	const announced = "b --api https://cluster:7946 node silence n7 --for 2m\n" +
-		"a --api https://cluster:7946 node silence n7 --end\n"
+	const announced = "b --api https://cluster:7946 node silence n7 --for 1m\n"
 	if got := string(must(os.ReadFile(dir + "/announced"))); got != announced {
 		t.Errorf("the hooks have run:\n%s", got)
 	}
