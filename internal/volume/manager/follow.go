@@ -83,11 +83,22 @@ func (c *cluster) follow(ctx context.Context) error {
 	var dropped [][]byte
 	for _, d := range state.Disks {
 		if name, ok := strings.CutPrefix(d.Path, followed); ok && !wanted[string(d.Id)] {
+			if !stopping && predate(groups, name, volumeState(state, d.Id).GetTable().GetGeneration()) {
+				continue // V6
+			}
 			m.Log.Warn("a volume is no longer this node's to use: its requests fail", "volume", name)
 			dropped = append(dropped, d.Id)
 		}
 	}
 	return errors.Join(append(faults, m.iod.revoke(ctx, dropped), m.iod.remove(ctx, gone, true))...)
+}
+
+// predate says whether the records are older than the table of a volume that this node uses. A restarted clusterd shows
+// such ones while it replays its log: they may lack the volume, or its whole group.
+func predate(groups []*session.SharedGroup, volume string, generation uint64) bool {
+	group, _, _ := strings.Cut(volume, "/")
+	i := slices.IndexFunc(groups, func(g *session.SharedGroup) bool { return g.Config.Name == group })
+	return generation > 0 && (i < 0 || groups[i].Config.Generation < generation)
 }
 
 // place compares the record of a group with what this node has of it, and returns the node that serves it.

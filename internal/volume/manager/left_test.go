@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
 // leavings is an iod that has block devices of a former one. It notes what it is asked to end.
@@ -83,6 +84,36 @@ func TestEndOfLease(t *testing.T) {
 		m.View(&v1.ClusterView{Cluster: ondisk.ID{1}.String(), Stopping: want != nil}, false)
 		if err := m.cluster.follow(t.Context()); err == nil || !slices.Equal(iod.ended, want) {
 			t.Errorf("%q, want %q; error: %v", iod.ended, want, err)
+		}
+	}
+}
+
+// A restarted clusterd replays its log. Its records then lack what was made since its last snapshot.
+func TestWayOutlivesRecordsFromBeforeItsVolume(t *testing.T) {
+	r := newRig(t, true, "/d0")
+	r.must(&v1.CreateDiskGroupRequest{Name: "data", Disks: r.Paths(), Shared: true})
+	r.must(&v1.DeportDiskGroupRequest{Name: "data"})
+	for name, c := range map[string]struct {
+		volume     string
+		generation uint64
+		ended      []string
+	}{
+		"the volume is newer": {"data/x", 1000, nil},
+		"the group is newer":  {"other/x", 1, nil},
+		"the volume is gone":  {"data/x", 1, []string{"revoke [way]"}},
+	} {
+		iod := &leavings{Iod: r, state: &iodpb.StateResponse{
+			Disks:   []*iodpb.DiskState{{Id: []byte("way"), Path: followed + c.volume}},
+			Volumes: []*iodpb.VolumeState{{Table: &tablepb.Table{Volume: []byte("way"), Generation: c.generation}}},
+		}}
+		r.m.Iod = iod
+		r.run(func() {
+			if err := r.m.cluster.follow(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+		if !slices.Equal(slices.Compact(iod.ended), c.ended) {
+			t.Errorf("%s: %q, want %q", name, iod.ended, c.ended)
 		}
 	}
 }
