@@ -70,6 +70,31 @@ func TestFlushIsForced(t *testing.T) {
 	}
 }
 
+// The silent node keeps its longer lease, so the others must wait for it as long as they have promised.
+func TestSilenceDoesNotEndEarly(t *testing.T) {
+	n, client, url := serve(t)
+	set := func(silence *statepb.Silence) {
+		n.Change(func(s *statepb.State, _ *api.Local) { s.NodeStatus["n2"].Silence = silence })
+	}
+	set(&statepb.Silence{Number: 1, Length: durationpb.New(time.Minute)})
+	end := func(ctx context.Context) error {
+		_, err := v1.NewNodeServiceClient(client, url).Silence(ctx, connect.NewRequest(&v1.SilenceNodeRequest{Node: "n2"}))
+		return err
+	}
+	impatient, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	err := end(impatient)
+	if s, _ := n.State(t.Context()); err == nil || s.NodeStatus["n2"].Silence == nil {
+		t.Fatalf("UNSAFE: the silence has ended on request: %v", err)
+	}
+	ended := make(chan error)
+	go func() { ended <- end(t.Context()) }()
+	set(nil)
+	if err := <-ended; err != nil && !strings.Contains(err.Error(), "no silence") { // it may have come too late
+		t.Error(err)
+	}
+}
+
 // In the middle of an upgrade status says which node has which version.
 func TestVersionsOfNodes(t *testing.T) {
 	n, client, url := serve(t)

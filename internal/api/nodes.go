@@ -18,7 +18,7 @@ import (
 // Bounds of an announced silence.
 const (
 	MinSilence = time.Second
-	MaxSilence = 10 * time.Minute
+	MaxSilence = state.MaxSilence
 )
 
 type nodeServer struct{ *server }
@@ -241,9 +241,9 @@ func (s *nodeServer) Silence(ctx context.Context, req *connect.Request[v1.Silenc
 	case length == 0 && running == nil:
 		return nil, fail(CodeConflict, "", "%s has announced no silence", name)
 	case length == 0:
-		c.Change = &statepb.Command_SilenceOver{SilenceOver: &statepb.SilenceOver{Node: name, Number: running.GetNumber()}}
+		return connect.NewResponse(&v1.SilenceNodeResponse{}), s.awaitSilence(ctx, name, running.GetNumber())
 	case length < MinSilence || length > MaxSilence:
-		return nil, fail(CodeBadRequest, "", "a silence takes 1s to 10m, not %s", length)
+		return nil, fail(CodeBadRequest, "", "a silence takes 1s to 1m, not %s", length)
 	case member == nil:
 		return nil, fail(CodeConflict, "", "%s is not in the cluster, so nobody waits for it", name)
 	default:
@@ -253,6 +253,24 @@ func (s *nodeServer) Silence(ctx context.Context, req *connect.Request[v1.Silenc
 		return nil, err
 	}
 	return connect.NewResponse(&v1.SilenceNodeResponse{}), nil
+}
+
+// awaitSilence until it has run out. Nobody may end it earlier: the node's lease lasts as long, so the others would take
+// over its groups while it runs them.
+func (s *nodeServer) awaitSilence(ctx context.Context, node string, number uint64) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changes, err := s.b.Watch(ctx)
+	if err != nil {
+		return Answered(err)
+	}
+	for more := true; more; _, more = <-changes {
+		l, err := s.look(ctx)
+		if err != nil || l.GetNodeStatus()[node].GetSilence().GetNumber() != number {
+			return err
+		}
+	}
+	return fail(CodeConflict, "", "the silence of %s still lasts", node)
 }
 
 type linkServer struct{ *server }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -134,10 +135,13 @@ silence has ended, even if the node is lost.`,
 				return a.silenceOnMigration(ctx, c, args[0], monitor, length)
 			}
 			if length < 0 {
-				return usage("--for %s: a silence takes 1s to 10m", length)
+				return usage("--for %s: a silence takes 1s to 1m", length)
 			}
-			if _, err := call(ctx, c, c.nodes.Silence, &v1.SilenceNodeRequest{Node: args[0], Length: durationpb.New(length)}); err != nil {
-				return err
+			ctx, cancel := context.WithTimeout(ctx, callLimit+time.Minute) // the longest silence
+			defer cancel()
+			q := &v1.SilenceNodeRequest{Node: args[0], Length: durationpb.New(length)}
+			if _, err := c.nodes.Silence(ctx, connect.NewRequest(q)); err != nil {
+				return c.failed(err)
 			}
 			text := args[0] + " may be silent for " + length.String()
 			if over {
@@ -146,9 +150,9 @@ silence has ended, even if the node is lost.`,
 			return a.did(args[0], text)
 		}),
 	})
-	c.Flags().DurationVar(&length, "for", 0, "length of the silence, 1s to 10m")
+	c.Flags().DurationVar(&length, "for", 0, "length of the silence, 1s to 1m")
 	c.Flags().StringVar(&monitor, "qmp", "", "stay, and announce it whenever the QEMU with this monitor socket migrates")
-	c.Flags().BoolVar(&over, "end", false, "end a silence that was announced")
+	c.Flags().BoolVar(&over, "end", false, "wait until a silence has run out; it can't end earlier")
 	return c
 }
 

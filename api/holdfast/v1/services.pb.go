@@ -3637,7 +3637,7 @@ func (*SetNodeLoadResponse) Descriptor() ([]byte, []int) {
 type SilenceNodeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// 1s to 10m; 0 ends a silence that runs.
+	// 1s to 1m; 0 waits until a silence has run out.
 	Length        *durationpb.Duration `protobuf:"bytes,2,opt,name=length,proto3" json:"length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
