@@ -173,6 +173,10 @@ func raced(ctx context.Context) error {
 	}
 	// The tests wait more than they compute, so there is one more of them than there are processors.
 	args := append([]string{"-race", "-timeout=20m", fmt.Sprintf("-p=%d", runtime.GOMAXPROCS(0)+1)}, longest...)
+	if os.Geteuid() == 0 {
+		// A new mount namespace copies all mounts, and so would keep the devices of another package's test in use.
+		args = append([]string{"-exec=unshare --mount --propagation private"}, args...)
+	}
 	for _, name := range strings.Fields(string(out)) {
 		dir := strings.TrimPrefix(name, "github.com/holdfast-ha/holdfast/")
 		if alone[dir] == "" && plain[dir] == "" && !slices.Contains(longest, "./"+dir) {
