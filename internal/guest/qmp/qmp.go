@@ -182,6 +182,7 @@ func (c *Client) call(ctx context.Context, q request, out any) error {
 	if err != nil {
 		return err
 	}
+	line = append(line, '\n')
 	c.mu.Lock()
 	c.waiting[q.ID] = answer
 	c.mu.Unlock()
@@ -192,7 +193,7 @@ func (c *Client) call(ctx context.Context, q request, out any) error {
 	}()
 	for send := c.out; ctx.Err() == nil; {
 		select {
-		case send <- append(line, '\n'):
+		case send <- line:
 			send = nil
 		case m := <-answer:
 			return m.result(command, out)
