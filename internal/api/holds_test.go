@@ -245,7 +245,7 @@ func TestSnapshots(t *testing.T) {
 	}
 	s.Users = map[string]*v1.User{"ann": {Name: "ann"}}
 	s.Invitations = map[string]*statepb.Invitation{"x": {Id: "x", SecretHash: []byte("secret")}}
-	s.HeartbeatKey = &statepb.Rotation{Current: &statepb.Secret{Generation: 3, Fingerprint: []byte("print")}}
+	s.HeartbeatKey = &statepb.Rotation{Current: &statepb.Secret{Generation: 3, Fingerprint: []byte("thumbprint")}}
 	s.Events = []*v1.Event{{Number: 1, Message: "past"}}
 	s.ClockMs = 77
 	s.GroupStatus["g"].Instances = map[string]*statepb.Instance{"": {Active: "n1", IntentOnline: true, PlacedMs: 5}}
@@ -253,7 +253,7 @@ func TestSnapshots(t *testing.T) {
 	s.GroupStatus["g"].Freeze = &statepb.Freeze{By: "root", Reason: `quo"tes: and # more`}
 	s.Signals = map[string]*statepb.Signal{"disk": {Nodes: map[string]*statepb.SignalValue{"n1": {Value: 12}}}}
 	text := Snapshot(s)
-	for _, secret := range []string{"hunter2", "ann", "secret", "print", "past"} {
+	for _, secret := range []string{"hunter2", "ann", "secret", "thumbprint", "past"} {
 		if strings.Contains(string(text), secret) {
 			t.Errorf("the snapshot has %q:\n%s", secret, text)
 		}
