@@ -34,6 +34,7 @@ var emitters = []string{
 // others are texts of the form of a code that are none.
 var others = map[string]string{
 	"node.invalid":      "a host name that no machine has",
+	"node.startup":      "a setting of iscsiadm",
 	"resource.d":        "a directory",
 	"config.json":       "a file",
 	"guard.sock":        "a file",
