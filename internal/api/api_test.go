@@ -78,7 +78,8 @@ func TestSilenceDoesNotEndEarly(t *testing.T) {
 	}
 	set(&statepb.Silence{Number: 1, Length: durationpb.New(time.Minute)})
 	end := func(ctx context.Context) error {
-		_, err := v1.NewNodeServiceClient(client, url).Silence(ctx, connect.NewRequest(&v1.SilenceNodeRequest{Node: "n2"}))
+		_, err := v1.NewNodeServiceClient(client, url).Silence(ctx,
+			connect.NewRequest(&v1.SilenceNodeRequest{Node: "n2"}))
 		return err
 	}
 	impatient, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)

@@ -53,6 +53,6 @@ func (s *groupServer) checkGuests(ctx context.Context, m *v1.SwitchGroupRequest)
 	if len(lacks) == 0 {
 		return nil
 	}
-	return fail(CodeConflict, "repair that, or name another node with --to", "%s stays where it is, since it could not "+
-		"start on %s: %s", g.Name, d.node, strings.Join(lacks, "; "))
+	return fail(CodeConflict, "repair that, or name another node with --to",
+		"%s stays where it is, since it could not start on %s: %s", g.Name, d.node, strings.Join(lacks, "; "))
 }

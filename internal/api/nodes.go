@@ -255,8 +255,8 @@ func (s *nodeServer) Silence(ctx context.Context, req *connect.Request[v1.Silenc
 	return connect.NewResponse(&v1.SilenceNodeResponse{}), nil
 }
 
-// awaitSilence until it has run out. Nobody may end it earlier: the node's lease lasts as long, so the others would take
-// over its groups while it runs them.
+// awaitSilence until it has run out. Nobody may end it earlier: the node's lease lasts as long, so the others would
+// take over its groups while it runs them.
 func (s *nodeServer) awaitSilence(ctx context.Context, node string, number uint64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -152,7 +152,8 @@ func (g *newGuest) checkHere(ctx context.Context, group *v1.Group) error {
 	for _, lack := range agents.MachineLacks(ctx, group.Resources[0]) {
 		text := fmt.Sprintf("the guest could not start on %s: %v", m.Node, lack)
 		if g.start {
-			return &failure{code: errcode.Conflict, message: text, next: "repair that, or leave this node out of --nodes"}
+			return &failure{code: errcode.Conflict, message: text,
+				next: "repair that, or leave this node out of --nodes"}
 		}
 		g.report.Warnings = append(g.report.Warnings, text)
 	}

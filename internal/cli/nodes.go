@@ -151,7 +151,8 @@ silence has ended, even if the node is lost.`,
 		}),
 	})
 	c.Flags().DurationVar(&length, "for", 0, "length of the silence, 1s to 1m")
-	c.Flags().StringVar(&monitor, "qmp", "", "stay, and announce it whenever the QEMU with this monitor socket migrates")
+	c.Flags().StringVar(&monitor, "qmp", "",
+		"stay, and announce it whenever the QEMU with this monitor socket migrates")
 	c.Flags().BoolVar(&over, "end", false, "wait until a silence has run out; it can't end earlier")
 	return c
 }

@@ -66,7 +66,9 @@ func (s hostSite) makeDiskGroup(size string) {
 
 func isQEMU(guest string) func([]string) bool {
 	return func(argv []string) bool {
-		return slices.ContainsFunc(argv, func(word string) bool { return strings.HasPrefix(word+",", "guest="+guest+",") })
+		return slices.ContainsFunc(argv, func(word string) bool {
+			return strings.HasPrefix(word+",", "guest="+guest+",")
+		})
 	}
 }
 
@@ -82,7 +84,8 @@ func (s hostSite) qemuOn(guest, node string, before int) int {
 		if err == nil && len(pids) == 1 && pids[0] != before &&
 			slices.ContainsFunc(m.Msg.Resources[0].Nodes, func(on *v1.ResourceOnNode) bool {
 				st := on.GetStatus()
-				return on.Node == node && st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && st.Confidence == 100
+				return on.Node == node && st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE &&
+					st.Confidence == 100
 			}) {
 			return pids[0]
 		}
@@ -113,10 +116,12 @@ func TestImportedGuest(t *testing.T) {
 	s.makeDiskGroup("64M")
 	kernel, err := bootimage.Counter(s.ctx, s.file("initrd"))
 	s.must(err)
-	s.on("n1", "sh", "-ec", `cd "$1"; echo 700000 >count; truncate -s 4M count; qemu-img convert -O qcow2 count old.qcow2`,
+	s.on("n1", "sh", "-ec",
+		`cd "$1"; echo 700000 >count; truncate -s 4M count; qemu-img convert -O qcow2 count old.qcow2`,
 		"-", s.Dir())
 	hardware := []string{
-		"--memory", "192M", "--nodes", "n1,n2", "--start", "--set", "Kernel=" + kernel, "--set", "Initrd=" + s.file("initrd"),
+		"--memory", "192M", "--nodes", "n1,n2", "--start", "--set", "Kernel=" + kernel, "--set",
+		"Initrd=" + s.file("initrd"),
 		"--set", "KernelArguments=" + bootimage.CounterArguments, "--set", "HealthCommand=/bin/pidof httpd",
 		"--set", "RestartCommand=/bin/httpd -h /www", "--set", "RestartAttempts=1", "--set", "RestartWait=0s",
 	}
@@ -134,7 +139,8 @@ func TestImportedGuest(t *testing.T) {
 		return n
 	}
 	count(first)
-	if out := s.cli("n2", "map", "web"); !strings.Contains(out, "guest web") || !strings.Contains(out, "volume data/web") {
+	if out := s.cli("n2", "map", "web"); !strings.Contains(out, "guest web") ||
+		!strings.Contains(out, "volume data/web") {
 		t.Errorf("the map:\n%s", out)
 	}
 
@@ -163,7 +169,8 @@ func TestImportedGuest(t *testing.T) {
 
 	t.Log("its disk is the template of another guest")
 	s.on("n1", "holdfast", "guest", "revert", "web")
-	s.on("n1", append([]string{"holdfast", "guest", "create", "web3", "--from", "data/web", "--out", s.file("web3.yaml")},
+	s.on("n1", append([]string{"holdfast", "guest", "create", "web3", "--from", "data/web", "--out",
+		s.file("web3.yaml")},
 		hardware...)...)
 	clone := s.qemuOn("web3", "n1", 0)
 	if count(clone) < before {
@@ -221,7 +228,8 @@ func TestHooksAnnounceSilence(t *testing.T) {
 		return err
 	}
 	nowhere := "API=" + s.file("gone.sock")
-	if hook(nowhere, "n2", "migrate", "begin", "-") == nil || hook("API="+api(1), "n2", "migrate", "begin", "-") == nil {
+	if hook(nowhere, "n2", "migrate", "begin", "-") == nil ||
+		hook("API="+api(1), "n2", "migrate", "begin", "-") == nil {
 		t.Error("a migration may begin without its silence")
 	}
 	s.must(hook(nowhere, "stranger", "migrate", "begin", "-"))

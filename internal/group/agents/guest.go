@@ -17,11 +17,14 @@ import (
 func guestAttributes() []*v1.Attribute {
 	return []*v1.Attribute{
 		{Name: "StopWait", Kind: span, Default: "2m",
-			Description: "Time between the power button and the kill. It ends 10 s before offlineTimeout at the latest."},
+			Description: "Time between the power button and the kill. " +
+				"It ends 10 s before offlineTimeout at the latest."},
 		{Name: "GuestAgent", Kind: flag, Default: "false", Looks: true,
-			Description: "Whether qemu-guest-agent runs in it. A start waits for its answer. HealthCommand implies it."},
+			Description: "Whether qemu-guest-agent runs in it. " +
+				"A start waits for its answer. HealthCommand implies it."},
 		{Name: "HealthCommand", Kind: list, Looks: true,
-			Description: "Runs in the guest at each monitor, and must exit with 0. A start waits for its first success."},
+			Description: "Runs in the guest at each monitor, and must exit with 0. " +
+				"A start waits for its first success."},
 		{Name: "RestartCommand", Kind: list, Looks: true,
 			Description: "Runs in the guest when HealthCommand fails. Without it, the guest is faulted at once."},
 		{Name: "RestartAttempts", Kind: whole, Default: "2", Looks: true,
@@ -115,7 +118,8 @@ func (g guest) exec(ctx context.Context, attribute string) (vitals.Finding, erro
 		return vitals.Well, nil
 	}
 	finding := vitals.Sick
-	// A guest that hangs, or whose file systems a backup has frozen, would not be helped by a restart of its application.
+	// A guest that hangs, or whose file systems a backup has frozen, would not be helped by a restart of its
+	// application.
 	if errors.Is(err, qmp.ErrSilent) || errors.Is(err, qmp.ErrUnfinished) || qmp.Disabled(err) {
 		finding = vitals.Silent
 	}

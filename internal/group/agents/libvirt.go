@@ -37,7 +37,8 @@ var libvirtKind = kind{
 			errs = append(errs, faultOf("Domain", "%q is not the name of a domain", a["Domain"]))
 		}
 		if u, err := url.Parse(migrateURI(a, "node")); err != nil || !strings.HasPrefix(u.Scheme, "qemu+") {
-			errs = append(errs, faultOf("MigrateURI", "%q is no address such as qemu+tls://%%n/system", a["MigrateURI"]))
+			errs = append(errs,
+				faultOf("MigrateURI", "%q is no address such as qemu+tls://%%n/system", a["MigrateURI"]))
 		}
 		return errs
 	},

@@ -109,7 +109,8 @@ func TestLibvirt(t *testing.T) {
 	dir, disk := t.TempDir(), makeImage(t, "raw", "disk")
 	// libvirt looks for cards in /sys, which must be that of this network.
 	if err := errors.Join(unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""),
-		unix.Mount("sysfs", "/mnt", "sysfs", 0, ""), unix.Mount("/mnt/class/net", "/sys/class/net", "", unix.MS_BIND, ""),
+		unix.Mount("sysfs", "/mnt", "sysfs", 0, ""),
+		unix.Mount("/mnt/class/net", "/sys/class/net", "", unix.MS_BIND, ""),
 		unix.Mount("/mnt/devices/virtual/net", "/sys/devices/virtual/net", "", unix.MS_BIND, "")); err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +121,8 @@ func TestLibvirt(t *testing.T) {
 	}
 	t.Cleanup(func() { _, _ = store.Process.Kill(), store.Wait() })
 	a, b := newLibvirtNode(t, dir, "a"), newLibvirtNode(t, dir, "b")
-	linux := fmt.Sprintf("<kernel>%s</kernel><initrd>%s</initrd><cmdline>%s</cmdline>", kernel, initrd, counterArguments)
+	linux := fmt.Sprintf("<kernel>%s</kernel><initrd>%s</initrd><cmdline>%s</cmdline>", kernel, initrd,
+		counterArguments)
 	a.check(errors.Join(os.WriteFile(dir+"/web.xml", fmt.Appendf(nil, testDomain, linux, disk), 0o600),
 		os.WriteFile(dir+"/bare.xml", fmt.Appendf(nil, testDomain, "", disk), 0o600)))
 	drill := agent.Call{Entry: agent.Action, Name: drillAction}

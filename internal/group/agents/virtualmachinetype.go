@@ -30,18 +30,22 @@ var machineKind = kind{
 			{Name: "Volumes", Kind: list,
 				Description: "Volumes of shared disk groups, as GROUP/VOLUME. Only the guest's node can write them."},
 			{Name: "Disks", Kind: list,
-				Description: "Further disks: a file, a block device, `nbd://HOST/NAME` or `nbd+unix:///NAME?socket=PATH`, " +
-					"each with optional `,format=qcow2` and `,readonly`. The first volume or disk boots. At most 16 in all."},
+				Description: "Further disks: a file, a block device, " +
+					"`nbd://HOST/NAME` or `nbd+unix:///NAME?socket=PATH`, " +
+					"each with optional `,format=qcow2` and `,readonly`. The first volume or disk boots. " +
+					"At most 16 in all."},
 			{Name: "DiskBus", Kind: text, Default: "virtio", Words: []string{"virtio", "sata"},
 				Description: "How the guest sees its disks. Use sata, for at most 5, if it lacks virtio drivers."},
 			{Name: "ISO", Kind: path, Description: "Image in its CD drive. It boots if the first disk does not."},
 			{Name: "Networks", Kind: list,
-				Description: "Up to 8 cards: `bridge=br0` or `tap=NAME`, each with optional `,mac=ADDRESS`, `,queues=4` " +
+				Description: "Up to 8 cards: `bridge=br0` or `tap=NAME`, each with optional `,mac=ADDRESS`, " +
+					"`,queues=4` " +
 					"and `,model=e1000`. The default address follows from the resource's name."},
 			{Name: "Machine", Kind: text, Default: "q35",
 				Description: "QEMU's machine type. Name a version, such as `pc-q35-7.2`, to keep it across upgrades."},
 			{Name: "CPUModel", Kind: text, Default: "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt",
-				Description: "The processor that it sees. The default is x86-64-v2; name the best that all nodes have."},
+				Description: "The processor that it sees. " +
+					"The default is x86-64-v2; name the best that all nodes have."},
 			{Name: "Accelerator", Kind: text, Default: "auto", Words: []string{"auto", "kvm", "tcg"},
 				Description: "KVM, software emulation (tcg), or KVM where the node has it."},
 			{Name: "Firmware", Kind: path, Description: "UEFI firmware, such as /usr/share/ovmf/OVMF.fd; else BIOS."},
@@ -117,8 +121,9 @@ func (m machine) checkNode(ctx context.Context, output func(context.Context, ...
 		case name == "host" && !m.usesKVM():
 			errs = append(errs, faultOf(attribute, "the model host needs KVM"))
 		case !qemu.Lists(help, name):
-			errs = append(errs, faultOf(attribute, "this node's QEMU does not know %s; `%s %s help` lists what it knows",
-				name, emulator, option))
+			errs = append(errs,
+				faultOf(attribute, "this node's QEMU does not know %s; `%s %s help` lists what it knows",
+					name, emulator, option))
 		}
 	}
 	return errs

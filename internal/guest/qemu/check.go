@@ -81,7 +81,8 @@ func (c Config) Check(ctx context.Context) (errs []error) {
 		note("Disks", d.Check(ctx))
 	}
 	for _, f := range [][2]string{
-		{"Firmware", c.Firmware}, {"FirmwareVariables", c.FirmwareVariables}, {"Kernel", c.Kernel}, {"Initrd", c.Initrd},
+		{"Firmware", c.Firmware}, {"FirmwareVariables", c.FirmwareVariables},
+		{"Kernel", c.Kernel}, {"Initrd", c.Initrd},
 	} {
 		if f[1] != "" {
 			_, _, err := head(f[1])

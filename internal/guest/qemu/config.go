@@ -160,7 +160,8 @@ func (c Config) conflicts() (errs []error) {
 	}
 	for _, word := range c.Extra {
 		refuse(slices.Contains([]string{"daemonize", "incoming", "no-shutdown", "preconfig"},
-			strings.TrimLeft(word, "-")) && word[0] == '-', "Arguments: %s takes the guest from the cluster's control", word)
+			strings.TrimLeft(word, "-")) && word[0] == '-', "Arguments: %s takes the guest from the cluster's control",
+			word)
 	}
 	return errs
 }
@@ -246,7 +247,8 @@ func parseCard(text string, id [32]byte) (Card, error) {
 			ok = c.Queues >= 1 && c.Queues <= 64
 		}
 		if !ok {
-			return c, fmt.Errorf("%q is none of bridge=NAME, tap=NAME, mac=UNICAST-ADDRESS, model=virtio, model=e1000, "+
+			return c, fmt.Errorf("%q is none of bridge=NAME, tap=NAME, mac=UNICAST-ADDRESS, model=virtio, "+
+				"model=e1000, "+
 				"queues=1 to 64", option)
 		}
 	}

@@ -49,7 +49,8 @@ func TestDisks(t *testing.T) {
 		"/a,b.QCOW2":                     {Path: "/a,b.QCOW2", Format: "qcow2"},
 		"/a.qcow2,readonly,format=raw":   {Path: "/a.qcow2", Format: "raw", ReadOnly: true},
 		"nbd://[fd00::1]/web,format=raw": {"nbd://[fd00::1]/web", "raw", false, false, "tcp", "[fd00::1]:10809", "web"},
-		"nbd+unix:///d/v?socket=/run/s":  {"nbd+unix:///d/v?socket=/run/s", "raw", true, false, "unix", "/run/s", "d/v"},
+		"nbd+unix:///d/v?socket=/run/s": {"nbd+unix:///d/v?socket=/run/s", "raw", true, false, "unix", "/run/s",
+			"d/v"},
 	} {
 		if got, err := parseDisk(text); got != want || err != nil {
 			t.Errorf("%s: %+v, %v", text, got, err)

@@ -181,7 +181,9 @@ var ErrBroken = errors.New("the stream has broken")
 // watchStop ends a migration whose guest has stood still for too long. QEMU answers no question then.
 func watchStop(limit time.Duration, abort func(error)) func(qmp.Event) {
 	start := sync.OnceFunc(func() {
-		time.AfterFunc(limit, func() { abort(fmt.Errorf("the target has not taken the paused guest within %s", limit)) })
+		time.AfterFunc(limit, func() {
+			abort(fmt.Errorf("the target has not taken the paused guest within %s", limit))
+		})
 	})
 	return func(e qmp.Event) {
 		if e.Name == "STOP" {

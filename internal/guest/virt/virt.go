@@ -178,7 +178,8 @@ func (d *Domain) Execute(_ context.Context, command string, arguments, out any) 
 	const seconds = 5
 	answer, err := d.l.QEMUDomainAgentCommand(d.id, string(line), seconds, 0)
 	// libvirt passes the agent's refusal on only as text.
-	if _, why, refused := strings.Cut(fmt.Sprint(err), "unable to execute QEMU agent command '"+command+"': "); refused {
+	if _, why, refused := strings.Cut(fmt.Sprint(err),
+		"unable to execute QEMU agent command '"+command+"': "); refused {
 		return fmt.Errorf("%s: %w", command, &qmp.Error{Desc: why})
 	}
 	if err != nil || len(answer) == 0 {

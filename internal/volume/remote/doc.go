@@ -23,7 +23,8 @@
 //	F7  A request fails for the volume's own reasons only: for want of a master it waits.
 //	F8  What a master has read is answered only if its node's lease lasts after the reading. Another one acknowledges writes only when
 //	    that lease has ended: a master that was paused, and wakes, answers nothing old.
-//	F9  A node that stands by reads, and its writes wait. It becomes the writer in the change that removes the last one.
+//	F9  A node that stands by reads, and its writes wait. It becomes the writer in the change that removes the
+//	    last one.
 //
 // [OpenURI] is for disks that some other NBD server has for this machine alone: nobody there knows of imports.
 package remote

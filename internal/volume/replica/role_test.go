@@ -75,7 +75,8 @@ func TestMigrateAnswersOnceTheNewPrimaryIsRecorded(t *testing.T) {
 	w, a, b := synchronised(t, options{})
 	var shown *replicapb.Header
 	a.volumes[0].Order(migrateTo(b), func(*replicapb.Answer, error) { shown = proto.CloneOf(a.core().header) })
-	if !w.reaches(10*time.Second, func() bool { return shown != nil }) || shown.Primary != b.name || shown.Offer != nil {
+	if !w.reaches(10*time.Second, func() bool { return shown != nil }) || shown.Primary != b.name ||
+		shown.Offer != nil {
 		t.Errorf("at its answer the old Primary has recorded %v", shown)
 	}
 }
