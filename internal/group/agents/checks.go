@@ -96,9 +96,9 @@ func persist(ctx context.Context, try func(context.Context) error) error {
 // promptly gives a question at most limit, and half of what the call has left.
 func promptly(ctx context.Context, limit time.Duration, ask func(context.Context) error) error {
 	limit = min(limit, timeLeft(ctx)/2)
-	short, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	began := time.Now()
+	short, cancel := context.WithDeadline(ctx, began.Add(limit))
+	defer cancel()
 	err := ask(short)
 	if err != nil && time.Since(began) >= limit { // a deadline of a socket may pass before that of the context
 		return fmt.Errorf("no answer within %s", limit.Round(100*time.Millisecond))
