@@ -142,9 +142,10 @@ func (a *applier) clusterStarted(c *pb.ClusterStarted) *Refused {
 		gs := a.s.GroupStatus[name]
 		if !active(gs) {
 			for key, b := range gs.GetInstances() { // nothing is remembered but by whom it was taken offline
-				gs.Instances[key] = &pb.Instance{HeldOffline: b.GetHeldOffline(), LastOnline: b.GetLastOnline(),
-					Operation: b.GetOperation(),
-					Site:      b.GetSite(), Generation: b.GetGeneration(), Promoting: b.GetPromoting()}
+				gs.Instances[key] = &pb.Instance{
+					HeldOffline: b.GetHeldOffline(), LastOnline: b.GetLastOnline(), Operation: b.GetOperation(),
+					Site: b.GetSite(), Generation: b.GetGeneration(), Promoting: b.GetPromoting(),
+				}
 			}
 		}
 		a.endsWithTheCluster(name)

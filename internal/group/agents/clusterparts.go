@@ -28,8 +28,7 @@ func (h *Host) ownClient() *http.Client {
 var coordPointSetting = setting{
 	name: "CoordPoint", description: "Online while this node can use the cluster's coordination points.",
 	notes: "Put it in a parallel group of its own, beside a [Phantom](#phantom). The cluster watches its points " +
-		"without " +
-		"it, too: see `holdfast quorum`.",
+		"without it, too: see `holdfast quorum`.",
 	attributes: []*v1.Attribute{
 		{Name: "FaultTolerance", Kind: whole, Default: "0",
 			Description: "How many points may be unusable without a fault."},

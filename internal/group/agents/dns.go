@@ -20,9 +20,8 @@ var dnsSetting = setting{
 	name:        "DNS",
 	description: "Records on a name server, set by dynamic updates. They let a service move between subnets.",
 	notes: "Give each node its own `ResRecord` in `nodeAttributes`. The resource is online on the node that has set " +
-		"the " +
-		"records, until a server answers otherwise. A server that cannot be asked is no fault. Clients keep the old " +
-		"address for up to `TTL` seconds.",
+		"the records, until a server answers otherwise. A server that cannot be asked is no fault. Clients keep the " +
+		"old address for up to `TTL` seconds.",
 	attributes: []*v1.Attribute{
 		{Name: "Domain", Kind: text, Required: required, Description: "The zone."},
 		{Name: "ResRecord", Kind: table, Required: required,

@@ -21,10 +21,8 @@ import (
 var iscsiTargetSetting = setting{
 	name: "ISCSITarget", description: "An iSCSI target of the kernel (LIO) that exports block devices.",
 	notes: "A disk's serial number follows from `IQN` and its LUN, so initiators find the same disk on each node. " +
-		"Let " +
-		"the [IP](#ip) resource require the target: an initiator that reaches a node without it gives up. The type " +
-		"has " +
-		"no CHAP, and persistent reservations do not move with it.",
+		"Let the [IP](#ip) resource require the target: an initiator that reaches a node without it gives up. The " +
+		"type has no CHAP, and persistent reservations do not move with it.",
 	attributes: []*v1.Attribute{
 		{Name: "IQN", Kind: text, Required: required, Unique: true, Description: "Name of the target."},
 		{Name: "LUNs", Kind: table, Required: required, Description: "Block devices by number, as in 0=/dev/vg/disk."},

@@ -16,12 +16,9 @@ var lvmSetting = setting{
 	name:        "LVMVolumeGroup",
 	description: "An LVM volume group on shared disks, with all its logical volumes active on one node.",
 	notes: "Set `system_id_source = \"uname\"` in each node's lvm.conf. The agent then gives the volume group the " +
-		"system " +
-		"ID of its node, so that LVM on other nodes leaves it alone. Also keep nodes from activating it when they " +
-		"boot: " +
-		"`vgchange --setautoactivation n NAME`. The monitor reads only sysfs, so it does not hang with a disk; it " +
-		"does " +
-		"not notice a lost disk either.",
+		"system ID of its node, so that LVM on other nodes leaves it alone. Also keep nodes from activating it when " +
+		"they boot: `vgchange --setautoactivation n NAME`. The monitor reads only sysfs, so it does not hang with a " +
+		"disk; it does not notice a lost disk either.",
 	attributes: []*v1.Attribute{
 		{Name: "VolumeGroup", Kind: text, Required: required, Unique: true, Description: "Its name."},
 	},

@@ -13,10 +13,8 @@ import (
 var mdSetting = setting{
 	name: "MDArray", description: "A software RAID array (md) on shared disks, assembled on one node.",
 	notes: "Keep nodes from assembling it when they boot: write `ARRAY <ignore> UUID=…` in mdadm.conf, and rebuild " +
-		"the " +
-		"initramfs. It needs superblocks of version 1. An array that lacks a disk is online with a confidence of " +
-		"50%; " +
-		"one that lacks too many has failed.",
+		"the initramfs. It needs superblocks of version 1. An array that lacks a disk is online with a confidence of " +
+		"50%; one that lacks too many has failed.",
 	attributes: []*v1.Attribute{
 		{Name: "Device", Kind: path, Required: required, Description: "Its device, such as /dev/md/data or /dev/md5."},
 		{Name: "UUID", Kind: text, Required: required, Unique: true,

@@ -21,8 +21,7 @@ var nfsSetting = setting{
 	name: "NFS", description: "The kernel's NFS server with its daemons. Clients keep their open files and locks " +
 		"when it moves.",
 	notes: "See [Serve NFS](../tasks/nfs.md). A node has one NFS server, so disable `nfs-server.service`, and let " +
-		"no two " +
-		"groups with this type share a node. Version 3 needs the node's rpcbind, and no other rpc.statd.",
+		"no two groups with this type share a node. Version 3 needs the node's rpcbind, and no other rpc.statd.",
 	attributes: []*v1.Attribute{
 		{Name: "StateDir", Kind: path,
 			Description: "Directory on the shared file system for the list of clients. Without it they lose their " +

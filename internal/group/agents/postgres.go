@@ -18,8 +18,7 @@ import (
 var postgresServer = server{
 	name: "PostgreSQL",
 	description: "A PostgreSQL server, version 13 or later: alone on a shared file system, or with `LeaderHosts` as " +
-		"one of " +
-		"several copies with streaming replication. It is online once it accepts connections.",
+		"one of several copies with streaming replication. It is online once it accepts connections.",
 	notes: "With `LeaderHosts` it always starts as a standby, and a [Leader](#leader) promotes it; see " +
 		"[Promote one of several copies](../tasks/promotable.md). `User` must then be a superuser who logs in on the " +
 		"socket without a password. A standby that receives nothing is online with a confidence of 50%.",

@@ -17,10 +17,8 @@ import (
 var remoteGroupSetting = setting{
 	name: "RemoteGroup", description: "A group of another Holdfast cluster that this group needs, and may control.",
 	notes: "It is online on the node that has brought it online, while the remote group is online or moves. A " +
-		"cluster " +
-		"that cannot be asked is no fault: the resource stays online with a confidence of 50%. Only offline takes " +
-		"the " +
-		"remote group offline; a clean never does, so a lost cluster blocks no failover here.",
+		"cluster that cannot be asked is no fault: the resource stays online with a confidence of 50%. Only offline " +
+		"takes the remote group offline; a clean never does, so a lost cluster blocks no failover here.",
 	attributes: []*v1.Attribute{
 		{Name: "IpAddress", Kind: list, Required: required,
 			Description: "HOST:PORT of the other cluster's API. Of several, the first that answers counts."},

@@ -39,8 +39,7 @@ var machineKind = kind{
 			{Name: "ISO", Kind: path, Description: "Image in its CD drive. It boots if the first disk does not."},
 			{Name: "Networks", Kind: list,
 				Description: "Up to 8 cards: `bridge=br0` or `tap=NAME`, each with optional `,mac=ADDRESS`, " +
-					"`,queues=4` " +
-					"and `,model=e1000`. The default address follows from the resource's name."},
+					"`,queues=4` and `,model=e1000`. The default address follows from the resource's name."},
 			{Name: "Machine", Kind: text, Default: "q35",
 				Description: "QEMU's machine type. Name a version, such as `pc-q35-7.2`, to keep it across upgrades."},
 			{Name: "CPUModel", Kind: text, Default: "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt",

@@ -63,10 +63,8 @@
 //	P9  no group is ordered to a node where its load or its prerequisites, with those of all that are there or on their
 //	    way, are more than the node has to give
 //	P10 a leader group is ordered to a node where it does not lead only by a ballot that opened when all nodes were
-//
-// clear
-//
-//	of it, and unless a person accepts the loss, only if that node's data is as new as [work.outbid] asks (lead.go)
+//	    clear of it, and unless a person accepts the loss, only if that node's data is as new as [work.outbid] asks
+//	    (lead.go)
 //
 // One file per concern: model.go and facts.go (groups, instances, and what is
 // known of them on each node), attributes.go (what unset attributes stand for),
