@@ -14,6 +14,8 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-replica demo-replica bench-replica demo-guest
 .PHONY: package install test-all test-install test-import test-upgrade tidy-check test-vm-agents
+.PHONY: package install test-all test-install test-import test-upgrade tidy-check
+.PHONY: console console-pictures bench-console
 
 build: ## bin/holdfast
 	$(GO) build -o bin/holdfast ./cmd/holdfast
@@ -106,6 +108,18 @@ sim-volumes: ## the same with a disk group that the nodes share
 
 sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh one
 	$(GO) test ./internal/volume/replica -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
+
+console: ## the built files of the web console, with a client for today's API; needs Node.js
+	$(GO) test ./internal/console -run ClientFits -rewrite
+	npm --prefix console run generate
+
+bench-console: ## as root: first paint, delay of a change, cost of a viewer, and failovers beside 50 viewers
+	$(GO) test -count=1 -tags speed -v ./internal/lab -run TestConsoleSpeed
+
+console-pictures: ## as root: the pictures of docs/tasks/console.md
+	mkdir -p bin/pictures
+	SCREENSHOTS=$(CURDIR)/bin/pictures $(GO) test -count=1 ./internal/lab -run 'TestConsole$$'
+	cp bin/pictures/console-lost-dark.png bin/pictures/console-switch.png docs/tasks
 
 generate: ## Go code from .proto files, and the generated pages of docs/reference
 	$(GO) run ./internal/protogen

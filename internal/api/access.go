@@ -31,10 +31,13 @@ type Caller struct {
 	Who string
 	// From is where the caller is: "n1" for a socket there, else an address.
 	From string
+	// Session: the caller has signed in to the console.
+	Session bool
 
 	// What door has found out: the caller is a user of the cluster, and an administrator of all of it.
 	known, administrator bool
-	// again asks the listener anew, since a certificate may be revoked during a call. Nil for the trusted.
+	// again asks the listener anew, since a certificate may be revoked during a call. Nil for the trusted
+	// without a session.
 	again func() Caller
 }
 
@@ -85,6 +88,22 @@ var permissions = map[string]permission{
 	"UserService/Delete":      {administrator, cluster},
 	"UserService/Certificate": {administrator, cluster},
 	"UserService/Whoami":      {guest, someone},
+
+	"SignInService/Ticket":      {guest, someone},
+	"SignInService/SetPassword": {administrator, cluster},
+
+	"StatusService/Watch":   {guest, someone},
+	"HistoryService/Query":  {guest, cluster},
+	"DocumentService/Parse": {guest, someone},
+	"DocumentService/Print": {guest, someone},
+
+	// What volumes.go passes on to vold.
+	"DiskGroupService/List":        {guest, cluster},
+	"DiskGroupService/Show":        {guest, cluster},
+	"DiskGroupService/ShowCluster": {guest, cluster},
+	"TaskService/List":             {guest, cluster},
+	"ReplicaService/List":          {guest, cluster},
+	"SiteService/List":             {guest, cluster},
 
 	"NodeService/List":            {guest, someone},
 	"NodeService/Show":            {guest, someone},
@@ -193,6 +212,14 @@ func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if err != nil {
 			return nil, err
 		}
+		if err := a.s.noteReason(ctx, req); err != nil {
+			return nil, err
+		}
+		done, err := a.s.takeTurn(ctx, req.Spec())
+		if err != nil {
+			return nil, err
+		}
+		defer done()
 		resp, err := next(ctx, req)
 		if err != nil {
 			// Daemons repeat what fails, and report it themselves.
@@ -242,7 +269,7 @@ func (a *access) admit(ctx context.Context, spec connect.Spec, request any) (con
 		ctx = context.WithValue(ctx, auditKey{}, auditOf(ctx, spec, request))
 	}
 	caller, need := callerOf(ctx), permissionFor(procedureName(spec))
-	if caller.Trusted {
+	if caller.Trusted && !caller.Session {
 		return ctx, nil
 	}
 	st, err := a.s.b.State(ctx)
@@ -269,6 +296,9 @@ func stillAllowed(ctx context.Context, st *statepb.State) error {
 }
 
 func allowed(st *statepb.State, caller Caller, need permission, request any) error {
+	if caller.Trusted {
+		return nil
+	}
 	u := st.GetUsers()[caller.User]
 	if u == nil {
 		return fail(CodeNotAllowed, "an administrator adds users with: holdfast user add NAME --role ROLE",

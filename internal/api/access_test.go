@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -21,6 +22,9 @@ func TestEveryProcedureHasAPermission(t *testing.T) {
 		for i := range f.Services().Len() {
 			services = append(services, f.Services().Get(i))
 		}
+	}
+	for i := range v1.File_api_holdfast_v1_console_proto.Services().Len() {
+		services = append(services, v1.File_api_holdfast_v1_console_proto.Services().Get(i))
 	}
 	for _, service := range services {
 		methods := service.Methods()
@@ -46,10 +50,19 @@ func TestEveryProcedureHasAPermission(t *testing.T) {
 		}
 	}
 	for name := range permissions {
-		if !seen[name] {
+		if !seen[name] && !isVolumeQuestion(name) {
 			t.Errorf("there is no procedure %s", name)
 		}
 	}
+}
+
+// isVolumeQuestion: vold has the procedure, and it changes nothing.
+func isVolumeQuestion(name string) bool {
+	d, _ := protoregistry.GlobalFiles.FindDescriptorByName(
+		protoreflect.FullName("holdfast.v1." + strings.ReplaceAll(name, "/", ".")))
+	m, ok := d.(protoreflect.MethodDescriptor)
+	return ok && m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel() ==
+		descriptorpb.MethodOptions_NO_SIDE_EFFECTS
 }
 
 func aboutGroups(m protoreflect.MessageDescriptor) bool {

@@ -22,6 +22,10 @@ func (s *clusterServer) Status(ctx context.Context, _ *connect.Request[v1.Status
 	if err != nil {
 		return nil, err
 	}
+	return connect.NewResponse(l.status()), nil
+}
+
+func (l *look) status() *v1.StatusResponse {
 	resp := &v1.StatusResponse{
 		Source: l.source(), Cluster: l.GetCluster().GetName(), Epoch: l.GetView().GetEpoch(), ConfigRevision: l.GetConfigRevision(),
 		Nodes: l.nodeInfos(), Groups: l.groupInfos(), Failed: l.failed(),
@@ -33,7 +37,7 @@ func (s *clusterServer) Status(ctx context.Context, _ *connect.Request[v1.Status
 		}
 	}
 	resp.Health, resp.Verdict = l.judge(resp)
-	return connect.NewResponse(resp), nil
+	return resp
 }
 
 func (l *look) seedNodes() uint32 { return config.SeedNodes(state.Configuration(l.State)) }

@@ -113,6 +113,7 @@ func (l *look) tooNew(cl *v1.Cluster) (faults []config.Fault) {
 	}
 	check("cluster, timers.peerinact", "be auto", func(c *v1.Cluster) bool { return c.GetTimers().GetPeerinactAuto() })
 	check("cluster, restrictGroupAdministrators", "be true", (*v1.Cluster).GetRestrictGroupAdministrators)
+	check("cluster, console", "be set", func(c *v1.Cluster) bool { return c.GetConsole() != nil })
 	check("cluster, notifiers", "have a urlFile", func(c *v1.Cluster) bool {
 		return slices.ContainsFunc(c.GetNotifiers(), func(n *v1.Notifier) bool {
 			return n.GetWebhook().GetUrlFile() != ""

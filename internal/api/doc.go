@@ -7,7 +7,8 @@
 //
 // The caller owes it authenticated connections: the listener of the unix
 // socket knows who connects, that of the TLS port demands a certificate of
-// the cluster's authority. What they may do stands in access.go, one row per procedure.
+// the cluster's authority or a session of the console.
+// What they may do stands in access.go, one row per procedure.
 //
 //	S1  a request that is refused has changed nothing
 //	S2  every error has a code of package errcode, and docs/reference/codes.md lists it

@@ -24,7 +24,8 @@ func NewHandler(b Backend, who func(*http.Request) Caller) http.Handler {
 
 // NewHandlerAt is NewHandler with a clock.
 func NewHandlerAt(b Backend, who func(*http.Request) Caller, now func() time.Time) http.Handler {
-	s := &server{b: b, now: now, mishaps: mishaps{by: map[string]*mishapCount{}}}
+	s := &server{b: b, now: now, mishaps: mishaps{by: map[string]*mishapCount{}}, turn: make(chan struct{}, 1)}
+	s.watched = &statusServer{server: s}
 	return &door{b: b, who: who,
 		large: s.services(MaxRequest), medium: s.services(maxUserDocuments), small: s.services(maxPlainRequest)}
 }
@@ -53,6 +54,11 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(v1.NewSimulateServiceHandler(&simulateServer{s}, opts...))
 	mux.Handle(v1.NewOperationServiceHandler(&operationServer{s}, opts...))
 	mux.Handle(v1.NewMonitorServiceHandler(&monitorServer{server: s, news: make(chan struct{})}, opts...))
+	mux.Handle(v1.NewStatusServiceHandler(s.watched, opts...))
+	mux.Handle(v1.NewHistoryServiceHandler(&historyServer{s}, opts...))
+	mux.Handle(v1.NewDocumentServiceHandler(documentServer{}, opts...))
+	mux.Handle(v1.NewSignInServiceHandler(&signInServer{s}, opts...))
+	s.volumeQuestions(mux, opts)
 	return mux
 }
 
@@ -66,6 +72,9 @@ type server struct {
 	mishaps mishaps
 	// owed counts the events that wait for a quorum.
 	owed atomic.Int32
+	// turn is full while a session thinks; see takeTurn.
+	turn    chan struct{}
+	watched *statusServer
 }
 
 // look is one consistent view for the answer to a read.

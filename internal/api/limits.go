@@ -24,6 +24,7 @@ const (
 // costly procedures take documents, and work in proportion to them.
 var costly = []string{
 	v1.ConfigServiceApplyProcedure, v1.ConfigServiceDiffProcedure, v1.SimulateServiceSimulateProcedure,
+	v1.DocumentServiceParseProcedure, v1.DocumentServicePrintProcedure,
 }
 
 // door finds out who calls, and bounds what the call may cost before its request is read.
@@ -43,6 +44,8 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		st, _ := d.b.State(r.Context()) // admit reports the error
 		u := st.GetUsers()[caller.User]
 		caller.known, caller.administrator = u != nil, u.GetRole() == administrator
+	}
+	if !caller.Trusted || caller.Session {
 		caller.again = func() Caller { return d.who(r) }
 	}
 	next := d.small

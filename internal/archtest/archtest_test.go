@@ -46,7 +46,7 @@ func walk(t *testing.T, visit func(name string, raw []byte)) {
 		rel, _ := filepath.Rel(root, name)
 		rel = filepath.ToSlash(rel)
 		if d.IsDir() {
-			if rel == "bin" || rel == "lab" || rel == ".git" {
+			if rel == "bin" || rel == "lab" || rel == ".git" || d.Name() == "node_modules" {
 				return filepath.SkipDir
 			}
 			return nil

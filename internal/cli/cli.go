@@ -106,6 +106,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 	root.AddCommand(a.guestCommand())
 	root.AddCommand(a.importCommand())
 	root.AddCommand(a.metricsCommand(), a.mapCommand(), a.doctorCommand(), a.supportBundleCommand())
+	root.AddCommand(a.consoleCommand())
 	root.AddCommand(a.pathCommand(), a.vxdmpadmCommand())
 	root.AddCommand(a.fieldCommands()...)
 	root.AddCommand(a.upgradeCommand())

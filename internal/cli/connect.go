@@ -38,6 +38,7 @@ type client struct {
 	start      string // how its daemon is started; empty: as a node is
 	cluster    v1.ClusterServiceClient
 	users      v1.UserServiceClient
+	signIn     v1.SignInServiceClient
 	nodes      v1.NodeServiceClient
 	links      v1.LinkServiceClient
 	quorum     v1.QuorumServiceClient
@@ -67,6 +68,7 @@ func (a *app) dial() (*client, error) {
 		address:    address,
 		cluster:    v1.NewClusterServiceClient(h, base),
 		users:      v1.NewUserServiceClient(h, base),
+		signIn:     v1.NewSignInServiceClient(h, base),
 		nodes:      v1.NewNodeServiceClient(h, base),
 		links:      v1.NewLinkServiceClient(h, base),
 		quorum:     v1.NewQuorumServiceClient(h, base),

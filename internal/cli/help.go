@@ -10,7 +10,7 @@ import (
 // sections are the headings of the top-level help. Cobra lists every other command under "Additional Commands:".
 // Scripts find commands by the end of the heading, so each ends alike.
 var sections = []struct{ title, commands string }{
-	{"Status", "status top explain map events simulate operation doctor metrics support-bundle"},
+	{"Status", "status console top explain map events simulate operation doctor metrics support-bundle"},
 	{"Configuration", "setup upgrade apply diff export import user notifier compat"},
 	{"Service", "group resource type package signal guest"},
 	{"Cluster", "cluster node link quorum lockdisk fence"},

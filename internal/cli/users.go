@@ -67,7 +67,7 @@ func (a *app) userCommand() *cobra.Command {
 		Long: `Users: who may do what. A user is a system user of that name on any node (known
 by the kernel on the API socket), and the holder of a client certificate of that
 name. root on a node is an administrator always.`},
-		a.userAddCommand(), list, remove, a.userCertCommand(), whoami)
+		a.userAddCommand(), list, remove, a.userCertCommand(), a.userPasswordCommand(), whoami)
 }
 
 func (a *app) userAddCommand() *cobra.Command {

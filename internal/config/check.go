@@ -167,6 +167,7 @@ func (c *checker) cluster() {
 	c.preferred(p, cl)
 	c.fenceDevices(p, cl)
 	c.notifiers(p, cl)
+	c.console(p.Field("console"), cl.GetConsole())
 }
 
 // path checks an absolute path, if there is one.

@@ -54,6 +54,7 @@ on loopback addresses.`,
 		c.exec(), c.env(), c.logs(), c.demo(), c.demoWeb(), c.demoVolume(),
 		c.demoDay2(), c.demoReplica(), c.bench(), c.drill())
 	root.AddCommand(c.demoContainer(), c.demoGuest())
+	root.AddCommand(c.console()...)
 	root.AddCommand(
 		&cobra.Command{Use: initCommand + " SPEC", Hidden: true, Args: cobra.ExactArgs(1),
 			RunE: func(_ *cobra.Command, args []string) error { return runInit(args[0]) }},

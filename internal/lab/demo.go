@@ -167,12 +167,12 @@ func (d *webDemo) show(ctx context.Context) error {
 	if err := d.holdfast(ctx, other, "status"); err != nil {
 		return err
 	}
-	d.tips(defaultGroup, active, other, "exec "+other+" -- ip addr", "look around on a node")
+	d.tips(ctx, defaultGroup, active, other, "exec "+other+" -- ip addr", "look around on a node")
 	return nil
 }
 
 // tips say what to try next; other has the group, active had it. look is one more command of the lab, for what looking does.
-func (s *stage) tips(group, active, other, look, looking string) {
+func (s *stage) tips(ctx context.Context, group, active, other, look, looking string) {
 	l, name := s.lab, ""
 	if l.Name() != DefaultName {
 		name = " --name " + l.Name()
@@ -195,6 +195,14 @@ func (s *stage) tips(group, active, other, look, looking string) {
 	for _, t := range tips {
 		fmt.Fprintf(s.w, "  %-60s # %s\n", t[0], t[1])
 	}
+	address, err := l.Console(ctx)
+	if err != nil {
+		s.say("The console has no address: %v", err)
+		return
+	}
+	s.say("== The console: %s", address)
+	fmt.Fprintf(s.w, "Your browser warns, since it does not know the lab's authority. The address signs in once;\n"+
+		"%s lab console%s prints another.\n", at, name)
 }
 
 // DefaultName of a lab.

@@ -331,6 +331,7 @@ func (l *Lab) remove() error {
 	var errs []error
 	if l.rec.Boot == bootID() {
 		l.stopPower()
+		l.stopRelay()
 		for i, m := range p.machines() {
 			errs = append(errs, l.powerOff(m, l.rec.records()[i]))
 		}

@@ -22,7 +22,7 @@ var manual = []struct {
 	pages []string
 }{
 	{"groups", Options{Tune: Tuning{Fencing: true}}, []string{"tasks/explain", "tasks/groups", "tasks/logs",
-		"tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/keys", "reference/agents"}},
+		"tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/console", "tasks/keys", "reference/agents"}},
 	{"nodes", Options{}, []string{"tasks/monitoring", "tasks/lifecycle", "tasks/replace-node"}},
 	{"backup", Options{Nodes: 2}, []string{"tasks/backup"}},
 	{"veritas", Options{Nodes: 1, Sample: "volumes"}, []string{"reference/veritas"}},

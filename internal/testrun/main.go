@@ -46,6 +46,7 @@ import (
 
 // alone are packages that run without other timed tests and without the race detector, with the reason.
 var alone = map[string]string{
+	"internal/console":     "a browser takes a core, and the detector would slow its cluster of 1,000 groups",
 	"internal/lab":         "its nodes are real processes with real timers; other tests look like a slow machine",
 	"internal/node/attach": "its daemons get little memory: the detector alone needs more",
 }
@@ -115,6 +116,7 @@ func steps(simTime time.Duration) []step {
 	cores := slices.DeleteFunc(existing(plain), func(p string) bool { return p == "./internal/archtest" })
 	return []step{
 		{name: "needs", run: func(ctx context.Context) error { return install(ctx, programs) }},
+		{name: "npm", run: consolePackages},
 		{name: "images", when: withAll, run: together(
 			tool("build", "./..."),
 			tool("run", "./internal/vmtest", "-fetch"),
@@ -122,7 +124,7 @@ func steps(simTime time.Duration) []step {
 		)},
 		{name: "rules", run: test("-count=1", "./internal/archtest")},
 		// These tags only add files.
-		{name: "vet", run: tool("vet", "-tags=vm,machines", "./...")},
+		{name: "vet", run: tool("vet", "-tags=vm,machines,speed", "./...")},
 
 		{name: "staticcheck", beside: true, run: tool("tool", "staticcheck", "./...")},
 		{name: "packages", beside: true, when: withAll, run: installtest("-timeout=40m", "-run=^TestBuild")},

@@ -57,6 +57,7 @@ var programs = []need{
 	{"mkfs.xfs", "xfsprogs"},
 	{"mkfs.btrfs", "btrfs-progs"},
 	{"sqlite3", "sqlite3"},
+	{"chromium", "chromium fonts-dejavu-core"},
 	{"/usr/lib/postgresql", "postgresql"},
 	{"qemu-system-x86_64", "qemu-system-x86"}, // of make test-vm
 	{"xz", "xz-utils"},                        // for its kernels' modules
@@ -166,4 +167,14 @@ func keepServicesOff() func() {
 			fmt.Fprintln(os.Stderr, "testrun:", err)
 		}
 	}
+}
+
+// consolePackages installs what builds and tests the console. Debian 12's own Node.js is too old for that.
+func consolePackages(ctx context.Context) error {
+	cmd := exec.CommandContext(ctx, "npm", "ci")
+	cmd.Dir = "console"
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("the console's tests need Node.js 20.19 or later, with npm: npm ci: %w\n%s", err, out)
+	}
+	return nil
 }

@@ -110,6 +110,9 @@ func (t *Transport) greet(raw net.Conn, from netip.AddrPort) func() {
 	}
 	if c.ConnectionState().NegotiatedProtocol != Protocol {
 		who, err := t.o.Identity.Verify(c.ConnectionState())
+		if len(c.ConnectionState().PeerCertificates) == 0 && t.api != nil { // see Options.Browsers
+			err = t.api.admitBrowser(c, from.Addr().Unmap())
+		}
 		if err == nil && t.api == nil {
 			err = errors.New("no API is served here")
 		}

@@ -33,6 +33,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,6 +93,8 @@ type Options struct {
 	Handler  Handler
 	// API serves remote clients on the same port; nil: they are refused.
 	API http.Handler
+	// Browsers says whether API also gets connections without a certificate now. Nil: never.
+	Browsers func() bool
 	// Enroll answers a machine that wants to become a node and has shown that it
 	// has the key in the certificate, which proves nothing else. Nil: they are refused.
 	Enroll func(ctx context.Context, own *x509.Certificate, r *peerpb.EnrollRequest) *peerpb.EnrollReply
@@ -154,15 +157,19 @@ func New(o Options) *Transport {
 		t.log = slog.New(slog.DiscardHandler)
 	}
 	t.tls.NextProtos = []string{Protocol, StreamProtocol, "h2", "http/1.1"}
-	if o.Enroll != nil {
-		enroll := o.Identity.EnrollTLS()
-		enroll.NextProtos = []string{EnrollProtocol}
-		t.tls.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
-			if slices.Contains(h.SupportedProtos, EnrollProtocol) {
-				return enroll, nil
-			}
-			return nil, nil
+	enroll, forBrowser := o.Identity.EnrollTLS(), o.Identity.BrowserTLS()
+	enroll.NextProtos = []string{EnrollProtocol}
+	ours := func(protocol string) bool { return strings.HasPrefix(protocol, "holdfast-") }
+	t.tls.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
+		switch {
+		case o.Enroll != nil && slices.Contains(h.SupportedProtos, EnrollProtocol):
+			return enroll, nil
+		case o.Browsers != nil && o.Browsers() && !slices.ContainsFunc(h.SupportedProtos, ours):
+			cfg := forBrowser(h)
+			cfg.NextProtos = []string{"h2", "http/1.1"}
+			return cfg, nil
 		}
+		return nil, nil
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if o.API != nil {

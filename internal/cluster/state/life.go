@@ -40,6 +40,10 @@ func (a *applier) life() *Refused {
 		return a.setUser(c.SetUser)
 	case *pb.Command_DeleteUser:
 		return a.deleteUser(c.DeleteUser)
+	case *pb.Command_SetPassword:
+		return a.setPassword(c.SetPassword)
+	case *pb.Command_EndSession:
+		return a.endSession(c.EndSession)
 	case *pb.Command_Stand:
 		return a.stand(c.Stand)
 	case *pb.Command_Rotate:
@@ -272,6 +276,7 @@ func (a *applier) deleteUser(c *pb.DeleteUser) *Refused {
 		return refuse(CodeNotFound, "there is no user %s: holdfast user list shows all", c.GetName())
 	}
 	delete(a.s.Users, c.GetName())
+	delete(a.s.Passwords, c.GetName())
 	whose := ClientCertificateOf(c.GetName())
 	a.refuseBefore(whose, a.s.GetCertificates()[whose]+1)
 	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "user.deleted", Message: "user " + c.GetName() + " was deleted; certificates of that name are refused from now on"})

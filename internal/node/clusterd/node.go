@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness"
+	"github.com/holdfast-ha/holdfast/internal/console"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
@@ -65,6 +67,10 @@ type (
 
 // node is the driver. What is not said to be otherwise belongs to the loop's goroutine.
 type node struct {
+	console *console.Console
+	// browsers may connect to the API's port.
+	browsers atomic.Bool
+
 	o    Options
 	id   *identity.Identity
 	log  *slog.Logger

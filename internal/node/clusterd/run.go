@@ -19,7 +19,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/consensus"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/logstore"
@@ -191,9 +190,9 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	n.notifying.log = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirEvents), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	n.notifying.decisions = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirDecisions), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	stops = append(stops, n.notifying.log.Close, n.notifying.decisions.Close)
-	handler := api.NewHandler(&backend{n}, n.caller)
+	handler, port := n.handlers()
 	transport = peer.New(peer.Options{
-		Identity: n.id, Handler: fromPeers{n}, API: handler, Enroll: (&backend{n}).enroll,
+		Identity: n.id, Handler: fromPeers{n}, API: port, Browsers: n.browsers.Load, Enroll: (&backend{n}).enroll,
 		Stream: host.Admit, Log: n.log,
 	})
 	n.peers = transport
@@ -204,7 +203,8 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	stops = append(stops, n.api.close)
 	n.background(n.notices)
 	n.background(n.measure)
-	go n.inspect() // nobody waits for it: it may hang in a file system
+	go n.keepHistory(ctx) // nobody waits for it: it may hang in a file system, or at vold
+	go n.inspect()        // nobody waits for it: it may hang in a file system
 	stops = append(stops, func() {
 		if n.givenUp {
 			time.Sleep(lastWordsFor)

@@ -177,8 +177,9 @@ func (a *apiSocket) isUser(uid uint32) bool {
 
 func trustedUser(uid uint32) bool { return uid == 0 || int(uid) == os.Geteuid() }
 
-// openAPI to system users while there are users.
+// openAPI to system users while there are users, and to browsers while there is a console.
 func (n *node) openAPI(s *statepb.State) {
+	n.browsers.Store(!s.GetCluster().GetConsole().GetDisabled())
 	if n.api == nil {
 		return
 	}

@@ -238,6 +238,7 @@ var Table = []Code{
 
 	{"user.certificate", one(information), "A certificate was issued for a user.", ""},
 	{"user.deleted", one(information), "A user was deleted; its certificates are refused from now on.", ""},
+	{"user.password", one(information), "A user has another password, or none. The user's sessions have ended.", ""},
 	{"user.set", one(information), "A user was added, or has other roles.", ""},
 
 	{"volume.disk-failing", one(warning),

@@ -323,7 +323,7 @@ func (x PointTrouble_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PointTrouble_Kind.Descriptor instead.
 func (PointTrouble_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{13, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type Rotate_What int32
@@ -375,7 +375,7 @@ func (x Rotate_What) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Rotate_What.Descriptor instead.
 func (Rotate_What) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83, 0}
 }
 
 // State is what every node agrees on at one index of the log.
@@ -447,7 +447,11 @@ type State struct {
 	// Signals from outside, by name.
 	Signals map[string]*Signal `protobuf:"bytes,64,rep,name=signals,proto3" json:"signals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The cluster's own copy of the configuration of each shared disk group, by identity.
-	DiskGroups    map[string]*DiskGroupRecord `protobuf:"bytes,70,rep,name=disk_groups,json=diskGroups,proto3" json:"disk_groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	DiskGroups map[string]*DiskGroupRecord `protobuf:"bytes,70,rep,name=disk_groups,json=diskGroups,proto3" json:"disk_groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Of users who have one, by name.
+	Passwords map[string]*Password `protobuf:"bytes,90,rep,name=passwords,proto3" json:"passwords,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Sessions of the console that were ended early, by id: when each would have ended, Unix milliseconds.
+	EndedSessions map[string]int64 `protobuf:"bytes,91,rep,name=ended_sessions,json=endedSessions,proto3" json:"ended_sessions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -783,6 +787,195 @@ func (x *State) GetDiskGroups() map[string]*DiskGroupRecord {
 	return nil
 }
 
+func (x *State) GetPasswords() map[string]*Password {
+	if x != nil {
+		return x.Passwords
+	}
+	return nil
+}
+
+func (x *State) GetEndedSessions() map[string]int64 {
+	if x != nil {
+		return x.EndedSessions
+	}
+	return nil
+}
+
+// Password is what Argon2id has made of one, with one lane.
+type Password struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Salt          []byte                 `protobuf:"bytes,1,opt,name=salt,proto3" json:"salt,omitempty"`
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Passes        uint32                 `protobuf:"varint,3,opt,name=passes,proto3" json:"passes,omitempty"`
+	MemoryKib     uint32                 `protobuf:"varint,4,opt,name=memory_kib,json=memoryKib,proto3" json:"memory_kib,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Password) Reset() {
+	*x = Password{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Password) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Password) ProtoMessage() {}
+
+func (x *Password) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Password.ProtoReflect.Descriptor instead.
+func (*Password) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Password) GetSalt() []byte {
+	if x != nil {
+		return x.Salt
+	}
+	return nil
+}
+
+func (x *Password) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Password) GetPasses() uint32 {
+	if x != nil {
+		return x.Passes
+	}
+	return 0
+}
+
+func (x *Password) GetMemoryKib() uint32 {
+	if x != nil {
+		return x.MemoryKib
+	}
+	return 0
+}
+
+// SetPassword of a user. Unset: the user has none.
+type SetPassword struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Password      *Password              `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetPassword) Reset() {
+	*x = SetPassword{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetPassword) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetPassword) ProtoMessage() {}
+
+func (x *SetPassword) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
+func (*SetPassword) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SetPassword) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *SetPassword) GetPassword() *Password {
+	if x != nil {
+		return x.Password
+	}
+	return nil
+}
+
+// EndSession of the console before its time.
+type EndSession struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	ExpiresMs     int64                  `protobuf:"varint,2,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndSession) Reset() {
+	*x = EndSession{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndSession) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndSession) ProtoMessage() {}
+
+func (x *EndSession) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
+func (*EndSession) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EndSession) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *EndSession) GetExpiresMs() int64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
 // DiskGroupRecord is a small disk whose writes are commands: each one is whole, and only made from the last.
 type DiskGroupRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -795,7 +988,7 @@ type DiskGroupRecord struct {
 
 func (x *DiskGroupRecord) Reset() {
 	*x = DiskGroupRecord{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[1]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -807,7 +1000,7 @@ func (x *DiskGroupRecord) String() string {
 func (*DiskGroupRecord) ProtoMessage() {}
 
 func (x *DiskGroupRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[1]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -820,7 +1013,7 @@ func (x *DiskGroupRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupRecord.ProtoReflect.Descriptor instead.
 func (*DiskGroupRecord) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{1}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DiskGroupRecord) GetVersion() uint64 {
@@ -848,7 +1041,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +1053,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -873,7 +1066,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{2}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Signal) GetNodes() map[string]*SignalValue {
@@ -902,7 +1095,7 @@ type SignalValue struct {
 
 func (x *SignalValue) Reset() {
 	*x = SignalValue{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1107,7 @@ func (x *SignalValue) String() string {
 func (*SignalValue) ProtoMessage() {}
 
 func (x *SignalValue) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1120,7 @@ func (x *SignalValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalValue.ProtoReflect.Descriptor instead.
 func (*SignalValue) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{3}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SignalValue) GetState() v1.SignalState {
@@ -996,7 +1189,7 @@ type TriggerRun struct {
 
 func (x *TriggerRun) Reset() {
 	*x = TriggerRun{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1201,7 @@ func (x *TriggerRun) String() string {
 func (*TriggerRun) ProtoMessage() {}
 
 func (x *TriggerRun) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1214,7 @@ func (x *TriggerRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerRun.ProtoReflect.Descriptor instead.
 func (*TriggerRun) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{4}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TriggerRun) GetNumber() uint64 {
@@ -1136,7 +1329,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1341,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1354,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{5}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Freeze) GetBy() string {
@@ -1216,7 +1409,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1421,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1434,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Witness) GetRaftId() uint64 {
@@ -1304,7 +1497,7 @@ type FormerPoints struct {
 
 func (x *FormerPoints) Reset() {
 	*x = FormerPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1509,7 @@ func (x *FormerPoints) String() string {
 func (*FormerPoints) ProtoMessage() {}
 
 func (x *FormerPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1522,7 @@ func (x *FormerPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerPoints.ProtoReflect.Descriptor instead.
 func (*FormerPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FormerPoints) GetRaftId() uint64 {
@@ -1356,7 +1549,7 @@ type Points struct {
 
 func (x *Points) Reset() {
 	*x = Points{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1368,7 +1561,7 @@ func (x *Points) String() string {
 func (*Points) ProtoMessage() {}
 
 func (x *Points) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1381,7 +1574,7 @@ func (x *Points) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Points.ProtoReflect.Descriptor instead.
 func (*Points) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Points) GetPoints() []*v1.CoordinationPoint {
@@ -1411,7 +1604,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1423,7 +1616,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1436,7 +1629,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Invitation) GetId() string {
@@ -1495,7 +1688,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1700,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1713,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Secret) GetGeneration() uint64 {
@@ -1562,7 +1755,7 @@ type Rotation struct {
 
 func (x *Rotation) Reset() {
 	*x = Rotation{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1767,7 @@ func (x *Rotation) String() string {
 func (*Rotation) ProtoMessage() {}
 
 func (x *Rotation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1780,7 @@ func (x *Rotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotation.ProtoReflect.Descriptor instead.
 func (*Rotation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Rotation) GetPhase() RotationPhase {
@@ -1656,7 +1849,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1861,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1874,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Standing) GetRaftId() uint64 {
@@ -1781,7 +1974,7 @@ type PointTrouble struct {
 
 func (x *PointTrouble) Reset() {
 	*x = PointTrouble{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1793,7 +1986,7 @@ func (x *PointTrouble) String() string {
 func (*PointTrouble) ProtoMessage() {}
 
 func (x *PointTrouble) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1806,7 +1999,7 @@ func (x *PointTrouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointTrouble.ProtoReflect.Descriptor instead.
 func (*PointTrouble) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PointTrouble) GetPoint() string {
@@ -1840,7 +2033,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1852,7 +2045,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1865,7 +2058,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Requests) GetApplied() []uint64 {
@@ -1887,7 +2080,7 @@ type View struct {
 
 func (x *View) Reset() {
 	*x = View{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1899,7 +2092,7 @@ func (x *View) String() string {
 func (*View) ProtoMessage() {}
 
 func (x *View) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1912,7 +2105,7 @@ func (x *View) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use View.ProtoReflect.Descriptor instead.
 func (*View) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{15}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *View) GetEpoch() uint64 {
@@ -1948,7 +2141,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2153,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2166,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{16}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Member) GetNode() string {
@@ -2053,7 +2246,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2258,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2271,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{17}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NodeStatus) GetPhase() NodePhase {
@@ -2221,7 +2414,7 @@ type Pace struct {
 
 func (x *Pace) Reset() {
 	*x = Pace{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2426,7 @@ func (x *Pace) String() string {
 func (*Pace) ProtoMessage() {}
 
 func (x *Pace) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2439,7 @@ func (x *Pace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pace.ProtoReflect.Descriptor instead.
 func (*Pace) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{18}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Pace) GetPeerinact() *durationpb.Duration {
@@ -2287,7 +2480,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2492,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2505,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{19}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Fence) GetRaftId() uint64 {
@@ -2362,7 +2555,7 @@ type Silence struct {
 
 func (x *Silence) Reset() {
 	*x = Silence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2374,7 +2567,7 @@ func (x *Silence) String() string {
 func (*Silence) ProtoMessage() {}
 
 func (x *Silence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2387,7 +2580,7 @@ func (x *Silence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Silence.ProtoReflect.Descriptor instead.
 func (*Silence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{20}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Silence) GetRaftId() uint64 {
@@ -2432,7 +2625,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2637,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2650,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{21}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GroupStatus) GetNodes() map[string]*GroupOnNode {
@@ -2586,7 +2779,7 @@ type Instance struct {
 
 func (x *Instance) Reset() {
 	*x = Instance{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2791,7 @@ func (x *Instance) String() string {
 func (*Instance) ProtoMessage() {}
 
 func (x *Instance) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2804,7 @@ func (x *Instance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Instance.ProtoReflect.Descriptor instead.
 func (*Instance) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{22}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Instance) GetTried() []string {
@@ -2935,7 +3128,7 @@ type GroupOnNode struct {
 
 func (x *GroupOnNode) Reset() {
 	*x = GroupOnNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2947,7 +3140,7 @@ func (x *GroupOnNode) String() string {
 func (*GroupOnNode) ProtoMessage() {}
 
 func (x *GroupOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2960,7 +3153,7 @@ func (x *GroupOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNode.ProtoReflect.Descriptor instead.
 func (*GroupOnNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{23}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GroupOnNode) GetWant() v1.Want {
@@ -3137,6 +3330,8 @@ type Command struct {
 	//	*Command_SetMaintenance
 	//	*Command_OperationDone
 	//	*Command_WriteDiskGroup
+	//	*Command_SetPassword
+	//	*Command_EndSession
 	Change isCommand_Change `protobuf_oneof:"change"`
 	// Who asked for it, if a person did. Becomes an event if it is applied.
 	Audit         *Audit `protobuf:"bytes,49,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -3146,7 +3341,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3353,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3366,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{24}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Command) GetFormat() uint32 {
@@ -3659,6 +3854,24 @@ func (x *Command) GetWriteDiskGroup() *WriteDiskGroup {
 	return nil
 }
 
+func (x *Command) GetSetPassword() *SetPassword {
+	if x != nil {
+		if x, ok := x.Change.(*Command_SetPassword); ok {
+			return x.SetPassword
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEndSession() *EndSession {
+	if x != nil {
+		if x, ok := x.Change.(*Command_EndSession); ok {
+			return x.EndSession
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *Audit {
 	if x != nil {
 		return x.Audit
@@ -3870,6 +4083,14 @@ type Command_WriteDiskGroup struct {
 	WriteDiskGroup *WriteDiskGroup `protobuf:"bytes,72,opt,name=write_disk_group,json=writeDiskGroup,proto3,oneof"`
 }
 
+type Command_SetPassword struct {
+	SetPassword *SetPassword `protobuf:"bytes,90,opt,name=set_password,json=setPassword,proto3,oneof"`
+}
+
+type Command_EndSession struct {
+	EndSession *EndSession `protobuf:"bytes,91,opt,name=end_session,json=endSession,proto3,oneof"`
+}
+
 func (*Command_Configure) isCommand_Change() {}
 
 func (*Command_GuardStarted) isCommand_Change() {}
@@ -3970,6 +4191,10 @@ func (*Command_OperationDone) isCommand_Change() {}
 
 func (*Command_WriteDiskGroup) isCommand_Change() {}
 
+func (*Command_SetPassword) isCommand_Change() {}
+
+func (*Command_EndSession) isCommand_Change() {}
+
 // Steady forgets the evictions of a member that has been one for long enough.
 type Steady struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3981,7 +4206,7 @@ type Steady struct {
 
 func (x *Steady) Reset() {
 	*x = Steady{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3993,7 +4218,7 @@ func (x *Steady) String() string {
 func (*Steady) ProtoMessage() {}
 
 func (x *Steady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4006,7 +4231,7 @@ func (x *Steady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Steady.ProtoReflect.Descriptor instead.
 func (*Steady) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{25}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Steady) GetNode() string {
@@ -4035,7 +4260,7 @@ type EndJoin struct {
 
 func (x *EndJoin) Reset() {
 	*x = EndJoin{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4047,7 +4272,7 @@ func (x *EndJoin) String() string {
 func (*EndJoin) ProtoMessage() {}
 
 func (x *EndJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4060,7 +4285,7 @@ func (x *EndJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJoin.ProtoReflect.Descriptor instead.
 func (*EndJoin) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{26}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EndJoin) GetNode() string {
@@ -4090,7 +4315,7 @@ type WantPoints struct {
 
 func (x *WantPoints) Reset() {
 	*x = WantPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4327,7 @@ func (x *WantPoints) String() string {
 func (*WantPoints) ProtoMessage() {}
 
 func (x *WantPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4340,7 @@ func (x *WantPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantPoints.ProtoReflect.Descriptor instead.
 func (*WantPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{27}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WantPoints) GetBaseRaftId() uint64 {
@@ -4147,7 +4372,7 @@ type SetPointPaths struct {
 
 func (x *SetPointPaths) Reset() {
 	*x = SetPointPaths{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4159,7 +4384,7 @@ func (x *SetPointPaths) String() string {
 func (*SetPointPaths) ProtoMessage() {}
 
 func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4172,7 +4397,7 @@ func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPaths.ProtoReflect.Descriptor instead.
 func (*SetPointPaths) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{28}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetPointPaths) GetWitnessRaftId() uint64 {
@@ -4216,7 +4441,7 @@ type SetPoints struct {
 
 func (x *SetPoints) Reset() {
 	*x = SetPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4453,7 @@ func (x *SetPoints) String() string {
 func (*SetPoints) ProtoMessage() {}
 
 func (x *SetPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4466,7 @@ func (x *SetPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPoints.ProtoReflect.Descriptor instead.
 func (*SetPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{29}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetPoints) GetBaseEpoch() uint64 {
@@ -4269,7 +4494,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4281,7 +4506,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4294,7 +4519,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{30}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Configure) GetBaseRevision() uint64 {
@@ -4327,7 +4552,7 @@ type GuardStarted struct {
 
 func (x *GuardStarted) Reset() {
 	*x = GuardStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4564,7 @@ func (x *GuardStarted) String() string {
 func (*GuardStarted) ProtoMessage() {}
 
 func (x *GuardStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4577,7 @@ func (x *GuardStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardStarted.ProtoReflect.Descriptor instead.
 func (*GuardStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{31}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GuardStarted) GetNode() string {
@@ -4416,7 +4641,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4428,7 +4653,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4441,7 +4666,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{32}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Statement) GetVoter() string {
@@ -4535,7 +4760,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4547,7 +4772,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4560,7 +4785,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{33}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Evict) GetBaseEpoch() uint64 {
@@ -4605,7 +4830,7 @@ type Evictee struct {
 
 func (x *Evictee) Reset() {
 	*x = Evictee{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +4842,7 @@ func (x *Evictee) String() string {
 func (*Evictee) ProtoMessage() {}
 
 func (x *Evictee) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +4855,7 @@ func (x *Evictee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evictee.ProtoReflect.Descriptor instead.
 func (*Evictee) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Evictee) GetNode() string {
@@ -4665,7 +4890,7 @@ type Stays struct {
 
 func (x *Stays) Reset() {
 	*x = Stays{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4677,7 +4902,7 @@ func (x *Stays) String() string {
 func (*Stays) ProtoMessage() {}
 
 func (x *Stays) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4690,7 +4915,7 @@ func (x *Stays) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stays.ProtoReflect.Descriptor instead.
 func (*Stays) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{35}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Stays) GetNode() string {
@@ -4721,7 +4946,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4733,7 +4958,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4746,7 +4971,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Leave) GetBaseEpoch() uint64 {
@@ -4789,7 +5014,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4801,7 +5026,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4814,7 +5039,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Join) GetNode() string {
@@ -4871,7 +5096,7 @@ type Promote struct {
 
 func (x *Promote) Reset() {
 	*x = Promote{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +5108,7 @@ func (x *Promote) String() string {
 func (*Promote) ProtoMessage() {}
 
 func (x *Promote) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5121,7 @@ func (x *Promote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Promote.ProtoReflect.Descriptor instead.
 func (*Promote) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Promote) GetBaseEpoch() uint64 {
@@ -4932,7 +5157,7 @@ type Proven struct {
 
 func (x *Proven) Reset() {
 	*x = Proven{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4944,7 +5169,7 @@ func (x *Proven) String() string {
 func (*Proven) ProtoMessage() {}
 
 func (x *Proven) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4957,7 +5182,7 @@ func (x *Proven) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proven.ProtoReflect.Descriptor instead.
 func (*Proven) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Proven) GetNode() string {
@@ -4993,7 +5218,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5005,7 +5230,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5018,7 +5243,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Report) GetNode() string {
@@ -5056,7 +5281,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5068,7 +5293,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5081,7 +5306,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GroupReport) GetGroup() string {
@@ -5136,7 +5361,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5148,7 +5373,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5161,7 +5386,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Plan) GetBasePlanRevision() uint64 {
@@ -5281,7 +5506,7 @@ type LoadChange struct {
 
 func (x *LoadChange) Reset() {
 	*x = LoadChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5518,7 @@ func (x *LoadChange) String() string {
 func (*LoadChange) ProtoMessage() {}
 
 func (x *LoadChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5531,7 @@ func (x *LoadChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadChange.ProtoReflect.Descriptor instead.
 func (*LoadChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LoadChange) GetNode() string {
@@ -5347,7 +5572,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5359,7 +5584,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5372,7 +5597,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Order) GetGroup() string {
@@ -5434,7 +5659,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5446,7 +5671,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5459,7 +5684,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Migration) GetPeer() string {
@@ -5510,7 +5735,7 @@ type GroupChange struct {
 
 func (x *GroupChange) Reset() {
 	*x = GroupChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5522,7 +5747,7 @@ func (x *GroupChange) String() string {
 func (*GroupChange) ProtoMessage() {}
 
 func (x *GroupChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5535,7 +5760,7 @@ func (x *GroupChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupChange.ProtoReflect.Descriptor instead.
 func (*GroupChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GroupChange) GetGroup() string {
@@ -5594,7 +5819,7 @@ type PlaceChange struct {
 
 func (x *PlaceChange) Reset() {
 	*x = PlaceChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5606,7 +5831,7 @@ func (x *PlaceChange) String() string {
 func (*PlaceChange) ProtoMessage() {}
 
 func (x *PlaceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5619,7 +5844,7 @@ func (x *PlaceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceChange.ProtoReflect.Descriptor instead.
 func (*PlaceChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PlaceChange) GetGroup() string {
@@ -5664,7 +5889,7 @@ type GroupFlags struct {
 
 func (x *GroupFlags) Reset() {
 	*x = GroupFlags{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5676,7 +5901,7 @@ func (x *GroupFlags) String() string {
 func (*GroupFlags) ProtoMessage() {}
 
 func (x *GroupFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5689,7 +5914,7 @@ func (x *GroupFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFlags.ProtoReflect.Descriptor instead.
 func (*GroupFlags) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GroupFlags) GetGroup() string {
@@ -5725,7 +5950,7 @@ type OperationChange struct {
 
 func (x *OperationChange) Reset() {
 	*x = OperationChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5737,7 +5962,7 @@ func (x *OperationChange) String() string {
 func (*OperationChange) ProtoMessage() {}
 
 func (x *OperationChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5750,7 +5975,7 @@ func (x *OperationChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationChange.ProtoReflect.Descriptor instead.
 func (*OperationChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *OperationChange) GetId() uint64 {
@@ -5784,7 +6009,7 @@ type Operate struct {
 
 func (x *Operate) Reset() {
 	*x = Operate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5796,7 +6021,7 @@ func (x *Operate) String() string {
 func (*Operate) ProtoMessage() {}
 
 func (x *Operate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5809,7 +6034,7 @@ func (x *Operate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operate.ProtoReflect.Descriptor instead.
 func (*Operate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Operate) GetOperation() *v1.Operation {
@@ -5837,7 +6062,7 @@ type SetFrozen struct {
 
 func (x *SetFrozen) Reset() {
 	*x = SetFrozen{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5849,7 +6074,7 @@ func (x *SetFrozen) String() string {
 func (*SetFrozen) ProtoMessage() {}
 
 func (x *SetFrozen) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5862,7 +6087,7 @@ func (x *SetFrozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFrozen.ProtoReflect.Descriptor instead.
 func (*SetFrozen) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetFrozen) GetGroup() string {
@@ -5922,7 +6147,7 @@ type TriggerDone struct {
 
 func (x *TriggerDone) Reset() {
 	*x = TriggerDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +6159,7 @@ func (x *TriggerDone) String() string {
 func (*TriggerDone) ProtoMessage() {}
 
 func (x *TriggerDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +6172,7 @@ func (x *TriggerDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerDone.ProtoReflect.Descriptor instead.
 func (*TriggerDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TriggerDone) GetNumber() uint64 {
@@ -5996,7 +6221,7 @@ type Notified struct {
 
 func (x *Notified) Reset() {
 	*x = Notified{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6008,7 +6233,7 @@ func (x *Notified) String() string {
 func (*Notified) ProtoMessage() {}
 
 func (x *Notified) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6021,7 +6246,7 @@ func (x *Notified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notified.ProtoReflect.Descriptor instead.
 func (*Notified) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Notified) GetNotifier() string {
@@ -6051,7 +6276,7 @@ type SetSignal struct {
 
 func (x *SetSignal) Reset() {
 	*x = SetSignal{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6063,7 +6288,7 @@ func (x *SetSignal) String() string {
 func (*SetSignal) ProtoMessage() {}
 
 func (x *SetSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6076,7 +6301,7 @@ func (x *SetSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignal.ProtoReflect.Descriptor instead.
 func (*SetSignal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetSignal) GetName() string {
@@ -6115,7 +6340,7 @@ type WriteDiskGroup struct {
 
 func (x *WriteDiskGroup) Reset() {
 	*x = WriteDiskGroup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6127,7 +6352,7 @@ func (x *WriteDiskGroup) String() string {
 func (*WriteDiskGroup) ProtoMessage() {}
 
 func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6140,7 +6365,7 @@ func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteDiskGroup.ProtoReflect.Descriptor instead.
 func (*WriteDiskGroup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WriteDiskGroup) GetGroup() string {
@@ -6184,7 +6409,7 @@ type SetLoad struct {
 
 func (x *SetLoad) Reset() {
 	*x = SetLoad{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6196,7 +6421,7 @@ func (x *SetLoad) String() string {
 func (*SetLoad) ProtoMessage() {}
 
 func (x *SetLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6209,7 +6434,7 @@ func (x *SetLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoad.ProtoReflect.Descriptor instead.
 func (*SetLoad) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SetLoad) GetNode() string {
@@ -6249,7 +6474,7 @@ type Enable struct {
 
 func (x *Enable) Reset() {
 	*x = Enable{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6261,7 +6486,7 @@ func (x *Enable) String() string {
 func (*Enable) ProtoMessage() {}
 
 func (x *Enable) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6274,7 +6499,7 @@ func (x *Enable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enable.ProtoReflect.Descriptor instead.
 func (*Enable) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Enable) GetGroup() string {
@@ -6317,7 +6542,7 @@ type SetSwitching struct {
 
 func (x *SetSwitching) Reset() {
 	*x = SetSwitching{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6329,7 +6554,7 @@ func (x *SetSwitching) String() string {
 func (*SetSwitching) ProtoMessage() {}
 
 func (x *SetSwitching) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6342,7 +6567,7 @@ func (x *SetSwitching) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSwitching.ProtoReflect.Descriptor instead.
 func (*SetSwitching) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetSwitching) GetGroup() string {
@@ -6374,7 +6599,7 @@ type ClearAdminWait struct {
 
 func (x *ClearAdminWait) Reset() {
 	*x = ClearAdminWait{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6386,7 +6611,7 @@ func (x *ClearAdminWait) String() string {
 func (*ClearAdminWait) ProtoMessage() {}
 
 func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6399,7 +6624,7 @@ func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWait.ProtoReflect.Descriptor instead.
 func (*ClearAdminWait) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ClearAdminWait) GetGroup() string {
@@ -6442,7 +6667,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6454,7 +6679,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6467,7 +6692,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SetMaintenance) GetGroup() string {
@@ -6498,7 +6723,7 @@ type OperationDone struct {
 
 func (x *OperationDone) Reset() {
 	*x = OperationDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6510,7 +6735,7 @@ func (x *OperationDone) String() string {
 func (*OperationDone) ProtoMessage() {}
 
 func (x *OperationDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6523,7 +6748,7 @@ func (x *OperationDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDone.ProtoReflect.Descriptor instead.
 func (*OperationDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OperationDone) GetId() uint64 {
@@ -6575,7 +6800,7 @@ type Clear struct {
 
 func (x *Clear) Reset() {
 	*x = Clear{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6587,7 +6812,7 @@ func (x *Clear) String() string {
 func (*Clear) ProtoMessage() {}
 
 func (x *Clear) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6600,7 +6825,7 @@ func (x *Clear) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clear.ProtoReflect.Descriptor instead.
 func (*Clear) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Clear) GetGroup() string {
@@ -6638,7 +6863,7 @@ type Flush struct {
 
 func (x *Flush) Reset() {
 	*x = Flush{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6650,7 +6875,7 @@ func (x *Flush) String() string {
 func (*Flush) ProtoMessage() {}
 
 func (x *Flush) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6663,7 +6888,7 @@ func (x *Flush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flush.ProtoReflect.Descriptor instead.
 func (*Flush) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Flush) GetGroup() string {
@@ -6699,7 +6924,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6711,7 +6936,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6724,7 +6949,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Probe) GetGroup() string {
@@ -6760,7 +6985,7 @@ type AnnounceSilence struct {
 
 func (x *AnnounceSilence) Reset() {
 	*x = AnnounceSilence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6772,7 +6997,7 @@ func (x *AnnounceSilence) String() string {
 func (*AnnounceSilence) ProtoMessage() {}
 
 func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6785,7 +7010,7 @@ func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceSilence.ProtoReflect.Descriptor instead.
 func (*AnnounceSilence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AnnounceSilence) GetNode() string {
@@ -6820,7 +7045,7 @@ type SilenceOver struct {
 
 func (x *SilenceOver) Reset() {
 	*x = SilenceOver{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6832,7 +7057,7 @@ func (x *SilenceOver) String() string {
 func (*SilenceOver) ProtoMessage() {}
 
 func (x *SilenceOver) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6845,7 +7070,7 @@ func (x *SilenceOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceOver.ProtoReflect.Descriptor instead.
 func (*SilenceOver) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SilenceOver) GetNode() string {
@@ -6873,7 +7098,7 @@ type TimersSettled struct {
 
 func (x *TimersSettled) Reset() {
 	*x = TimersSettled{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6885,7 +7110,7 @@ func (x *TimersSettled) String() string {
 func (*TimersSettled) ProtoMessage() {}
 
 func (x *TimersSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6898,7 +7123,7 @@ func (x *TimersSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimersSettled.ProtoReflect.Descriptor instead.
 func (*TimersSettled) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TimersSettled) GetConfigRevision() uint64 {
@@ -6927,7 +7152,7 @@ type SetPace struct {
 
 func (x *SetPace) Reset() {
 	*x = SetPace{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6939,7 +7164,7 @@ func (x *SetPace) String() string {
 func (*SetPace) ProtoMessage() {}
 
 func (x *SetPace) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6952,7 +7177,7 @@ func (x *SetPace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPace.ProtoReflect.Descriptor instead.
 func (*SetPace) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SetPace) GetNode() string {
@@ -6987,7 +7212,7 @@ type Shorten struct {
 
 func (x *Shorten) Reset() {
 	*x = Shorten{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6999,7 +7224,7 @@ func (x *Shorten) String() string {
 func (*Shorten) ProtoMessage() {}
 
 func (x *Shorten) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7012,7 +7237,7 @@ func (x *Shorten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shorten.ProtoReflect.Descriptor instead.
 func (*Shorten) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Shorten) GetTimersRevision() uint64 {
@@ -7042,7 +7267,7 @@ type ClusterStarted struct {
 
 func (x *ClusterStarted) Reset() {
 	*x = ClusterStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7054,7 +7279,7 @@ func (x *ClusterStarted) String() string {
 func (*ClusterStarted) ProtoMessage() {}
 
 func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7067,7 +7292,7 @@ func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStarted.ProtoReflect.Descriptor instead.
 func (*ClusterStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ClusterStarted) GetNode() string {
@@ -7101,7 +7326,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7113,7 +7338,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7126,7 +7351,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Note) GetEvents() []*v1.Event {
@@ -7153,7 +7378,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7165,7 +7390,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7178,7 +7403,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Audit) GetWho() string {
@@ -7219,7 +7444,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7231,7 +7456,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7244,7 +7469,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Invite) GetInvitation() *Invitation {
@@ -7266,7 +7491,7 @@ type Enroll struct {
 
 func (x *Enroll) Reset() {
 	*x = Enroll{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7278,7 +7503,7 @@ func (x *Enroll) String() string {
 func (*Enroll) ProtoMessage() {}
 
 func (x *Enroll) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7291,7 +7516,7 @@ func (x *Enroll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enroll.ProtoReflect.Descriptor instead.
 func (*Enroll) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Enroll) GetId() string {
@@ -7318,7 +7543,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7330,7 +7555,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7343,7 +7568,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Withdraw) GetId() string {
@@ -7366,7 +7591,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7378,7 +7603,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7391,7 +7616,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RemoveNode) GetNode() string {
@@ -7418,7 +7643,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7430,7 +7655,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7443,7 +7668,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SetUser) GetUser() *v1.User {
@@ -7463,7 +7688,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7475,7 +7700,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7488,7 +7713,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -7509,7 +7734,7 @@ type Stand struct {
 
 func (x *Stand) Reset() {
 	*x = Stand{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7521,7 +7746,7 @@ func (x *Stand) String() string {
 func (*Stand) ProtoMessage() {}
 
 func (x *Stand) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7534,7 +7759,7 @@ func (x *Stand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stand.ProtoReflect.Descriptor instead.
 func (*Stand) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Stand) GetNode() string {
@@ -7565,7 +7790,7 @@ type Rotate struct {
 
 func (x *Rotate) Reset() {
 	*x = Rotate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7577,7 +7802,7 @@ func (x *Rotate) String() string {
 func (*Rotate) ProtoMessage() {}
 
 func (x *Rotate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7590,7 +7815,7 @@ func (x *Rotate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotate.ProtoReflect.Descriptor instead.
 func (*Rotate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Rotate) GetWhat() Rotate_What {
@@ -7624,7 +7849,7 @@ type Destroy struct {
 
 func (x *Destroy) Reset() {
 	*x = Destroy{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7636,7 +7861,7 @@ func (x *Destroy) String() string {
 func (*Destroy) ProtoMessage() {}
 
 func (x *Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7649,7 +7874,7 @@ func (x *Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destroy.ProtoReflect.Descriptor instead.
 func (*Destroy) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Destroy) GetName() string {
@@ -7673,7 +7898,7 @@ type FenceStarted struct {
 
 func (x *FenceStarted) Reset() {
 	*x = FenceStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7685,7 +7910,7 @@ func (x *FenceStarted) String() string {
 func (*FenceStarted) ProtoMessage() {}
 
 func (x *FenceStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7698,7 +7923,7 @@ func (x *FenceStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceStarted.ProtoReflect.Descriptor instead.
 func (*FenceStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *FenceStarted) GetNode() string {
@@ -7745,7 +7970,7 @@ type FenceDone struct {
 
 func (x *FenceDone) Reset() {
 	*x = FenceDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7757,7 +7982,7 @@ func (x *FenceDone) String() string {
 func (*FenceDone) ProtoMessage() {}
 
 func (x *FenceDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7770,7 +7995,7 @@ func (x *FenceDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceDone.ProtoReflect.Descriptor instead.
 func (*FenceDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *FenceDone) GetNumber() uint64 {
@@ -7821,7 +8046,7 @@ type Unfence struct {
 
 func (x *Unfence) Reset() {
 	*x = Unfence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7833,7 +8058,7 @@ func (x *Unfence) String() string {
 func (*Unfence) ProtoMessage() {}
 
 func (x *Unfence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7846,7 +8071,7 @@ func (x *Unfence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfence.ProtoReflect.Descriptor instead.
 func (*Unfence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Unfence) GetNode() string {
@@ -7883,7 +8108,7 @@ type ConfirmDown struct {
 
 func (x *ConfirmDown) Reset() {
 	*x = ConfirmDown{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7895,7 +8120,7 @@ func (x *ConfirmDown) String() string {
 func (*ConfirmDown) ProtoMessage() {}
 
 func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7908,7 +8133,7 @@ func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmDown.ProtoReflect.Descriptor instead.
 func (*ConfirmDown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ConfirmDown) GetNode() string {
@@ -7944,7 +8169,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7956,7 +8181,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7969,7 +8194,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Backup) GetState() []byte {
@@ -8000,7 +8225,7 @@ type SealedAuthority struct {
 
 func (x *SealedAuthority) Reset() {
 	*x = SealedAuthority{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8012,7 +8237,7 @@ func (x *SealedAuthority) String() string {
 func (*SealedAuthority) ProtoMessage() {}
 
 func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8025,7 +8250,7 @@ func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedAuthority.ProtoReflect.Descriptor instead.
 func (*SealedAuthority) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SealedAuthority) GetSalt() []byte {
@@ -8053,7 +8278,7 @@ var File_internal_cluster_state_statepb_state_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"\xea\x1a\n" +
+	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"\xa2\x1d\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.holdfast.v1.ClusterR\acluster\x129\n" +
@@ -8106,7 +8331,9 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\bnotified\x18? \x03(\v2&.holdfast.state.v1.State.NotifiedEntryR\bnotified\x12?\n" +
 	"\asignals\x18@ \x03(\v2%.holdfast.state.v1.State.SignalsEntryR\asignals\x12I\n" +
 	"\vdisk_groups\x18F \x03(\v2(.holdfast.state.v1.State.DiskGroupsEntryR\n" +
-	"diskGroups\x1aK\n" +
+	"diskGroups\x12E\n" +
+	"\tpasswords\x18Z \x03(\v2'.holdfast.state.v1.State.PasswordsEntryR\tpasswords\x12R\n" +
+	"\x0eended_sessions\x18[ \x03(\v2+.holdfast.state.v1.State.EndedSessionsEntryR\rendedSessions\x1aK\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
@@ -8151,7 +8378,27 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x19.holdfast.state.v1.SignalR\x05value:\x028\x01\x1aa\n" +
 	"\x0fDiskGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
-	"\x05value\x18\x02 \x01(\v2\".holdfast.state.v1.DiskGroupRecordR\x05value:\x028\x01\"\xaa\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\".holdfast.state.v1.DiskGroupRecordR\x05value:\x028\x01\x1aY\n" +
+	"\x0ePasswordsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.state.v1.PasswordR\x05value:\x028\x01\x1a@\n" +
+	"\x12EndedSessionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"g\n" +
+	"\bPassword\x12\x12\n" +
+	"\x04salt\x18\x01 \x01(\fR\x04salt\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +
+	"\x06passes\x18\x03 \x01(\rR\x06passes\x12\x1d\n" +
+	"\n" +
+	"memory_kib\x18\x04 \x01(\rR\tmemoryKib\"Z\n" +
+	"\vSetPassword\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x127\n" +
+	"\bpassword\x18\x02 \x01(\v2\x1b.holdfast.state.v1.PasswordR\bpassword\";\n" +
+	"\n" +
+	"EndSession\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\x02 \x01(\x03R\texpiresMs\"\xaa\x01\n" +
 	"\x0fDiskGroupRecord\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12C\n" +
 	"\x05pages\x18\x02 \x03(\v2-.holdfast.state.v1.DiskGroupRecord.PagesEntryR\x05pages\x1a8\n" +
@@ -8414,7 +8661,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x05value:\x028\x01\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\x8e\x19\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\x95\x1a\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x1a\n" +
@@ -8477,7 +8724,10 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x10clear_admin_wait\x18B \x01(\v2!.holdfast.state.v1.ClearAdminWaitH\x00R\x0eclearAdminWait\x12L\n" +
 	"\x0fset_maintenance\x18C \x01(\v2!.holdfast.state.v1.SetMaintenanceH\x00R\x0esetMaintenance\x12I\n" +
 	"\x0eoperation_done\x18D \x01(\v2 .holdfast.state.v1.OperationDoneH\x00R\roperationDone\x12M\n" +
-	"\x10write_disk_group\x18H \x01(\v2!.holdfast.state.v1.WriteDiskGroupH\x00R\x0ewriteDiskGroup\x12.\n" +
+	"\x10write_disk_group\x18H \x01(\v2!.holdfast.state.v1.WriteDiskGroupH\x00R\x0ewriteDiskGroup\x12C\n" +
+	"\fset_password\x18Z \x01(\v2\x1e.holdfast.state.v1.SetPasswordH\x00R\vsetPassword\x12@\n" +
+	"\vend_session\x18[ \x01(\v2\x1d.holdfast.state.v1.EndSessionH\x00R\n" +
+	"endSession\x12.\n" +
 	"\x05audit\x181 \x01(\v2\x18.holdfast.state.v1.AuditR\x05auditB\b\n" +
 	"\x06change\"5\n" +
 	"\x06Steady\x12\x12\n" +
@@ -8842,7 +9092,7 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 119)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(RotationPhase)(0),           // 0: holdfast.state.v1.RotationPhase
 	(NodePhase)(0),               // 1: holdfast.state.v1.NodePhase
@@ -8851,330 +9101,341 @@ var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(PointTrouble_Kind)(0),       // 4: holdfast.state.v1.PointTrouble.Kind
 	(Rotate_What)(0),             // 5: holdfast.state.v1.Rotate.What
 	(*State)(nil),                // 6: holdfast.state.v1.State
-	(*DiskGroupRecord)(nil),      // 7: holdfast.state.v1.DiskGroupRecord
-	(*Signal)(nil),               // 8: holdfast.state.v1.Signal
-	(*SignalValue)(nil),          // 9: holdfast.state.v1.SignalValue
-	(*TriggerRun)(nil),           // 10: holdfast.state.v1.TriggerRun
-	(*Freeze)(nil),               // 11: holdfast.state.v1.Freeze
-	(*Witness)(nil),              // 12: holdfast.state.v1.Witness
-	(*FormerPoints)(nil),         // 13: holdfast.state.v1.FormerPoints
-	(*Points)(nil),               // 14: holdfast.state.v1.Points
-	(*Invitation)(nil),           // 15: holdfast.state.v1.Invitation
-	(*Secret)(nil),               // 16: holdfast.state.v1.Secret
-	(*Rotation)(nil),             // 17: holdfast.state.v1.Rotation
-	(*Standing)(nil),             // 18: holdfast.state.v1.Standing
-	(*PointTrouble)(nil),         // 19: holdfast.state.v1.PointTrouble
-	(*Requests)(nil),             // 20: holdfast.state.v1.Requests
-	(*View)(nil),                 // 21: holdfast.state.v1.View
-	(*Member)(nil),               // 22: holdfast.state.v1.Member
-	(*NodeStatus)(nil),           // 23: holdfast.state.v1.NodeStatus
-	(*Pace)(nil),                 // 24: holdfast.state.v1.Pace
-	(*Fence)(nil),                // 25: holdfast.state.v1.Fence
-	(*Silence)(nil),              // 26: holdfast.state.v1.Silence
-	(*GroupStatus)(nil),          // 27: holdfast.state.v1.GroupStatus
-	(*Instance)(nil),             // 28: holdfast.state.v1.Instance
-	(*GroupOnNode)(nil),          // 29: holdfast.state.v1.GroupOnNode
-	(*Command)(nil),              // 30: holdfast.state.v1.Command
-	(*Steady)(nil),               // 31: holdfast.state.v1.Steady
-	(*EndJoin)(nil),              // 32: holdfast.state.v1.EndJoin
-	(*WantPoints)(nil),           // 33: holdfast.state.v1.WantPoints
-	(*SetPointPaths)(nil),        // 34: holdfast.state.v1.SetPointPaths
-	(*SetPoints)(nil),            // 35: holdfast.state.v1.SetPoints
-	(*Configure)(nil),            // 36: holdfast.state.v1.Configure
-	(*GuardStarted)(nil),         // 37: holdfast.state.v1.GuardStarted
-	(*Statement)(nil),            // 38: holdfast.state.v1.Statement
-	(*Evict)(nil),                // 39: holdfast.state.v1.Evict
-	(*Evictee)(nil),              // 40: holdfast.state.v1.Evictee
-	(*Stays)(nil),                // 41: holdfast.state.v1.Stays
-	(*Leave)(nil),                // 42: holdfast.state.v1.Leave
-	(*Join)(nil),                 // 43: holdfast.state.v1.Join
-	(*Promote)(nil),              // 44: holdfast.state.v1.Promote
-	(*Proven)(nil),               // 45: holdfast.state.v1.Proven
-	(*Report)(nil),               // 46: holdfast.state.v1.Report
-	(*GroupReport)(nil),          // 47: holdfast.state.v1.GroupReport
-	(*Plan)(nil),                 // 48: holdfast.state.v1.Plan
-	(*LoadChange)(nil),           // 49: holdfast.state.v1.LoadChange
-	(*Order)(nil),                // 50: holdfast.state.v1.Order
-	(*Migration)(nil),            // 51: holdfast.state.v1.Migration
-	(*GroupChange)(nil),          // 52: holdfast.state.v1.GroupChange
-	(*PlaceChange)(nil),          // 53: holdfast.state.v1.PlaceChange
-	(*GroupFlags)(nil),           // 54: holdfast.state.v1.GroupFlags
-	(*OperationChange)(nil),      // 55: holdfast.state.v1.OperationChange
-	(*Operate)(nil),              // 56: holdfast.state.v1.Operate
-	(*SetFrozen)(nil),            // 57: holdfast.state.v1.SetFrozen
-	(*TriggerDone)(nil),          // 58: holdfast.state.v1.TriggerDone
-	(*Notified)(nil),             // 59: holdfast.state.v1.Notified
-	(*SetSignal)(nil),            // 60: holdfast.state.v1.SetSignal
-	(*WriteDiskGroup)(nil),       // 61: holdfast.state.v1.WriteDiskGroup
-	(*SetLoad)(nil),              // 62: holdfast.state.v1.SetLoad
-	(*Enable)(nil),               // 63: holdfast.state.v1.Enable
-	(*SetSwitching)(nil),         // 64: holdfast.state.v1.SetSwitching
-	(*ClearAdminWait)(nil),       // 65: holdfast.state.v1.ClearAdminWait
-	(*SetMaintenance)(nil),       // 66: holdfast.state.v1.SetMaintenance
-	(*OperationDone)(nil),        // 67: holdfast.state.v1.OperationDone
-	(*Clear)(nil),                // 68: holdfast.state.v1.Clear
-	(*Flush)(nil),                // 69: holdfast.state.v1.Flush
-	(*Probe)(nil),                // 70: holdfast.state.v1.Probe
-	(*AnnounceSilence)(nil),      // 71: holdfast.state.v1.AnnounceSilence
-	(*SilenceOver)(nil),          // 72: holdfast.state.v1.SilenceOver
-	(*TimersSettled)(nil),        // 73: holdfast.state.v1.TimersSettled
-	(*SetPace)(nil),              // 74: holdfast.state.v1.SetPace
-	(*Shorten)(nil),              // 75: holdfast.state.v1.Shorten
-	(*ClusterStarted)(nil),       // 76: holdfast.state.v1.ClusterStarted
-	(*Note)(nil),                 // 77: holdfast.state.v1.Note
-	(*Audit)(nil),                // 78: holdfast.state.v1.Audit
-	(*Invite)(nil),               // 79: holdfast.state.v1.Invite
-	(*Enroll)(nil),               // 80: holdfast.state.v1.Enroll
-	(*Withdraw)(nil),             // 81: holdfast.state.v1.Withdraw
-	(*RemoveNode)(nil),           // 82: holdfast.state.v1.RemoveNode
-	(*SetUser)(nil),              // 83: holdfast.state.v1.SetUser
-	(*DeleteUser)(nil),           // 84: holdfast.state.v1.DeleteUser
-	(*Stand)(nil),                // 85: holdfast.state.v1.Stand
-	(*Rotate)(nil),               // 86: holdfast.state.v1.Rotate
-	(*Destroy)(nil),              // 87: holdfast.state.v1.Destroy
-	(*FenceStarted)(nil),         // 88: holdfast.state.v1.FenceStarted
-	(*FenceDone)(nil),            // 89: holdfast.state.v1.FenceDone
-	(*Unfence)(nil),              // 90: holdfast.state.v1.Unfence
-	(*ConfirmDown)(nil),          // 91: holdfast.state.v1.ConfirmDown
-	(*Backup)(nil),               // 92: holdfast.state.v1.Backup
-	(*SealedAuthority)(nil),      // 93: holdfast.state.v1.SealedAuthority
-	nil,                          // 94: holdfast.state.v1.State.NodesEntry
-	nil,                          // 95: holdfast.state.v1.State.TypesEntry
-	nil,                          // 96: holdfast.state.v1.State.GroupsEntry
-	nil,                          // 97: holdfast.state.v1.State.LearnersEntry
-	nil,                          // 98: holdfast.state.v1.State.NodeStatusEntry
-	nil,                          // 99: holdfast.state.v1.State.GroupStatusEntry
-	nil,                          // 100: holdfast.state.v1.State.RequestsEntry
-	nil,                          // 101: holdfast.state.v1.State.CertificatesEntry
-	nil,                          // 102: holdfast.state.v1.State.InvitationsEntry
-	nil,                          // 103: holdfast.state.v1.State.UsersEntry
-	nil,                          // 104: holdfast.state.v1.State.StandingsEntry
-	nil,                          // 105: holdfast.state.v1.State.NotifiedEntry
-	nil,                          // 106: holdfast.state.v1.State.SignalsEntry
-	nil,                          // 107: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                          // 108: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                          // 109: holdfast.state.v1.Signal.NodesEntry
-	nil,                          // 110: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                          // 111: holdfast.state.v1.Witness.TroublesEntry
-	nil,                          // 112: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                          // 113: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                          // 114: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                          // 115: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                          // 116: holdfast.state.v1.Instance.VetoesEntry
-	nil,                          // 117: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                          // 118: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                          // 119: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                          // 120: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                          // 121: holdfast.state.v1.Plan.ResetsEntry
-	nil,                          // 122: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                          // 123: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                          // 124: holdfast.state.v1.SetLoad.LoadEntry
-	(*v1.Cluster)(nil),           // 125: holdfast.v1.Cluster
-	(*v1.Operation)(nil),         // 126: holdfast.v1.Operation
-	(*v1.Event)(nil),             // 127: holdfast.v1.Event
-	(*v1.Decision)(nil),          // 128: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),  // 129: google.protobuf.Duration
-	(*v1.FenceOperation)(nil),    // 130: holdfast.v1.FenceOperation
-	(v1.SignalState)(0),          // 131: holdfast.v1.SignalState
-	(*v1.CoordinationPoint)(nil), // 132: holdfast.v1.CoordinationPoint
-	(*v1.Node)(nil),              // 133: holdfast.v1.Node
-	(v1.Want)(0),                 // 134: holdfast.v1.Want
-	(*v1.Configuration)(nil),     // 135: holdfast.v1.Configuration
-	(v1.OperationState)(0),       // 136: holdfast.v1.OperationState
-	(*v1.User)(nil),              // 137: holdfast.v1.User
-	(v1.FenceResult)(0),          // 138: holdfast.v1.FenceResult
-	(*v1.ResourceType)(nil),      // 139: holdfast.v1.ResourceType
-	(*v1.Group)(nil),             // 140: holdfast.v1.Group
-	(*v1.ResourceStatus)(nil),    // 141: holdfast.v1.ResourceStatus
+	(*Password)(nil),             // 7: holdfast.state.v1.Password
+	(*SetPassword)(nil),          // 8: holdfast.state.v1.SetPassword
+	(*EndSession)(nil),           // 9: holdfast.state.v1.EndSession
+	(*DiskGroupRecord)(nil),      // 10: holdfast.state.v1.DiskGroupRecord
+	(*Signal)(nil),               // 11: holdfast.state.v1.Signal
+	(*SignalValue)(nil),          // 12: holdfast.state.v1.SignalValue
+	(*TriggerRun)(nil),           // 13: holdfast.state.v1.TriggerRun
+	(*Freeze)(nil),               // 14: holdfast.state.v1.Freeze
+	(*Witness)(nil),              // 15: holdfast.state.v1.Witness
+	(*FormerPoints)(nil),         // 16: holdfast.state.v1.FormerPoints
+	(*Points)(nil),               // 17: holdfast.state.v1.Points
+	(*Invitation)(nil),           // 18: holdfast.state.v1.Invitation
+	(*Secret)(nil),               // 19: holdfast.state.v1.Secret
+	(*Rotation)(nil),             // 20: holdfast.state.v1.Rotation
+	(*Standing)(nil),             // 21: holdfast.state.v1.Standing
+	(*PointTrouble)(nil),         // 22: holdfast.state.v1.PointTrouble
+	(*Requests)(nil),             // 23: holdfast.state.v1.Requests
+	(*View)(nil),                 // 24: holdfast.state.v1.View
+	(*Member)(nil),               // 25: holdfast.state.v1.Member
+	(*NodeStatus)(nil),           // 26: holdfast.state.v1.NodeStatus
+	(*Pace)(nil),                 // 27: holdfast.state.v1.Pace
+	(*Fence)(nil),                // 28: holdfast.state.v1.Fence
+	(*Silence)(nil),              // 29: holdfast.state.v1.Silence
+	(*GroupStatus)(nil),          // 30: holdfast.state.v1.GroupStatus
+	(*Instance)(nil),             // 31: holdfast.state.v1.Instance
+	(*GroupOnNode)(nil),          // 32: holdfast.state.v1.GroupOnNode
+	(*Command)(nil),              // 33: holdfast.state.v1.Command
+	(*Steady)(nil),               // 34: holdfast.state.v1.Steady
+	(*EndJoin)(nil),              // 35: holdfast.state.v1.EndJoin
+	(*WantPoints)(nil),           // 36: holdfast.state.v1.WantPoints
+	(*SetPointPaths)(nil),        // 37: holdfast.state.v1.SetPointPaths
+	(*SetPoints)(nil),            // 38: holdfast.state.v1.SetPoints
+	(*Configure)(nil),            // 39: holdfast.state.v1.Configure
+	(*GuardStarted)(nil),         // 40: holdfast.state.v1.GuardStarted
+	(*Statement)(nil),            // 41: holdfast.state.v1.Statement
+	(*Evict)(nil),                // 42: holdfast.state.v1.Evict
+	(*Evictee)(nil),              // 43: holdfast.state.v1.Evictee
+	(*Stays)(nil),                // 44: holdfast.state.v1.Stays
+	(*Leave)(nil),                // 45: holdfast.state.v1.Leave
+	(*Join)(nil),                 // 46: holdfast.state.v1.Join
+	(*Promote)(nil),              // 47: holdfast.state.v1.Promote
+	(*Proven)(nil),               // 48: holdfast.state.v1.Proven
+	(*Report)(nil),               // 49: holdfast.state.v1.Report
+	(*GroupReport)(nil),          // 50: holdfast.state.v1.GroupReport
+	(*Plan)(nil),                 // 51: holdfast.state.v1.Plan
+	(*LoadChange)(nil),           // 52: holdfast.state.v1.LoadChange
+	(*Order)(nil),                // 53: holdfast.state.v1.Order
+	(*Migration)(nil),            // 54: holdfast.state.v1.Migration
+	(*GroupChange)(nil),          // 55: holdfast.state.v1.GroupChange
+	(*PlaceChange)(nil),          // 56: holdfast.state.v1.PlaceChange
+	(*GroupFlags)(nil),           // 57: holdfast.state.v1.GroupFlags
+	(*OperationChange)(nil),      // 58: holdfast.state.v1.OperationChange
+	(*Operate)(nil),              // 59: holdfast.state.v1.Operate
+	(*SetFrozen)(nil),            // 60: holdfast.state.v1.SetFrozen
+	(*TriggerDone)(nil),          // 61: holdfast.state.v1.TriggerDone
+	(*Notified)(nil),             // 62: holdfast.state.v1.Notified
+	(*SetSignal)(nil),            // 63: holdfast.state.v1.SetSignal
+	(*WriteDiskGroup)(nil),       // 64: holdfast.state.v1.WriteDiskGroup
+	(*SetLoad)(nil),              // 65: holdfast.state.v1.SetLoad
+	(*Enable)(nil),               // 66: holdfast.state.v1.Enable
+	(*SetSwitching)(nil),         // 67: holdfast.state.v1.SetSwitching
+	(*ClearAdminWait)(nil),       // 68: holdfast.state.v1.ClearAdminWait
+	(*SetMaintenance)(nil),       // 69: holdfast.state.v1.SetMaintenance
+	(*OperationDone)(nil),        // 70: holdfast.state.v1.OperationDone
+	(*Clear)(nil),                // 71: holdfast.state.v1.Clear
+	(*Flush)(nil),                // 72: holdfast.state.v1.Flush
+	(*Probe)(nil),                // 73: holdfast.state.v1.Probe
+	(*AnnounceSilence)(nil),      // 74: holdfast.state.v1.AnnounceSilence
+	(*SilenceOver)(nil),          // 75: holdfast.state.v1.SilenceOver
+	(*TimersSettled)(nil),        // 76: holdfast.state.v1.TimersSettled
+	(*SetPace)(nil),              // 77: holdfast.state.v1.SetPace
+	(*Shorten)(nil),              // 78: holdfast.state.v1.Shorten
+	(*ClusterStarted)(nil),       // 79: holdfast.state.v1.ClusterStarted
+	(*Note)(nil),                 // 80: holdfast.state.v1.Note
+	(*Audit)(nil),                // 81: holdfast.state.v1.Audit
+	(*Invite)(nil),               // 82: holdfast.state.v1.Invite
+	(*Enroll)(nil),               // 83: holdfast.state.v1.Enroll
+	(*Withdraw)(nil),             // 84: holdfast.state.v1.Withdraw
+	(*RemoveNode)(nil),           // 85: holdfast.state.v1.RemoveNode
+	(*SetUser)(nil),              // 86: holdfast.state.v1.SetUser
+	(*DeleteUser)(nil),           // 87: holdfast.state.v1.DeleteUser
+	(*Stand)(nil),                // 88: holdfast.state.v1.Stand
+	(*Rotate)(nil),               // 89: holdfast.state.v1.Rotate
+	(*Destroy)(nil),              // 90: holdfast.state.v1.Destroy
+	(*FenceStarted)(nil),         // 91: holdfast.state.v1.FenceStarted
+	(*FenceDone)(nil),            // 92: holdfast.state.v1.FenceDone
+	(*Unfence)(nil),              // 93: holdfast.state.v1.Unfence
+	(*ConfirmDown)(nil),          // 94: holdfast.state.v1.ConfirmDown
+	(*Backup)(nil),               // 95: holdfast.state.v1.Backup
+	(*SealedAuthority)(nil),      // 96: holdfast.state.v1.SealedAuthority
+	nil,                          // 97: holdfast.state.v1.State.NodesEntry
+	nil,                          // 98: holdfast.state.v1.State.TypesEntry
+	nil,                          // 99: holdfast.state.v1.State.GroupsEntry
+	nil,                          // 100: holdfast.state.v1.State.LearnersEntry
+	nil,                          // 101: holdfast.state.v1.State.NodeStatusEntry
+	nil,                          // 102: holdfast.state.v1.State.GroupStatusEntry
+	nil,                          // 103: holdfast.state.v1.State.RequestsEntry
+	nil,                          // 104: holdfast.state.v1.State.CertificatesEntry
+	nil,                          // 105: holdfast.state.v1.State.InvitationsEntry
+	nil,                          // 106: holdfast.state.v1.State.UsersEntry
+	nil,                          // 107: holdfast.state.v1.State.StandingsEntry
+	nil,                          // 108: holdfast.state.v1.State.NotifiedEntry
+	nil,                          // 109: holdfast.state.v1.State.SignalsEntry
+	nil,                          // 110: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                          // 111: holdfast.state.v1.State.PasswordsEntry
+	nil,                          // 112: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                          // 113: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                          // 114: holdfast.state.v1.Signal.NodesEntry
+	nil,                          // 115: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                          // 116: holdfast.state.v1.Witness.TroublesEntry
+	nil,                          // 117: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                          // 118: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                          // 119: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                          // 120: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                          // 121: holdfast.state.v1.Instance.VetoesEntry
+	nil,                          // 122: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                          // 123: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                          // 124: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                          // 125: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                          // 126: holdfast.state.v1.Plan.ResetsEntry
+	nil,                          // 127: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                          // 128: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                          // 129: holdfast.state.v1.SetLoad.LoadEntry
+	(*v1.Cluster)(nil),           // 130: holdfast.v1.Cluster
+	(*v1.Operation)(nil),         // 131: holdfast.v1.Operation
+	(*v1.Event)(nil),             // 132: holdfast.v1.Event
+	(*v1.Decision)(nil),          // 133: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),  // 134: google.protobuf.Duration
+	(*v1.FenceOperation)(nil),    // 135: holdfast.v1.FenceOperation
+	(v1.SignalState)(0),          // 136: holdfast.v1.SignalState
+	(*v1.CoordinationPoint)(nil), // 137: holdfast.v1.CoordinationPoint
+	(*v1.Node)(nil),              // 138: holdfast.v1.Node
+	(v1.Want)(0),                 // 139: holdfast.v1.Want
+	(*v1.Configuration)(nil),     // 140: holdfast.v1.Configuration
+	(v1.OperationState)(0),       // 141: holdfast.v1.OperationState
+	(*v1.User)(nil),              // 142: holdfast.v1.User
+	(v1.FenceResult)(0),          // 143: holdfast.v1.FenceResult
+	(*v1.ResourceType)(nil),      // 144: holdfast.v1.ResourceType
+	(*v1.Group)(nil),             // 145: holdfast.v1.Group
+	(*v1.ResourceStatus)(nil),    // 146: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	125, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
-	94,  // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
-	95,  // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
-	96,  // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
-	21,  // 4: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
-	97,  // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
-	98,  // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
-	99,  // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	126, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	127, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	128, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	129, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
-	22,  // 12: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
-	100, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
-	12,  // 14: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
-	101, // 15: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
-	102, // 16: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
-	103, // 17: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
-	17,  // 18: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
-	17,  // 19: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
-	104, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	130, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
-	10,  // 22: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
-	105, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
-	106, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
-	107, // 25: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
-	108, // 26: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	109, // 27: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	131, // 28: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	129, // 29: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	110, // 30: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	129, // 31: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	132, // 32: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
-	14,  // 33: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
-	13,  // 34: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	111, // 35: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	132, // 36: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	132, // 37: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	133, // 38: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
-	0,   // 39: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
-	16,  // 40: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
-	16,  // 41: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
-	16,  // 42: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
-	19,  // 43: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
-	4,   // 44: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
-	22,  // 45: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	129, // 46: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
-	1,   // 47: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
-	25,  // 48: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
-	26,  // 49: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	112, // 50: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	11,  // 51: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	24,  // 52: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	129, // 53: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	129, // 54: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
-	2,   // 55: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	129, // 56: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	113, // 57: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	114, // 58: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
-	11,  // 59: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	115, // 60: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	116, // 61: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
-	134, // 62: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	117, // 63: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	118, // 64: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	51,  // 65: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	36,  // 66: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	37,  // 67: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	39,  // 68: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	41,  // 69: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	42,  // 70: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	43,  // 71: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	44,  // 72: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	45,  // 73: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	46,  // 74: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	48,  // 75: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	56,  // 76: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	57,  // 77: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	68,  // 78: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	71,  // 79: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	72,  // 80: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	73,  // 81: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	77,  // 82: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	69,  // 83: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	70,  // 84: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	76,  // 85: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	35,  // 86: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	33,  // 87: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	34,  // 88: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	74,  // 89: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	75,  // 90: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	31,  // 91: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	32,  // 92: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	79,  // 93: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	80,  // 94: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	81,  // 95: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	82,  // 96: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	83,  // 97: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	84,  // 98: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	85,  // 99: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	86,  // 100: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	87,  // 101: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	88,  // 102: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	89,  // 103: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	91,  // 104: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	90,  // 105: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	58,  // 106: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	59,  // 107: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	60,  // 108: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	62,  // 109: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	63,  // 110: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	64,  // 111: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	65,  // 112: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	66,  // 113: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	67,  // 114: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	61,  // 115: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	78,  // 116: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	132, // 117: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	119, // 118: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	135, // 119: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	129, // 120: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	129, // 121: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	40,  // 122: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	38,  // 123: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	129, // 124: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	129, // 125: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 126: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	47,  // 127: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	120, // 128: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	50,  // 129: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	52,  // 130: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	128, // 131: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	55,  // 132: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	127, // 133: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	10,  // 134: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	53,  // 135: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	54,  // 136: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	121, // 137: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	68,  // 138: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	49,  // 139: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	134, // 140: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	122, // 141: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	51,  // 142: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 143: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	28,  // 144: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	136, // 145: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	126, // 146: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	11,  // 147: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	9,   // 148: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	123, // 149: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	124, // 150: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	129, // 151: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	24,  // 152: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	129, // 153: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	127, // 154: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	15,  // 155: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	137, // 156: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	18,  // 157: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	5,   // 158: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	16,  // 159: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	138, // 160: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	93,  // 161: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	133, // 162: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	139, // 163: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	140, // 164: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	22,  // 165: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	23,  // 166: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	27,  // 167: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	20,  // 168: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	15,  // 169: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	137, // 170: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	18,  // 171: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	8,   // 172: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	7,   // 173: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	9,   // 174: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	4,   // 175: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	29,  // 176: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	28,  // 177: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	141, // 178: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	134, // 179: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	141, // 180: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	134, // 181: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	182, // [182:182] is the sub-list for method output_type
-	182, // [182:182] is the sub-list for method input_type
-	182, // [182:182] is the sub-list for extension type_name
-	182, // [182:182] is the sub-list for extension extendee
-	0,   // [0:182] is the sub-list for field type_name
+	130, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	97,  // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
+	98,  // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
+	99,  // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
+	24,  // 4: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
+	100, // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
+	101, // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
+	102, // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
+	131, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	132, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	133, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	134, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	25,  // 12: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
+	103, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
+	15,  // 14: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
+	104, // 15: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
+	105, // 16: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
+	106, // 17: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
+	20,  // 18: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
+	20,  // 19: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
+	107, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
+	135, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	13,  // 22: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
+	108, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
+	109, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
+	110, // 25: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
+	111, // 26: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
+	112, // 27: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
+	7,   // 28: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
+	113, // 29: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	114, // 30: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	136, // 31: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	134, // 32: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	115, // 33: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	134, // 34: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	137, // 35: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	17,  // 36: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
+	16,  // 37: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
+	116, // 38: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	137, // 39: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	137, // 40: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	138, // 41: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	0,   // 42: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
+	19,  // 43: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
+	19,  // 44: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
+	19,  // 45: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
+	22,  // 46: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
+	4,   // 47: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
+	25,  // 48: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
+	134, // 49: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	1,   // 50: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
+	28,  // 51: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
+	29,  // 52: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
+	117, // 53: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	14,  // 54: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	27,  // 55: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
+	134, // 56: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	134, // 57: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	2,   // 58: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
+	134, // 59: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	118, // 60: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	119, // 61: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	14,  // 62: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	120, // 63: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	121, // 64: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	139, // 65: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	122, // 66: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	123, // 67: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	54,  // 68: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	39,  // 69: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	40,  // 70: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	42,  // 71: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	44,  // 72: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	45,  // 73: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	46,  // 74: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	47,  // 75: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	48,  // 76: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	49,  // 77: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	51,  // 78: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	59,  // 79: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	60,  // 80: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	71,  // 81: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	74,  // 82: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	75,  // 83: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	76,  // 84: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	80,  // 85: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	72,  // 86: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	73,  // 87: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	79,  // 88: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	38,  // 89: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	36,  // 90: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	37,  // 91: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	77,  // 92: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	78,  // 93: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	34,  // 94: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	35,  // 95: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	82,  // 96: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	83,  // 97: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	84,  // 98: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	85,  // 99: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	86,  // 100: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	87,  // 101: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	88,  // 102: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	89,  // 103: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	90,  // 104: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	91,  // 105: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	92,  // 106: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	94,  // 107: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	93,  // 108: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	61,  // 109: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	62,  // 110: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	63,  // 111: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	65,  // 112: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	66,  // 113: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	67,  // 114: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	68,  // 115: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	69,  // 116: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	70,  // 117: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	64,  // 118: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	8,   // 119: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
+	9,   // 120: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
+	81,  // 121: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	137, // 122: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	124, // 123: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	140, // 124: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	134, // 125: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	134, // 126: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	43,  // 127: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	41,  // 128: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	134, // 129: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	134, // 130: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 131: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	50,  // 132: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	125, // 133: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	53,  // 134: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	55,  // 135: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	133, // 136: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	58,  // 137: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	132, // 138: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	13,  // 139: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	56,  // 140: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	57,  // 141: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	126, // 142: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	71,  // 143: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	52,  // 144: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	139, // 145: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	127, // 146: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	54,  // 147: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 148: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	31,  // 149: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	141, // 150: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	131, // 151: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	14,  // 152: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	12,  // 153: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	128, // 154: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	129, // 155: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	134, // 156: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	27,  // 157: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	134, // 158: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	132, // 159: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	18,  // 160: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	142, // 161: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	21,  // 162: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	5,   // 163: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	19,  // 164: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	143, // 165: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	96,  // 166: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	138, // 167: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	144, // 168: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	145, // 169: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	25,  // 170: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	26,  // 171: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	30,  // 172: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	23,  // 173: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	18,  // 174: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	142, // 175: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	21,  // 176: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	11,  // 177: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	10,  // 178: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	7,   // 179: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	12,  // 180: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	4,   // 181: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	32,  // 182: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	31,  // 183: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	146, // 184: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	139, // 185: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	146, // 186: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	139, // 187: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	188, // [188:188] is the sub-list for method output_type
+	188, // [188:188] is the sub-list for method input_type
+	188, // [188:188] is the sub-list for extension type_name
+	188, // [188:188] is the sub-list for extension extendee
+	0,   // [0:188] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -9182,7 +9443,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 	if File_internal_cluster_state_statepb_state_proto != nil {
 		return
 	}
-	file_internal_cluster_state_statepb_state_proto_msgTypes[24].OneofWrappers = []any{
+	file_internal_cluster_state_statepb_state_proto_msgTypes[27].OneofWrappers = []any{
 		(*Command_Configure)(nil),
 		(*Command_GuardStarted)(nil),
 		(*Command_Evict)(nil),
@@ -9233,6 +9494,8 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		(*Command_SetMaintenance)(nil),
 		(*Command_OperationDone)(nil),
 		(*Command_WriteDiskGroup)(nil),
+		(*Command_SetPassword)(nil),
+		(*Command_EndSession)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -9240,7 +9503,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   119,
+			NumMessages:   124,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,32 @@
+// Numbers and times as people read them.
+import type { Duration } from "@bufbuild/protobuf/wkt";
+
+const digits = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
+export const number = (n: number) => digits.format(n);
+
+export function bytes(value: number | bigint): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  let n = Number(value);
+  while (n >= 1000 && units.length > 1) {
+    n /= 1024;
+    units.shift();
+  }
+  return `${number(n)} ${units[0]}`;
+}
+
+export function seconds(s: number): string {
+  if (s > 0 && s < 1) return `${number(s * 1000)} ms`;
+  if (s < 120) return `${number(s)} s`;
+  return s < 7200 ? `${Math.round(s / 60)} min` : `${number(s / 3600)} h`;
+}
+
+export const duration = (d?: Duration) => (d ? seconds(Number(d.seconds) + d.nanos / 1e9) : "–");
+
+const clock = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h23" });
+const day = new Intl.DateTimeFormat("en", { month: "short", day: "numeric" });
+
+/** The time of day, with the day unless it is today. */
+export function time(ms: number | bigint): string {
+  const at = new Date(Number(ms));
+  return (at.toDateString() === new Date().toDateString() ? "" : `${day.format(at)}, `) + clock.format(at);
+}

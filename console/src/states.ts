@@ -1,0 +1,127 @@
+// Each state of the API as a word and a tone. A tone has a shape as well as a colour.
+import { MapPart_State } from "./gen/map_pb";
+import { ResourceActivity, ResourceState, type ResourceStatus, Severity } from "./gen/objects_pb";
+import { DrillResult, GroupState, Health, LinkState, NodePhase } from "./gen/services_pb";
+import { DiskState, VolumeState } from "./gen/volumes_pb";
+import { t } from "./text";
+
+export type Tone = "good" | "idle" | "busy" | "warn" | "bad" | "unknown" | "held";
+export type State = readonly [tone: Tone, word: string];
+
+const s = t.state;
+export const unknown: State = ["unknown", s.unknown];
+const table = (states: Record<number, State>) => (value: number) => states[value] ?? unknown;
+
+export const health = table({
+  [Health.HEALTHY]: ["good", s.healthy],
+  [Health.DEGRADED]: ["warn", s.degraded],
+  [Health.FAILED]: ["bad", s.failed],
+});
+
+export const groupState = table({
+  [GroupState.OFFLINE]: ["idle", s.offline],
+  [GroupState.ONLINE]: ["good", s.online],
+  [GroupState.PARTIAL]: ["warn", s.partial],
+  [GroupState.STARTING]: ["busy", s.starting],
+  [GroupState.STOPPING]: ["busy", s.stopping],
+  [GroupState.FAULTED]: ["bad", s.faulted],
+});
+
+export const nodeState = table({
+  [NodePhase.DOWN]: ["idle", s.down],
+  [NodePhase.JOINING]: ["busy", s.joining],
+  [NodePhase.RUNNING]: ["good", s.running],
+  [NodePhase.LEAVING]: ["busy", s.leaving],
+  [NodePhase.FAULTED]: ["bad", s.lost],
+});
+
+export const linkState = table({
+  [LinkState.CONNECTING]: ["busy", s.connecting],
+  [LinkState.UP]: ["good", s.up],
+  [LinkState.TROUBLE]: ["warn", s.trouble],
+  [LinkState.DOWN]: ["bad", s.down],
+  [LinkState.JEOPARDY]: ["warn", s.jeopardy],
+});
+
+export const severity = table({
+  [Severity.INFORMATION]: ["idle", s.information],
+  [Severity.WARNING]: ["warn", s.warning],
+  [Severity.ERROR]: ["bad", s.error],
+  [Severity.CRITICAL]: ["bad", s.critical],
+});
+
+export const partState = table({
+  [MapPart_State.HEALTHY]: ["good", s.healthy],
+  [MapPart_State.DEGRADED]: ["warn", s.degraded],
+  [MapPart_State.FAILED]: ["bad", s.failed],
+  [MapPart_State.OFFLINE]: ["idle", s.offline],
+});
+
+export const volumeState = table({
+  [VolumeState.HEALTHY]: ["good", s.healthy],
+  [VolumeState.DEGRADED]: ["warn", s.degraded],
+  [VolumeState.SYNCING]: ["busy", s.syncing],
+  [VolumeState.STOPPED]: ["idle", s.stopped],
+  [VolumeState.FAILED]: ["bad", s.failed],
+});
+
+export const diskState = table({
+  [DiskState.ONLINE]: ["good", s.online],
+  [DiskState.FOREIGN]: ["idle", s.offline],
+  [DiskState.MISSING]: ["bad", s.missing],
+  [DiskState.ERROR]: ["bad", s.error],
+  [DiskState.CLONE]: ["warn", s.trouble],
+  [DiskState.REMOVED]: ["idle", s.missing],
+});
+
+export const drillResult = table({
+  [DrillResult.PASSED]: ["good", s.passed],
+  [DrillResult.FAILED]: ["bad", s.failed],
+  [DrillResult.NONE]: ["idle", s.unchecked],
+});
+
+const activities: Record<number, string> = {
+  [ResourceActivity.WAITING_ONLINE]: s.waiting,
+  [ResourceActivity.ONLINE]: s.starting,
+  [ResourceActivity.WAITING_OFFLINE]: s.waiting,
+  [ResourceActivity.OFFLINE]: s.stopping,
+  [ResourceActivity.CLEAN]: s.cleaning,
+  [ResourceActivity.RESTARTING]: s.restarting,
+  [ResourceActivity.MIGRATING]: s.migrating,
+};
+const resting = table({
+  [ResourceState.OFFLINE]: ["idle", s.offline],
+  [ResourceState.ONLINE]: ["good", s.online],
+  [ResourceState.FAULTED]: ["bad", s.faulted],
+});
+
+export function resourceState(status?: ResourceStatus): State {
+  if (!status) return unknown;
+  if (status.unableToOffline || status.adminWait) return ["bad", s.trouble];
+  const activity = activities[status.activity];
+  return activity ? ["busy", activity] : resting(status.state);
+}
+
+const tones: Record<string, Tone> = {
+  active: "good",
+  ok: "good",
+  replicating: "good",
+  equal: "good",
+  resynchronising: "busy",
+  returning: "busy",
+  temp: "busy",
+  starting: "busy",
+  creating: "busy",
+  running: "busy",
+  idle: "idle",
+  offline: "idle",
+  paused: "held",
+  failed: "bad",
+  iofail: "bad",
+  conflict: "bad",
+  different: "bad",
+  unknown: "unknown",
+};
+
+/** Of copies and replicas the API has words. */
+export const worded = (word: string): State => [tones[word] ?? "warn", word];

@@ -1,0 +1,257 @@
+// Each page and action, on three real nodes. TestConsole in internal/lab makes them.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import type { Page } from "playwright-core";
+import { button, given, go, inspect, open, sees } from "./browser.js";
+
+const lab = async (...args: string[]) =>
+  (await promisify(execFile)(given("HOLDFAST"), ["lab", "--name", given("LAB"), ...args])).stdout.trim();
+const on = (node: string, ...args: string[]) => lab("exec", node, "--", given("HOLDFAST"), ...args);
+
+const markup = `<img src=x onerror="alert(1)"> & größer`;
+const address = await on("n3", "console");
+const page = await open(address);
+const dialog = page.getByRole("dialog");
+
+/** Steps build on each other, so those after a failure get little time. */
+function step(name: string, run: () => Promise<void>) {
+  test(name, () =>
+    run().catch(async (error: Error) => {
+      const shown = await page.locator("body").ariaSnapshot();
+      page.context().setDefaultTimeout(10_000);
+      await page.keyboard.press("Escape");
+      throw new Error(`${error.message}\n${error.stack?.match(/lab\.test\.js:\d+/g)}\n${shown.slice(0, 4000)}`);
+    }),
+  );
+}
+
+/** Takes an action through its dialog, up to its end. */
+async function act(
+  name: string,
+  o: { begin?: string; node?: string; preview?: string | RegExp; type?: string; end?: string | RegExp } = {},
+) {
+  await button(o.begin === "Undo…" ? dialog : page, o.begin ?? name).click();
+  if (o.node) await dialog.getByRole("combobox").selectOption(o.node);
+  if (o.preview) await sees(dialog, o.preview);
+  await dialog.getByLabel("Reason").fill(markup);
+  if (o.type) {
+    await dialog.getByLabel("to confirm").fill(`${o.type}x`);
+    assert(await button(dialog, name).isDisabled());
+    await dialog.getByLabel("to confirm").fill(o.type);
+  }
+  await button(dialog, name).click();
+  await sees(dialog, o.end ?? "Done.");
+}
+const undo = (name: string, o: Parameters<typeof act>[1] = {}) => act(name, { ...o, begin: "Undo…" });
+const close = () => button(dialog, "Close").click();
+const runs = (p: Page, group: string, node: string) => sees(p, new RegExp(`^${group} is online on ${node}`));
+
+step("a ticket signs in once", async () => {
+  await sees(page, "Live from n3");
+  assert(!page.url().includes("ticket"));
+  const late = await open(address);
+  await sees(late, "This address is used up");
+  await inspect(late, "sign-in");
+  await late.context().close();
+});
+
+step("the overview", async () => {
+  await page.getByRole("row", { name: /^shop Online Offline Offline$/ }).waitFor();
+  await inspect(page, "overview");
+  await page.getByRole("searchbox").fill("SHO");
+  await page.getByRole("rowheader", { name: "reports" }).waitFor({ state: "detached" });
+});
+
+step("a group, by keyboard", async () => {
+  await page.getByRole("link", { name: "shop", exact: true }).press("Enter");
+  await runs(page, "shop", "n1");
+  await button(page, /^shop-app/).waitFor();
+  await inspect(page, "group");
+  await button(page, /^shop-app/).press("Space");
+  await sees(page, "shop-app on n1");
+  await sees(page, `NOTE=<b>bold</b>`);
+  await act("Probe");
+  await page.keyboard.press("Escape");
+  await dialog.waitFor({ state: "detached" });
+});
+
+step("a switch has a preview, needs a reason, and can be undone", async () => {
+  await button(page, "Switch").click();
+  await dialog.getByRole("row", { name: "shop n1 n2" }).waitFor();
+  assert(await button(dialog, "Switch").isDisabled());
+  await inspect(page, "switch");
+  await button(dialog, "Cancel").click();
+  await act("Switch", { node: "n3", preview: /online shop on n3/ });
+  assert.match(await on("n1", "explain", "group", "shop"), /shop is online on n3/);
+  await undo("Switch", { preview: /online shop on n1/ });
+  await close();
+  await runs(page, "shop", "n1");
+});
+
+step("the other actions of a group", async () => {
+  await act("Take offline", { type: "shop", preview: "nowhere" });
+  await undo("Bring online");
+  await close();
+  await act("Disable", { node: "n2" });
+  await undo("Enable");
+  await close();
+  await act("Drill", { end: /would come online/ });
+  await close();
+});
+
+step("a fault shows, and is cleared", async () => {
+  await lab("exec", "n1", "--", "rm", "/run/shop-data");
+  await runs(page, "shop", "n2");
+  await page.getByLabel("States on").selectOption("n1");
+  await button(page, /^shop-data .*Faulted/).waitFor();
+  await act("Clear faults");
+  await close();
+  await button(page, /^shop-data .*Offline/).waitFor();
+});
+
+step("two people see each other's changes, and roles count", async () => {
+  const other = await open(`${new URL(await on("n1", "console")).origin}/#/group/shop`);
+  await other.getByLabel("User").fill("alice");
+  await other.getByLabel("Password").fill("not her password");
+  await button(other, "Sign in").click();
+  await sees(other, "The user or the password is wrong.");
+  await other.getByLabel("Password").fill(given("PASSWORD"));
+  await other.getByLabel("Password").press("Enter");
+  await button(other, "Switch").click();
+  await sees(other.getByRole("dialog"), /online shop on/);
+  await act("Freeze");
+  await sees(other.getByRole("dialog"), /frozen/);
+  await button(other, "Cancel").click();
+  await sees(other, markup);
+  await undo("Unfreeze");
+  await close();
+  await button(other, "Freeze").waitFor();
+  await go(other, "node/n1");
+  await sees(other, "If it fails");
+  assert.equal(await button(other, "Freeze").count(), 0);
+  await on("n1", "user", "delete", "alice");
+  await sees(other, "Your session has ended.");
+  await other.context().close();
+});
+
+step("a node", async () => {
+  await go(page, "node/n2");
+  await sees(page, "If it fails");
+  await inspect(page, "node");
+  await act("Freeze");
+  await undo("Unfreeze");
+  await close();
+  await act("Evacuate", { preview: /online shop on n1/ });
+  await close();
+  await go(page, `node/${encodeURIComponent(markup)}`);
+  await sees(page, "there is no node");
+  assert.equal(await page.locator("main img").count(), 0);
+});
+
+step("disk groups", async () => {
+  await page.getByRole("link", { name: "Storage" }).click();
+  await page.getByRole("link", { name: "data", exact: true }).click();
+  await sees(page, "db · copy 1");
+  await page.getByRole("progressbar", { name: "copy data/archive" }).waitFor();
+  await inspect(page, "disks");
+});
+
+step("the map", async () => {
+  await page.getByRole("link", { name: "Map" }).click();
+  await button(page, /^n1 node/).click();
+  await sees(page, "If node n1 fails");
+  await button(page, /^shop group Moves/).waitFor();
+  await inspect(page, "map");
+});
+
+step("replicas", async () => {
+  await page.getByRole("link", { name: "Replicas" }).click();
+  await page.getByRole("row", { name: /^west secondary replicating/ }).waitFor();
+  await page.getByRole("progressbar", { name: "Log" }).first().waitFor();
+  await inspect(page, "replicas");
+});
+
+step("quorum, with curves", async () => {
+  await page.getByRole("link", { name: "Quorum" }).click();
+  await sees(page, "The cluster has 3 votes, and decides with 2.");
+  await page.getByRole("img", { name: /^Members: between/ }).waitFor();
+  await inspect(page, "quorum");
+});
+
+step("the configuration shows faults and differences first", async () => {
+  await page.getByRole("link", { name: "Configuration" }).click();
+  const editor = page.getByLabel("Documents");
+  const text = await editor.inputValue();
+  assert(!text.includes("tiger"), "a secret is shown");
+  await inspect(page, "config");
+  await editor.fill(text.replace("systemList", "sytsemList"));
+  await button(page, "Review the changes").click();
+  await sees(page.getByRole("alert").last(), /sytsemList.*line \d+/);
+  const without = text
+    .split("---\n")
+    .filter((d) => !d.includes("name: extra\n"))
+    .join("---\n");
+  await editor.fill(without.replace("owner: sales", "owner: support"));
+  await button(page, "Review the changes").click();
+  await sees(dialog.locator("ins"), "support");
+  await inspect(page, "diff");
+  await button(dialog, "Cancel").click();
+  await act("Apply", { begin: "Review the changes", type: given("CLUSTER") });
+  assert.doesNotMatch(await on("n1", "export"), /extra|sales/);
+  await undo("Apply");
+  await close();
+  assert.match(await on("n1", "export"), /name: extra.*tiger/s);
+  await editor.fill(`${await editor.inputValue()}\n`);
+  await on("n1", "group", "freeze", "extra");
+  await sees(page, "Somebody has changed the configuration");
+  await button(page, "Discard").click();
+});
+
+step("the page outlives the node that has served it", async () => {
+  await go(page, "");
+  await page.evaluate(() => Object.assign(window, { notReloaded: true }));
+  await lab("kill", "n3");
+  await sees(page, /n3 could not go on serving this page, so n[12] has taken over/);
+  await page.getByRole("columnheader", { name: /^n3 Lost/ }).waitFor();
+  await inspect(page, "lost");
+  assert(await page.evaluate(() => "notReloaded" in window));
+  await go(page, "group/reports");
+  await sees(page, /not proven to be off|confirm-down/);
+  await go(page, "node/n3");
+  await act("Confirm down", { type: "n3" });
+  await close();
+  await go(page, "group/reports");
+  await runs(page, "reports", "n[12]");
+});
+
+step("events are searched and played back", async () => {
+  await page.getByRole("link", { name: "Events" }).click();
+  await page.getByRole("searchbox").fill("GroupService/Switch");
+  await sees(page, `reason ${markup}`);
+  await page.getByRole("searchbox").fill("group.online shop");
+  await sees(page, /^[4-9] of \d+ events/);
+  await page.getByLabel("Moment").fill("0");
+  await page.getByRole("row", { name: "shop Online Offline Offline" }).waitFor();
+  await button(page, "Later").click();
+  await page.getByRole("row", { name: "shop Offline Offline Online" }).waitFor();
+  await button(page, "Play").click();
+  await page.locator(".events li:first-child [aria-current=true]").waitFor();
+  await button(page, "Back to now").click();
+  await page.getByRole("searchbox").fill("");
+  await page.getByLabel("At least").selectOption("Error");
+  await page.getByRole("link", { name: /n3 was evicted/ }).click();
+  await page.getByLabel("At least").selectOption("Information");
+  await page.getByRole("row", { name: "reports Offline Offline Unknown" }).waitFor();
+  await inspect(page, "events");
+});
+
+step("a node is stopped, and the session ends", async () => {
+  const other = (await page.getByText("Live from n1").count()) ? "n2" : "n1";
+  await go(page, `node/${other}`);
+  await act("Stop", { type: other });
+  await close();
+  await button(page, "Sign out").click();
+  await page.getByLabel("Password").waitFor();
+});

@@ -1,0 +1,15 @@
+import { defineConfig } from "vite";
+
+export default defineConfig({
+  logLevel: "warn",
+  build: {
+    outDir: "../internal/console/dist",
+    emptyOutDir: true,
+    // The content policy allows no data: addresses.
+    assetsInlineLimit: 0,
+    modulePreload: false,
+    license: { fileName: "assets/licenses.txt" },
+    // One script: the node that has served the page may be gone when another part is wanted.
+    chunkSizeWarningLimit: 1000,
+  },
+});
