@@ -14,7 +14,6 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-replica demo-replica bench-replica demo-guest
 .PHONY: package install test-all test-install test-import test-upgrade tidy-check test-vm-agents
-.PHONY: package install test-all test-install test-import test-upgrade tidy-check
 .PHONY: console console-pictures bench-console
 
 build: ## bin/holdfast

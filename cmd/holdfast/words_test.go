@@ -53,7 +53,8 @@ func TestCommandsThatAreNamedExist(t *testing.T) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (d.Name() == "testdata" || strings.HasPrefix(d.Name(), ".") && len(d.Name()) > 2):
+		case d.IsDir() && (d.Name() == "testdata" || d.Name() == "node_modules" ||
+			strings.HasPrefix(d.Name(), ".") && len(d.Name()) > 2):
 			return filepath.SkipDir
 		case strings.HasSuffix(name, "_test.go") || strings.HasSuffix(name, ".pb.go"):
 		case strings.HasSuffix(name, ".go"):

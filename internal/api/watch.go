@@ -167,8 +167,8 @@ func (s *statusServer) Watch(ctx context.Context, _ *connect.Request[v1.WatchSta
 // thinking are the services whose answers run the planner, or read a week of files.
 var thinking = []string{"ExplainService/", "SimulateService/", "HistoryService/"}
 
-// takeTurn lets one session at a time use a thinking service, with a rest after each: many viewers ask at the same moment,
-// which is when the engine has work.
+// takeTurn lets one session at a time use a thinking service, with a rest after each: many viewers ask at the same
+// moment, which is when the engine has work.
 func (s *server) takeTurn(ctx context.Context, spec connect.Spec) (done func(), err error) {
 	thinks := func(service string) bool { return strings.HasPrefix(procedureName(spec), service) }
 	if !callerOf(ctx).Session || !slices.ContainsFunc(thinking, thinks) {

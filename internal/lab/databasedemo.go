@@ -278,6 +278,7 @@ func DatabaseDemo(ctx context.Context, w io.Writer, o Options, database string) 
 		return err
 	}
 	d.say("%d commits were acknowledged, and the database has all of them.", commits)
-	d.tips(ctx, databaseGroup, active, other, "exec "+other+" -- "+fmt.Sprintf(d.db.ask, d.address()), "ask the database")
+	d.tips(ctx, databaseGroup, active, other,
+		"exec "+other+" -- "+fmt.Sprintf(d.db.ask, d.address()), "ask the database")
 	return nil
 }

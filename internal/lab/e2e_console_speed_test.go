@@ -53,7 +53,8 @@ func TestConsoleSpeed(t *testing.T) {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "../../console", os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), "HOLDFAST="+s.rec.Binary, "LAB="+s.Name())
 	for _, pid := range marked(marker(s.Name(), "n2")) {
-		if line, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline"); strings.Contains(string(line), "clusterd") {
+		line, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
+		if strings.Contains(string(line), "clusterd") {
 			cmd.Env = append(cmd.Env, "CLUSTERD="+strconv.Itoa(pid))
 		}
 	}

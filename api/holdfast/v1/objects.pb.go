@@ -1038,8 +1038,10 @@ type Cluster struct {
 	GroupGrants []*GroupGrant `protobuf:"bytes,31,rep,name=group_grants,json=groupGrants,proto3" json:"group_grants,omitempty"`
 	// Live migrations that leave a node at once, and that arrive at one. Others wait for their turn.
 	MigrationsPerNode *uint32 `protobuf:"varint,80,opt,name=migrations_per_node,json=migrationsPerNode,proto3,oneof" json:"migrations_per_node,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The web console, which each node serves on the port of its API.
+	Console       *Console `protobuf:"bytes,40,opt,name=console,proto3" json:"console,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -1219,6 +1221,177 @@ func (x *Cluster) GetMigrationsPerNode() uint32 {
 	return 0
 }
 
+func (x *Cluster) GetConsole() *Console {
+	if x != nil {
+		return x.Console
+	}
+	return nil
+}
+
+// Console holds the settings of the web console.
+type Console struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Nodes serve no console, and close connections without a client certificate.
+	Disabled bool `protobuf:"varint,1,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	// Each change from the console needs a reason. The event of the change records it.
+	RequireReason bool `protobuf:"varint,2,opt,name=require_reason,json=requireReason,proto3" json:"require_reason,omitempty"`
+	// Time from a sign-in to the end of its session. Unset: 12h.
+	SessionLength *durationpb.Duration `protobuf:"bytes,3,opt,name=session_length,json=sessionLength,proto3" json:"session_length,omitempty"`
+	// Provider of sign-ins by OpenID Connect.
+	Openid        *OpenId `protobuf:"bytes,4,opt,name=openid,proto3" json:"openid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Console) Reset() {
+	*x = Console{}
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Console) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Console) ProtoMessage() {}
+
+func (x *Console) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Console.ProtoReflect.Descriptor instead.
+func (*Console) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Console) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
+}
+
+func (x *Console) GetRequireReason() bool {
+	if x != nil {
+		return x.RequireReason
+	}
+	return false
+}
+
+func (x *Console) GetSessionLength() *durationpb.Duration {
+	if x != nil {
+		return x.SessionLength
+	}
+	return nil
+}
+
+func (x *Console) GetOpenid() *OpenId {
+	if x != nil {
+		return x.Openid
+	}
+	return nil
+}
+
+// OpenId is a provider of OpenID Connect. It says who somebody is; the cluster's users say what they may do.
+type OpenId struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The provider's https address, exactly as its tokens name it.
+	Issuer string `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	// What the provider calls the console.
+	ClientId string `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// File whose first line is the client's secret, on every node. Unset: a public client.
+	ClientSecretFile string `protobuf:"bytes,3,opt,name=client_secret_file,json=clientSecretFile,proto3" json:"client_secret_file,omitempty"`
+	// PEM file with the authority of the provider's certificate. Unset: those of the system.
+	CaFile string `protobuf:"bytes,4,opt,name=ca_file,json=caFile,proto3" json:"ca_file,omitempty"`
+	// Claim that names the person. Choose one that people can't set themselves. Unset: sub.
+	UserClaim string `protobuf:"bytes,5,opt,name=user_claim,json=userClaim,proto3" json:"user_claim,omitempty"`
+	// The cluster's user for each value of the claim. Empty: the value is the user's name.
+	Users         map[string]string `protobuf:"bytes,6,rep,name=users,proto3" json:"users,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenId) Reset() {
+	*x = OpenId{}
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenId) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenId) ProtoMessage() {}
+
+func (x *OpenId) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenId.ProtoReflect.Descriptor instead.
+func (*OpenId) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *OpenId) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *OpenId) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *OpenId) GetClientSecretFile() string {
+	if x != nil {
+		return x.ClientSecretFile
+	}
+	return ""
+}
+
+func (x *OpenId) GetCaFile() string {
+	if x != nil {
+		return x.CaFile
+	}
+	return ""
+}
+
+func (x *OpenId) GetUserClaim() string {
+	if x != nil {
+		return x.UserClaim
+	}
+	return ""
+}
+
+func (x *OpenId) GetUsers() map[string]string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
 // GroupGrant lets the administrators of groups add and change resources.
 type GroupGrant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1236,7 +1409,7 @@ type GroupGrant struct {
 
 func (x *GroupGrant) Reset() {
 	*x = GroupGrant{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1421,7 @@ func (x *GroupGrant) String() string {
 func (*GroupGrant) ProtoMessage() {}
 
 func (x *GroupGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1434,7 @@ func (x *GroupGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupGrant.ProtoReflect.Descriptor instead.
 func (*GroupGrant) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GroupGrant) GetGroups() []string {
@@ -1319,7 +1492,7 @@ type Notifier struct {
 
 func (x *Notifier) Reset() {
 	*x = Notifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1331,7 +1504,7 @@ func (x *Notifier) String() string {
 func (*Notifier) ProtoMessage() {}
 
 func (x *Notifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1344,7 +1517,7 @@ func (x *Notifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifier.ProtoReflect.Descriptor instead.
 func (*Notifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Notifier) GetName() string {
@@ -1466,7 +1639,7 @@ type ProgramNotifier struct {
 
 func (x *ProgramNotifier) Reset() {
 	*x = ProgramNotifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1651,7 @@ func (x *ProgramNotifier) String() string {
 func (*ProgramNotifier) ProtoMessage() {}
 
 func (x *ProgramNotifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1664,7 @@ func (x *ProgramNotifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramNotifier.ProtoReflect.Descriptor instead.
 func (*ProgramNotifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ProgramNotifier) GetCommand() string {
@@ -1529,7 +1702,7 @@ type MailNotifier struct {
 
 func (x *MailNotifier) Reset() {
 	*x = MailNotifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1714,7 @@ func (x *MailNotifier) String() string {
 func (*MailNotifier) ProtoMessage() {}
 
 func (x *MailNotifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1727,7 @@ func (x *MailNotifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailNotifier.ProtoReflect.Descriptor instead.
 func (*MailNotifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MailNotifier) GetServer() string {
@@ -1619,7 +1792,7 @@ type SnmpNotifier struct {
 
 func (x *SnmpNotifier) Reset() {
 	*x = SnmpNotifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +1804,7 @@ func (x *SnmpNotifier) String() string {
 func (*SnmpNotifier) ProtoMessage() {}
 
 func (x *SnmpNotifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +1817,7 @@ func (x *SnmpNotifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnmpNotifier.ProtoReflect.Descriptor instead.
 func (*SnmpNotifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnmpNotifier) GetServer() string {
@@ -1708,7 +1881,7 @@ type WebhookNotifier struct {
 
 func (x *WebhookNotifier) Reset() {
 	*x = WebhookNotifier{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1893,7 @@ func (x *WebhookNotifier) String() string {
 func (*WebhookNotifier) ProtoMessage() {}
 
 func (x *WebhookNotifier) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1906,7 @@ func (x *WebhookNotifier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookNotifier.ProtoReflect.Descriptor instead.
 func (*WebhookNotifier) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WebhookNotifier) GetUrl() string {
@@ -1794,7 +1967,7 @@ type FenceDevice struct {
 
 func (x *FenceDevice) Reset() {
 	*x = FenceDevice{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1806,7 +1979,7 @@ func (x *FenceDevice) String() string {
 func (*FenceDevice) ProtoMessage() {}
 
 func (x *FenceDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1819,7 +1992,7 @@ func (x *FenceDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceDevice.ProtoReflect.Descriptor instead.
 func (*FenceDevice) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FenceDevice) GetName() string {
@@ -1882,7 +2055,7 @@ type FenceLevel struct {
 
 func (x *FenceLevel) Reset() {
 	*x = FenceLevel{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1894,7 +2067,7 @@ func (x *FenceLevel) String() string {
 func (*FenceLevel) ProtoMessage() {}
 
 func (x *FenceLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1907,7 +2080,7 @@ func (x *FenceLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceLevel.ProtoReflect.Descriptor instead.
 func (*FenceLevel) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FenceLevel) GetDevices() []string {
@@ -1932,7 +2105,7 @@ type CoordinationPoint struct {
 
 func (x *CoordinationPoint) Reset() {
 	*x = CoordinationPoint{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2117,7 @@ func (x *CoordinationPoint) String() string {
 func (*CoordinationPoint) ProtoMessage() {}
 
 func (x *CoordinationPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2130,7 @@ func (x *CoordinationPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinationPoint.ProtoReflect.Descriptor instead.
 func (*CoordinationPoint) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CoordinationPoint) GetName() string {
@@ -2023,7 +2196,7 @@ type ArbiterPoint struct {
 
 func (x *ArbiterPoint) Reset() {
 	*x = ArbiterPoint{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2208,7 @@ func (x *ArbiterPoint) String() string {
 func (*ArbiterPoint) ProtoMessage() {}
 
 func (x *ArbiterPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2221,7 @@ func (x *ArbiterPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArbiterPoint.ProtoReflect.Descriptor instead.
 func (*ArbiterPoint) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ArbiterPoint) GetAddress() string {
@@ -2089,7 +2262,7 @@ type LockDiskPoint struct {
 
 func (x *LockDiskPoint) Reset() {
 	*x = LockDiskPoint{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2274,7 @@ func (x *LockDiskPoint) String() string {
 func (*LockDiskPoint) ProtoMessage() {}
 
 func (x *LockDiskPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2287,7 @@ func (x *LockDiskPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDiskPoint.ProtoReflect.Descriptor instead.
 func (*LockDiskPoint) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LockDiskPoint) GetPath() string {
@@ -2158,7 +2331,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2343,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2356,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Link) GetName() string {
@@ -2235,7 +2408,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2420,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2433,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Node) GetName() string {
@@ -2369,7 +2542,7 @@ type Configuration struct {
 
 func (x *Configuration) Reset() {
 	*x = Configuration{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2381,7 +2554,7 @@ func (x *Configuration) String() string {
 func (*Configuration) ProtoMessage() {}
 
 func (x *Configuration) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2394,7 +2567,7 @@ func (x *Configuration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configuration.ProtoReflect.Descriptor instead.
 func (*Configuration) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Configuration) GetRevision() uint64 {
@@ -2447,7 +2620,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2632,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2645,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *User) GetName() string {
@@ -2543,7 +2716,7 @@ type ResourceStatus struct {
 
 func (x *ResourceStatus) Reset() {
 	*x = ResourceStatus{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2728,7 @@ func (x *ResourceStatus) String() string {
 func (*ResourceStatus) ProtoMessage() {}
 
 func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2741,7 @@ func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceStatus.ProtoReflect.Descriptor instead.
 func (*ResourceStatus) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResourceStatus) GetState() ResourceState {
@@ -2723,7 +2896,7 @@ type Bid struct {
 
 func (x *Bid) Reset() {
 	*x = Bid{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2908,7 @@ func (x *Bid) String() string {
 func (*Bid) ProtoMessage() {}
 
 func (x *Bid) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2921,7 @@ func (x *Bid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bid.ProtoReflect.Descriptor instead.
 func (*Bid) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Bid) GetBallot() uint64 {
@@ -2813,7 +2986,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +2998,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +3011,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Event) GetNumber() uint64 {
@@ -2950,7 +3123,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2962,7 +3135,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2975,7 +3148,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Decision) GetNumber() uint64 {
@@ -3059,7 +3232,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3071,7 +3244,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3084,7 +3257,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Rejection) GetNode() string {
@@ -3136,7 +3309,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3148,7 +3321,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3161,7 +3334,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Operation) GetId() uint64 {
@@ -3299,7 +3472,7 @@ type FenceOperation struct {
 
 func (x *FenceOperation) Reset() {
 	*x = FenceOperation{}
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3311,7 +3484,7 @@ func (x *FenceOperation) String() string {
 func (*FenceOperation) ProtoMessage() {}
 
 func (x *FenceOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_objects_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3324,7 +3497,7 @@ func (x *FenceOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceOperation.ProtoReflect.Descriptor instead.
 func (*FenceOperation) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FenceOperation) GetNumber() uint64 {
@@ -3409,7 +3582,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\vpeertrouble\x12\x031.6(<J\x035msR\vpeertrouble\x12Z\n" +
 	"\tpeerinact\x18\x03 \x01(\v2\x19.google.protobuf.DurationB!\xa2\xbb\x18\x1d\n" +
 	"\tpeerinact\x12\x031.6\x1a\x021s(<J\x05200msR\tpeerinact\x12%\n" +
-	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xb8\r\n" +
+	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xe8\r\n" +
 	"\aCluster\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04uuid\x18\x02 \x01(\tR\x04uuid\x12+\n" +
@@ -3443,14 +3616,33 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"Statistics\x12\x039.5R\vmeasureLoad\x12G\n" +
 	"\x1drestrict_group_administrators\x18\x1e \x01(\bH\x02R\x1brestrictGroupAdministrators\x88\x01\x01\x12C\n" +
 	"\fgroup_grants\x18\x1f \x03(\v2\x17.holdfast.v1.GroupGrantB\a\xa2\xbb\x18\x03X\xe8\aR\vgroupGrants\x12@\n" +
-	"\x13migrations_per_node\x18P \x01(\rB\v\xa2\xbb\x18\a\x1a\x012 \x01( H\x03R\x11migrationsPerNode\x88\x01\x01\x1a>\n" +
+	"\x13migrations_per_node\x18P \x01(\rB\v\xa2\xbb\x18\a\x1a\x012 \x01( H\x03R\x11migrationsPerNode\x88\x01\x01\x12.\n" +
+	"\aconsole\x18( \x01(\v2\x14.holdfast.v1.ConsoleR\aconsole\x1a>\n" +
 	"\x10MeterWeightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x14\n" +
 	"\x12_trigger_argumentsB\x11\n" +
 	"\x0f_resource_limitB \n" +
 	"\x1e_restrict_group_administratorsB\x16\n" +
-	"\x14_migrations_per_node\"\x95\x01\n" +
+	"\x14_migrations_per_node\"\xc7\x01\n" +
+	"\aConsole\x12\x1a\n" +
+	"\bdisabled\x18\x01 \x01(\bR\bdisabled\x12%\n" +
+	"\x0erequire_reason\x18\x02 \x01(\bR\rrequireReason\x12L\n" +
+	"\x0esession_length\x18\x03 \x01(\v2\x19.google.protobuf.DurationB\n" +
+	"\xa2\xbb\x18\x06 <(\x80\xf5$R\rsessionLength\x12+\n" +
+	"\x06openid\x18\x04 \x01(\v2\x13.holdfast.v1.OpenIdR\x06openid\"\x9c\x02\n" +
+	"\x06OpenId\x12\x16\n" +
+	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x1b\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12,\n" +
+	"\x12client_secret_file\x18\x03 \x01(\tR\x10clientSecretFile\x12\x17\n" +
+	"\aca_file\x18\x04 \x01(\tR\x06caFile\x12\x1d\n" +
+	"\n" +
+	"user_claim\x18\x05 \x01(\tR\tuserClaim\x12=\n" +
+	"\x05users\x18\x06 \x03(\v2\x1e.holdfast.v1.OpenId.UsersEntryB\a\xa2\xbb\x18\x03X\xe8\aR\x05users\x1a8\n" +
+	"\n" +
+	"UsersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x01\n" +
 	"\n" +
 	"GroupGrant\x12&\n" +
 	"\x06groups\x18\x01 \x03(\tB\x0e\xa2\xbb\x18\n" +
@@ -3805,7 +3997,7 @@ func file_api_holdfast_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FailFastAction)(0),         // 0: holdfast.v1.FailFastAction
 	(SnmpVersion)(0),            // 1: holdfast.v1.SnmpVersion
@@ -3824,103 +4016,110 @@ var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FenceResult)(0),            // 14: holdfast.v1.FenceResult
 	(*Timers)(nil),              // 15: holdfast.v1.Timers
 	(*Cluster)(nil),             // 16: holdfast.v1.Cluster
-	(*GroupGrant)(nil),          // 17: holdfast.v1.GroupGrant
-	(*Notifier)(nil),            // 18: holdfast.v1.Notifier
-	(*ProgramNotifier)(nil),     // 19: holdfast.v1.ProgramNotifier
-	(*MailNotifier)(nil),        // 20: holdfast.v1.MailNotifier
-	(*SnmpNotifier)(nil),        // 21: holdfast.v1.SnmpNotifier
-	(*WebhookNotifier)(nil),     // 22: holdfast.v1.WebhookNotifier
-	(*FenceDevice)(nil),         // 23: holdfast.v1.FenceDevice
-	(*FenceLevel)(nil),          // 24: holdfast.v1.FenceLevel
-	(*CoordinationPoint)(nil),   // 25: holdfast.v1.CoordinationPoint
-	(*ArbiterPoint)(nil),        // 26: holdfast.v1.ArbiterPoint
-	(*LockDiskPoint)(nil),       // 27: holdfast.v1.LockDiskPoint
-	(*Link)(nil),                // 28: holdfast.v1.Link
-	(*Node)(nil),                // 29: holdfast.v1.Node
-	(*Configuration)(nil),       // 30: holdfast.v1.Configuration
-	(*User)(nil),                // 31: holdfast.v1.User
-	(*ResourceStatus)(nil),      // 32: holdfast.v1.ResourceStatus
-	(*Bid)(nil),                 // 33: holdfast.v1.Bid
-	(*Event)(nil),               // 34: holdfast.v1.Event
-	(*Decision)(nil),            // 35: holdfast.v1.Decision
-	(*Rejection)(nil),           // 36: holdfast.v1.Rejection
-	(*Operation)(nil),           // 37: holdfast.v1.Operation
-	(*FenceOperation)(nil),      // 38: holdfast.v1.FenceOperation
-	nil,                         // 39: holdfast.v1.Cluster.MeterWeightEntry
-	nil,                         // 40: holdfast.v1.FenceDevice.ParametersEntry
-	nil,                         // 41: holdfast.v1.FenceDevice.PlugsEntry
-	nil,                         // 42: holdfast.v1.LockDiskPoint.PathsEntry
-	nil,                         // 43: holdfast.v1.Node.CapacityEntry
-	nil,                         // 44: holdfast.v1.Node.LimitsEntry
-	nil,                         // 45: holdfast.v1.Node.ReservedCapacityEntry
-	nil,                         // 46: holdfast.v1.User.GroupsEntry
-	nil,                         // 47: holdfast.v1.ResourceStatus.InfoEntry
-	nil,                         // 48: holdfast.v1.ResourceStatus.AttributesEntry
-	(*durationpb.Duration)(nil), // 49: google.protobuf.Duration
-	(*ResourceType)(nil),        // 50: holdfast.v1.ResourceType
-	(*Group)(nil),               // 51: holdfast.v1.Group
+	(*Console)(nil),             // 17: holdfast.v1.Console
+	(*OpenId)(nil),              // 18: holdfast.v1.OpenId
+	(*GroupGrant)(nil),          // 19: holdfast.v1.GroupGrant
+	(*Notifier)(nil),            // 20: holdfast.v1.Notifier
+	(*ProgramNotifier)(nil),     // 21: holdfast.v1.ProgramNotifier
+	(*MailNotifier)(nil),        // 22: holdfast.v1.MailNotifier
+	(*SnmpNotifier)(nil),        // 23: holdfast.v1.SnmpNotifier
+	(*WebhookNotifier)(nil),     // 24: holdfast.v1.WebhookNotifier
+	(*FenceDevice)(nil),         // 25: holdfast.v1.FenceDevice
+	(*FenceLevel)(nil),          // 26: holdfast.v1.FenceLevel
+	(*CoordinationPoint)(nil),   // 27: holdfast.v1.CoordinationPoint
+	(*ArbiterPoint)(nil),        // 28: holdfast.v1.ArbiterPoint
+	(*LockDiskPoint)(nil),       // 29: holdfast.v1.LockDiskPoint
+	(*Link)(nil),                // 30: holdfast.v1.Link
+	(*Node)(nil),                // 31: holdfast.v1.Node
+	(*Configuration)(nil),       // 32: holdfast.v1.Configuration
+	(*User)(nil),                // 33: holdfast.v1.User
+	(*ResourceStatus)(nil),      // 34: holdfast.v1.ResourceStatus
+	(*Bid)(nil),                 // 35: holdfast.v1.Bid
+	(*Event)(nil),               // 36: holdfast.v1.Event
+	(*Decision)(nil),            // 37: holdfast.v1.Decision
+	(*Rejection)(nil),           // 38: holdfast.v1.Rejection
+	(*Operation)(nil),           // 39: holdfast.v1.Operation
+	(*FenceOperation)(nil),      // 40: holdfast.v1.FenceOperation
+	nil,                         // 41: holdfast.v1.Cluster.MeterWeightEntry
+	nil,                         // 42: holdfast.v1.OpenId.UsersEntry
+	nil,                         // 43: holdfast.v1.FenceDevice.ParametersEntry
+	nil,                         // 44: holdfast.v1.FenceDevice.PlugsEntry
+	nil,                         // 45: holdfast.v1.LockDiskPoint.PathsEntry
+	nil,                         // 46: holdfast.v1.Node.CapacityEntry
+	nil,                         // 47: holdfast.v1.Node.LimitsEntry
+	nil,                         // 48: holdfast.v1.Node.ReservedCapacityEntry
+	nil,                         // 49: holdfast.v1.User.GroupsEntry
+	nil,                         // 50: holdfast.v1.ResourceStatus.InfoEntry
+	nil,                         // 51: holdfast.v1.ResourceStatus.AttributesEntry
+	(*durationpb.Duration)(nil), // 52: google.protobuf.Duration
+	(*ResourceType)(nil),        // 53: holdfast.v1.ResourceType
+	(*Group)(nil),               // 54: holdfast.v1.Group
 }
 var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
-	49, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
-	49, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
-	49, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
+	52, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
+	52, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
+	52, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
 	15, // 3: holdfast.v1.Cluster.timers:type_name -> holdfast.v1.Timers
-	49, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
+	52, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
 	2,  // 5: holdfast.v1.Cluster.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	49, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
-	23, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
-	18, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
-	39, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
-	49, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
+	52, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	25, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
+	20, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
+	41, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
+	52, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
 	0,  // 11: holdfast.v1.Cluster.fail_fast_action:type_name -> holdfast.v1.FailFastAction
-	17, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
-	10, // 13: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
-	49, // 14: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
-	19, // 15: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
-	20, // 16: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
-	21, // 17: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
-	22, // 18: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
-	49, // 19: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
-	1,  // 20: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
-	49, // 21: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
-	40, // 22: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
-	41, // 23: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
-	49, // 24: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
-	26, // 25: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
-	27, // 26: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
-	42, // 27: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
-	28, // 28: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
-	24, // 29: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
-	43, // 30: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
-	44, // 31: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
-	45, // 32: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
-	49, // 33: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
-	16, // 34: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
-	29, // 35: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
-	50, // 36: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
-	51, // 37: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
-	3,  // 38: holdfast.v1.User.role:type_name -> holdfast.v1.Role
-	46, // 39: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
-	4,  // 40: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
-	5,  // 41: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
-	7,  // 42: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
-	8,  // 43: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
-	47, // 44: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
-	48, // 45: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
-	33, // 46: holdfast.v1.ResourceStatus.bid:type_name -> holdfast.v1.Bid
-	6,  // 47: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
-	10, // 48: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
-	35, // 49: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
-	36, // 50: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
-	11, // 51: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
-	12, // 52: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
-	14, // 53: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
-	3,  // 54: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	19, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
+	17, // 13: holdfast.v1.Cluster.console:type_name -> holdfast.v1.Console
+	52, // 14: holdfast.v1.Console.session_length:type_name -> google.protobuf.Duration
+	18, // 15: holdfast.v1.Console.openid:type_name -> holdfast.v1.OpenId
+	42, // 16: holdfast.v1.OpenId.users:type_name -> holdfast.v1.OpenId.UsersEntry
+	10, // 17: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
+	52, // 18: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
+	21, // 19: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
+	22, // 20: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
+	23, // 21: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
+	24, // 22: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
+	52, // 23: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
+	1,  // 24: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
+	52, // 25: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
+	43, // 26: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
+	44, // 27: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
+	52, // 28: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
+	28, // 29: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
+	29, // 30: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
+	45, // 31: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
+	30, // 32: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
+	26, // 33: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
+	46, // 34: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
+	47, // 35: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
+	48, // 36: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
+	52, // 37: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
+	16, // 38: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
+	31, // 39: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
+	53, // 40: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
+	54, // 41: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
+	3,  // 42: holdfast.v1.User.role:type_name -> holdfast.v1.Role
+	49, // 43: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
+	4,  // 44: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
+	5,  // 45: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
+	7,  // 46: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
+	8,  // 47: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
+	50, // 48: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
+	51, // 49: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
+	35, // 50: holdfast.v1.ResourceStatus.bid:type_name -> holdfast.v1.Bid
+	6,  // 51: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
+	10, // 52: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
+	37, // 53: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
+	38, // 54: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
+	11, // 55: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
+	12, // 56: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
+	14, // 57: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
+	3,  // 58: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_objects_proto_init() }
@@ -3931,24 +4130,24 @@ func file_api_holdfast_v1_objects_proto_init() {
 	file_api_holdfast_v1_groups_proto_init()
 	file_api_holdfast_v1_rules_proto_init()
 	file_api_holdfast_v1_objects_proto_msgTypes[1].OneofWrappers = []any{}
-	file_api_holdfast_v1_objects_proto_msgTypes[3].OneofWrappers = []any{
+	file_api_holdfast_v1_objects_proto_msgTypes[5].OneofWrappers = []any{
 		(*Notifier_Program)(nil),
 		(*Notifier_Mail)(nil),
 		(*Notifier_Snmp)(nil),
 		(*Notifier_Webhook)(nil),
 	}
-	file_api_holdfast_v1_objects_proto_msgTypes[10].OneofWrappers = []any{
+	file_api_holdfast_v1_objects_proto_msgTypes[12].OneofWrappers = []any{
 		(*CoordinationPoint_Arbiter)(nil),
 		(*CoordinationPoint_LockDisk)(nil),
 	}
-	file_api_holdfast_v1_objects_proto_msgTypes[14].OneofWrappers = []any{}
+	file_api_holdfast_v1_objects_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_objects_proto_rawDesc), len(file_api_holdfast_v1_objects_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   34,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

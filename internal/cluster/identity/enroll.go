@@ -143,7 +143,7 @@ func Wipe(dir string) error {
 			all = errors.Join(all, err)
 		}
 	}
-	for _, name := range []string{DirEvents, DirDecisions, DirServiceLogs} {
+	for _, name := range []string{DirEvents, DirDecisions, DirHistory, DirServiceLogs} {
 		all = errors.Join(all, os.RemoveAll(filepath.Join(dir, name)))
 	}
 	return errors.Join(all, atomicfile.SyncDir(dir))

@@ -50,6 +50,8 @@ const (
 	DirEvents = "events"
 	// DirDecisions holds the decisions that the node has kept.
 	DirDecisions = "decisions"
+	// DirHistory holds a week of the node's metrics.
+	DirHistory = "history"
 )
 
 // SecretSize is the length of the heartbeat secret in bytes.

@@ -81,6 +81,9 @@ func TestGoldenBytes(t *testing.T) {
 		{Change: &pb.Command_SetPace{SetPace: &pb.SetPace{Node: "n1", RaftId: 1,
 			Pace: &pb.Pace{Peerinact: durationpb.New(time.Second), Why: "w", Beyond: true}}}},
 		{Change: &pb.Command_Shorten{Shorten: &pb.Shorten{TimersRevision: 2, Peerinact: durationpb.New(time.Second)}}},
+		{Change: &pb.Command_SetPassword{SetPassword: &pb.SetPassword{User: "alice",
+			Password: &pb.Password{Salt: []byte{1}, Key: []byte{2}, Passes: 2, MemoryKib: 19456}}}},
+		{Change: &pb.Command_EndSession{EndSession: &pb.EndSession{Id: "A", ExpiresMs: 2000}}},
 	}
 	// Fields that came later: commands without them are stored as before.
 	more := []*pb.Command{

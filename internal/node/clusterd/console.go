@@ -13,14 +13,13 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/console"
 	"github.com/holdfast-ha/holdfast/internal/history"
 	"github.com/holdfast-ha/holdfast/internal/monitoring"
 )
 
 const (
-	// dirHistory in the state directory holds a week of metrics.
-	dirHistory = "history"
 	// firstSample waits until the node has joined.
 	firstSample = 10 * time.Second
 	// sampleRest is how many times as long as a sample took the next one waits, up to maxSampleRest.
@@ -73,7 +72,7 @@ func (n *node) daemon(socket string) monitoring.Endpoint {
 }
 
 func (b *backend) History(ctx context.Context, q *v1.QueryHistoryRequest) (*v1.QueryHistoryResponse, error) {
-	resp, err := history.Query(ctx, filepath.Join(b.n.id.Dir, dirHistory), time.Now(), q)
+	resp, err := history.Query(ctx, filepath.Join(b.n.id.Dir, identity.DirHistory), time.Now(), q)
 	if err == nil {
 		resp.Node = b.n.id.Node
 	}
@@ -83,7 +82,7 @@ func (b *backend) History(ctx context.Context, q *v1.QueryHistoryRequest) (*v1.Q
 // keepHistory samples the machine's metrics until the node ends.
 func (n *node) keepHistory(ctx context.Context) {
 	m := monitoring.Machine{Clusterd: n.daemon(APISocket), Vold: n.daemon("vold.sock"), Iod: n.daemon("iod.sock")}
-	w := history.Writer{Dir: filepath.Join(n.id.Dir, dirHistory)}
+	w := history.Writer{Dir: filepath.Join(n.id.Dir, identity.DirHistory)}
 	failing := false
 	for wait := firstSample; ; {
 		select {
@@ -93,7 +92,12 @@ func (n *node) keepHistory(ctx context.Context) {
 		}
 		began := time.Now()
 		points, err := m.Points(ctx)
-		if err == nil && ctx.Err() == nil {
+		select {
+		case <-n.done: // it may have forgotten its directory meanwhile
+			return
+		default:
+		}
+		if err == nil {
 			err = w.Add(began, points)
 		}
 		if err != nil && !failing {
