@@ -93,8 +93,11 @@ func (l *Lab) stopRelay() {
 	}
 }
 
-func (c *commandLine) runRelay() error {
+func (c *commandLine) runRelay(ctx context.Context) error {
 	listener, err := net.FileListener(os.NewFile(relayFD, "listener"))
+	if err == nil {
+		context.AfterFunc(ctx, func() { _ = listener.Close() })
+	}
 	for err == nil {
 		var browser net.Conn
 		if browser, err = listener.Accept(); err == nil {
@@ -137,6 +140,6 @@ func (c *commandLine) console() []*cobra.Command {
 				return err
 			}},
 		{Use: relayCommand, Hidden: true, Args: cobra.NoArgs,
-			RunE: func(*cobra.Command, []string) error { return c.runRelay() }},
+			RunE: func(cmd *cobra.Command, _ []string) error { return c.runRelay(cmd.Context()) }},
 	}
 }
