@@ -52,6 +52,9 @@ export function may(role: Role, group = ""): boolean {
   return !user || Math.max(user.role, user.groups[group] ?? Role.UNSPECIFIED) >= role;
 }
 
+/** Puts n2 before n10. */
+const byNumbers = new Intl.Collator("en", { numeric: true });
+
 function take(message: WatchStatusResponse, first: boolean) {
   live.heardAt = Date.now();
   const status = message.status;
@@ -60,6 +63,7 @@ function take(message: WatchStatusResponse, first: boolean) {
   for (const name of message.removedGroups) groups.delete(name);
   for (const group of status.groups) groups.set(group.name, group);
   status.groups = [...groups.values()];
+  status.nodes.sort((a, b) => byNumbers.compare(a.name, b.name));
   live.firstNode ||= status.source?.node ?? "";
   Object.assign(live, { status, groups, requireReason: message.requireReason, connected: true });
   live.version++;

@@ -64,7 +64,7 @@ func TestIndex(t *testing.T) {
 	}
 	walk(t, func(name string, _ []byte) {
 		page, inManual := strings.CutPrefix(name, "docs/")
-		if !inManual || page == "README.md" || strings.HasPrefix(page, "formats/") {
+		if !inManual || page == "README.md" || strings.HasSuffix(page, ".png") || strings.HasPrefix(page, "formats/") {
 			return
 		}
 		if !bytes.Contains(index, []byte("]("+page+")")) {

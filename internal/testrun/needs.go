@@ -168,13 +168,3 @@ func keepServicesOff() func() {
 		}
 	}
 }
-
-// consolePackages installs what builds and tests the console. Debian 12's own Node.js is too old for that.
-func consolePackages(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "npm", "ci")
-	cmd.Dir = "console"
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("the console's tests need Node.js 20.19 or later, with npm: npm ci: %w\n%s", err, out)
-	}
-	return nil
-}

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// ownNode is where a Node.js goes that the system does not have.
+const ownNode = "bin/nodejs"
+
+// nodeFits: the Node.js in PATH runs Vite, which asks for 20.19 or 22.12.
+func nodeFits(ctx context.Context) bool {
+	out, err := exec.CommandContext(ctx, "node", "--version").Output()
+	var major, minor int
+	if _, scanErr := fmt.Sscanf(string(out), "v%d.%d", &major, &minor); err != nil || scanErr != nil {
+		return false
+	}
+	return found("npm") && (major == 20 && minor >= 19 || major == 22 && minor >= 12 || major > 22)
+}
+
+// provideNode puts a Node.js that fits into PATH. Debian has one from release 13 on, and conda-forge for any system.
+func provideNode(ctx context.Context) error {
+	if nodeFits(ctx) {
+		return nil
+	}
+	dir, err := filepath.Abs(ownNode)
+	if err != nil {
+		return err
+	}
+	switch {
+	case found(dir + "/bin/node"):
+	case found("micromamba"):
+		cmd := exec.CommandContext(ctx, "micromamba", "create", "-q", "-y", "-p", dir, "-c", "conda-forge",
+			"nodejs>=22.12")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("micromamba can't install Node.js: %w\n%s", err, out)
+		}
+	default:
+		if err := install(ctx, []need{{"node", "nodejs"}, {"npm", "npm"}}); err != nil {
+			return err
+		}
+	}
+	if err := os.Setenv("PATH", dir+"/bin:"+os.Getenv("PATH")); err != nil || nodeFits(ctx) {
+		return err
+	}
+	return errors.New("the console's tests need Node.js 20.19 or 22.12 or later, which this system's packages lack: " +
+		"install it or micromamba, and run this again")
+}
+
+// consolePackages installs what builds and tests the console.
+func consolePackages(ctx context.Context) error {
+	if err := provideNode(ctx); err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, "npm", "ci", "--prefer-offline")
+	cmd.Dir = "console"
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("npm ci: %w\n%s", err, out)
+	}
+	return nil
+}
