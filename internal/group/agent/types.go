@@ -38,7 +38,7 @@ type Group struct {
 	Known map[string]*v1.ResourceStatus
 	// KnownIntent is the newest order that is known to have been reported on.
 	KnownIntent uint64
-	// Takeover: it ran elsewhere before.
+	// Takeover: it ran elsewhere before, or may have begun to on a node that was lost.
 	Takeover bool
 	// Migration is what the order says of a move of what goes on running; nil: there is none.
 	Migration *statepb.Migration

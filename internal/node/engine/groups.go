@@ -211,17 +211,24 @@ func (e *Engine) desire() {
 				e.protect(name) // what guard has to stop follows from the configuration
 			}
 			book := state.Book(gs, state.InstanceAt(config.group, e.node))
-			last := book.GetLastOnline()
 			d.Groups = append(d.Groups, agent.Group{
 				Config: config.group, Types: config.types, Intent: on.GetIntent(), Want: on.GetWant(),
 				ResourceWants: maps.Clone(on.GetResourceWants()), Frozen: e.leftAlone(config.group, gs),
-				Known: on.GetResources(), KnownIntent: on.GetReportedIntent(), Takeover: last != "" && last != e.node,
-				Migration: on.GetMigration(), Ballot: book.GetBallot(),
+				Known: on.GetResources(), KnownIntent: on.GetReportedIntent(), Migration: on.GetMigration(),
+				Takeover: takesOver(e.s, config.group, book, e.node), Ballot: book.GetBallot(),
 			})
 		}
 	}
 	maps.DeleteFunc(g.configs, func(name string, _ agentsConfig) bool { return e.s.GetGroups()[name] == nil })
 	g.runtime.Desire(e.now, e.wall, d)
+}
+
+// takesOver: the group ran on another node before, or may have been starting on one that was lost.
+func takesOver(s *statepb.State, g *v1.Group, book *statepb.Instance, node string) bool {
+	last := book.GetLastOnline()
+	return last != "" && last != node || slices.ContainsFunc(g.GetSystemList(), func(other string) bool {
+		return s.GetNodeStatus()[other].GetPhase() == statepb.NodePhase_NODE_PHASE_FAULTED
+	})
 }
 
 // configOf a group, the same pointers as long as it has not changed.

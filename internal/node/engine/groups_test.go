@@ -292,3 +292,15 @@ func TestAgentsLeaveAlone(t *testing.T) {
 		})
 	}
 }
+
+// A group comes back from a switch whose target was paused with the address up. Its agent must expect that address.
+func TestTakeoverFromAFailedSwitch(t *testing.T) {
+	g, book := &v1.Group{SystemList: []string{"n1", "n2"}}, &statepb.Instance{LastOnline: "n1"}
+	for phase, want := range map[statepb.NodePhase]bool{statepb.NodePhase_NODE_PHASE_RUNNING: false,
+		statepb.NodePhase_NODE_PHASE_DOWN: false, statepb.NodePhase_NODE_PHASE_FAULTED: true} {
+		s := &statepb.State{NodeStatus: map[string]*statepb.NodeStatus{"n2": {Phase: phase}}}
+		if got := takesOver(s, g, book, "n1"); got != want {
+			t.Errorf("with n2 %s: %t", phase, got)
+		}
+	}
+}
