@@ -24,13 +24,15 @@ var mountKind = kind{
 	typ: &v1.ResourceType{
 		Name: "Mount", Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
 		Description: "A file system that is mounted: on a block device, from a server, in memory, or a directory that appears in a second place. " +
-			"That it is mounted or unmounted by somebody else is noticed at once.",
+			"That it is mounted or unmounted by somebody else is noticed at once, " +
+			"and so is an error after which ext4 turns read-only.",
 		Attributes: []*v1.Attribute{
 			{Name: "MountPoint", Kind: path, Required: required, Description: "Directory to mount it at. Nothing else may be mounted there."},
 			{Name: "BlockDevice", Kind: text, Required: required, Description: "What is mounted: /dev/vg/data, UUID=…, LABEL=…, server:/export, a directory with FSType bind, any name with FSType tmpfs."},
 			{Name: "FSType", Kind: text, Required: required, Description: "Type of the file system: ext4, xfs, btrfs, nfs, tmpfs, bind …"},
 			{Name: "MountOpt", Kind: text, Description: "Options, separated by commas, as mount(8) has them: noatime,ro."},
-			{Name: "Fsck", Kind: text, Default: "on_failure", Words: []string{"never", "on_failure", "always"}, Description: "When fsck.FSTYPE is run: before a second attempt if it can't be mounted, before every attempt, or never."},
+			{Name: "Fsck", Kind: text, Default: "on_failure", Words: []string{"never", "on_failure", "always"}, Description: "When fsck.FSTYPE is run: before a second attempt if it can't be mounted, before every attempt, or never. " +
+				"With always, ext4 is checked in full only after it has had errors, or when its own interval is over."},
 			{Name: "FsckOpt", Kind: text, Default: "-y", Description: "Arguments of fsck.FSTYPE. They must hold -y, -n, -p or -a, so that nobody is asked."},
 			{Name: "CreateMountPoint", Kind: flag, Default: "false", Description: "Whether the directory is made if it does not exist."},
 			{Name: "KillUsers", Kind: flag, Default: "true", Description: "Whether processes that keep it from being unmounted are ended. They are in any case when it is forced down."},
@@ -317,6 +319,9 @@ func (m fileSystem) monitor(watch, deep bool) agent.Result {
 			Message: fmt.Sprintf("%s is another device than when it was mounted at %s", m.device, m.point)}
 	}
 	own := f.stack[f.own]
+	if watched && f.block {
+		m.h.mounts.errors.add(m.point)
+	}
 	if how := spoiled(own); how != "" && m.options.flags&unix.MS_RDONLY == 0 {
 		if stage == started {
 			return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: fmt.Sprintf("%s has become %s", m.point, how), Watched: watched}
@@ -331,7 +336,18 @@ func (m fileSystem) monitor(watch, deep bool) agent.Result {
 			return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: fmt.Sprintf("%s can't be read: %v", m.point, err), Watched: watched}
 		}
 	}
-	return found(true, watched, "")
+	return found(true, watched, recordedErrors(own))
+}
+
+// recordedErrors tells of those that ext4 has noted in its superblock. It mounts such a file system all the same, and
+// only fsck clears them.
+func recordedErrors(x mounted) string {
+	device, _ := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", x.major, x.minor))
+	count, err := os.ReadFile(filepath.Join("/sys/fs/ext4", filepath.Base(device), "errors_count"))
+	if err != nil || strings.TrimSpace(string(count)) == "0" {
+		return ""
+	}
+	return x.point + " has had errors since its last check: run fsck while it is offline, or set Fsck: always"
 }
 
 // spoiled says why nothing can be written to a file system, by its options; empty: it can.

@@ -221,9 +221,21 @@ func TestMountDevice(t *testing.T) {
 	r.do("Mount", agent.Online, a)
 	r.wantState("Mount", a, isOnline)
 	r.do("Mount", agent.Offline, a)
-	a["Fsck"] = "always"
-	r.do("Mount", agent.Online, a)
-	r.do("Mount", agent.Offline, a)
+
+	// It has had errors, as after the loss of all its disks, and mounts all the same.
+	for _, field := range []string{"state 3", "error_count 2"} {
+		if out, err := exec.Command("debugfs", "-w", "-R", "ssv "+field, dev).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	for _, fsck := range []string{"on_failure", "always"} {
+		a["Fsck"] = fsck
+		r.do("Mount", agent.Online, a)
+		if res := r.wantState("Mount", a, isOnline); strings.Contains(res.Message, "has had errors") == (fsck == "always") {
+			t.Errorf("with Fsck %s: %+v", fsck, res)
+		}
+		r.do("Mount", agent.Offline, a)
+	}
 
 	a["FSType"] = "nosuchfs"
 	a["Fsck"] = "never"
@@ -237,6 +249,25 @@ func TestMountDevice(t *testing.T) {
 }
 
 // Whoever keeps it from being unmounted: named, asked, killed, as far as that is wanted; it is never just detached.
+// The mount table reports nothing when a file system gives up by itself.
+func TestMountNoticesAnError(t *testing.T) {
+	if !withMounts(t) {
+		return
+	}
+	dev, r := disk(t), newRig(t, "sessions")
+	a := map[string]string{"MountPoint": t.TempDir(), "BlockDevice": dev, "FSType": "ext4",
+		"MountOpt": "errors=remount-ro"}
+	r.do("Mount", agent.Online, a)
+	defer r.do("Mount", agent.Clean, a)
+	r.wantState("Mount", a, isOnline)
+	trigger := filepath.Join("/sys/fs/ext4", filepath.Base(dev), "trigger_fs_error")
+	if err := os.WriteFile(trigger, []byte("a test"), 0); err != nil {
+		t.Fatal(err)
+	}
+	r.notice()
+	r.wantState("Mount", a, isFaulted)
+}
+
 func TestBusyMount(t *testing.T) {
 	if !withMounts(t) {
 		return

@@ -109,6 +109,8 @@ const mountTable = "/proc/self/mountinfo"
 type mountWatch struct {
 	tell func(key, string)
 	log  *slog.Logger
+	// errors of the file systems at those points.
+	errors errorWatch
 
 	mu      sync.Mutex
 	running bool
@@ -122,7 +124,13 @@ type mountWatch struct {
 }
 
 func newMountWatch(tell func(key, string), log *slog.Logger) *mountWatch {
-	return &mountWatch{tell: tell, log: log, points: map[key]string{}, seen: map[string][]int{}}
+	w := &mountWatch{tell: tell, log: log, points: map[key]string{}, seen: map[string][]int{}}
+	w.errors.tell = func() {
+		for _, k := range w.watched() {
+			tell(k, "")
+		}
+	}
+	return w
 }
 
 // begin is called before the table is read for set. The number that it returns tells set whether something has changed
@@ -264,6 +272,7 @@ func (w *mountWatch) look() {
 }
 
 func (w *mountWatch) close() {
+	w.errors.close()
 	w.mu.Lock()
 	running := w.running
 	w.closed = true
