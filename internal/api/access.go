@@ -162,6 +162,10 @@ var permissions = map[string]permission{
 
 	"ResourceService/ClearAdminWait": {operator, group},
 
+	// A note can decide which copy is promoted.
+	"NodeAttributeService/List": {guest, cluster},
+	"NodeAttributeService/Set":  {administrator, cluster},
+
 	"SignalService/List":  {guest, someone},
 	"SignalService/Set":   {operator, cluster},
 	"SignalService/Clear": {operator, cluster},
@@ -223,7 +227,8 @@ func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		resp, err := next(ctx, req)
 		if err != nil {
 			// Daemons repeat what fails, and report it themselves.
-			if audit.Changes(req) && !strings.HasPrefix(procedureName(req.Spec()), "MonitorService/") {
+			if audit.Changes(req) && !strings.HasPrefix(procedureName(req.Spec()), "MonitorService/") &&
+				!fromAgent(ctx, req) {
 				a.s.noteMishap(ctx, auditOf(ctx, req.Spec(), req.Any()), err)
 			}
 			return nil, err

@@ -45,6 +45,7 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(v1.NewGroupServiceHandler(&groupServer{s}, opts...))
 	mux.Handle(v1.NewResourceServiceHandler(&resourceServer{s}, opts...))
 	mux.Handle(v1.NewSignalServiceHandler(&signalServer{s}, opts...))
+	mux.Handle(v1.NewNodeAttributeServiceHandler(&nodeAttributeServer{s}, opts...))
 	mux.Handle(v1.NewTypeServiceHandler(&typeServer{s}, opts...))
 	mux.Handle(v1.NewConfigServiceHandler(&configServer{s}, opts...))
 	mux.Handle(v1.NewEventServiceHandler(&eventServer{s}, opts...))

@@ -292,10 +292,11 @@ func (l *look) groupInfos() (out []*v1.GroupInfo) {
 
 func (l *look) resourceInfo(g *v1.Group, r *v1.Resource) *v1.ResourceInfo {
 	info := &v1.ResourceInfo{Group: g.GetName(), Resource: r, Operations: l.operations(r)}
+	promoted := l.promotion(g, r)
 	for _, n := range l.placesOf(g) {
 		on := l.GetGroupStatus()[g.GetName()].GetNodes()[n]
-		info.Nodes = append(info.Nodes,
-			&v1.ResourceOnNode{Node: n, Status: seen(on.GetResources()[r.GetName()]), Want: wantOf(on, r.GetName())})
+		info.Nodes = append(info.Nodes, &v1.ResourceOnNode{Node: n, Status: seen(on.GetResources()[r.GetName()]),
+			Want: wantOf(on, r.GetName()), Promoted: promoted(n)})
 	}
 	return info
 }

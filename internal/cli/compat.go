@@ -63,7 +63,8 @@ func compatFamilies() []compatFamily {
 			cpsadm()}},
 		{"serviceguard", "Serviceguard", []compatTool{cmviewcl(), cmquerycl(), cmgetconf(), cmcheckconf(),
 			cmapplyconf(), cmruncl(), cmhaltcl(), cmrunnode(), cmhaltnode(), cmrunpkg(), cmhaltpkg(), cmmodpkg()}},
-		{"pacemaker", "Pacemaker", []compatTool{crmMon(), pcs(), crm()}},
+		{"pacemaker", "Pacemaker", []compatTool{crmMon(), pcs(), crm(), crmAttribute(), crmMaster(), attrdUpdater(),
+			crmNodeTool(), crmResourceTool()}},
 	}
 }
 

@@ -78,6 +78,11 @@ var scenes = map[string]func(*statepb.State, *api.Local){
 	"no quorum": func(_ *statepb.State, l *api.Local) {
 		l.Leader, l.Lease = "", api.Lease{Reason: "n2 and n3 silent for 1.2s", Stopped: true}
 	},
+	"all nodes are upgraded": func(st *statepb.State, _ *api.Local) { st.Protocol = state.CloneProtocol },
+	"watcher leads on n2": func(st *statepb.State, _ *api.Local) {
+		st.Clones = map[string]*statepb.Clone{"watcher": {Group: "watch", Copies: map[string]*statepb.Copy{
+			"n1": {Role: statepb.Copy_ROLE_FOLLOWER}, "n2": {Role: statepb.Copy_ROLE_LEADER}}}}
+	},
 	"watch is offline": func(st *statepb.State, _ *api.Local) { apifake.Runs(st, "watch") },
 	"mail is probed":   func(st *statepb.State, _ *api.Local) { apifake.Runs(st, "mail") },
 	"web is starting": func(st *statepb.State, _ *api.Local) {
@@ -235,7 +240,7 @@ func TestCompatLinks(t *testing.T) {
 	if err := os.WriteFile(dir+"/hagrp", []byte("the vendor's"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if want(4, "install", dir); names() != "crm crm_mon hagrp pcs" {
+	if want(4, "install", dir); !strings.HasSuffix(names(), "crm_resource hagrp pcs") {
 		t.Errorf("after a refusal there are %s", names())
 	}
 	if want(0, "remove", dir); names() != "hagrp" {

@@ -107,9 +107,10 @@ func (t compatTool) match(args []string) (meant *compatForm, line compatLine, fa
 
 func (t compatTool) spelled(word string) string { return cmp.Or(t.aliases[word], word) }
 
-// isOption: a text with blanks is a value, such as the arguments of a program.
+// isOption: a text with blanks is a value, such as the arguments of a program, and so is a negative score.
 func isOption(word string) bool {
-	return len(word) > 1 && word[0] == '-' && !strings.Contains(word, " ") && (word[1] < '0' || word[1] > '9')
+	return len(word) > 1 && word[0] == '-' && !strings.Contains(word, " ") && (word[1] < '0' || word[1] > '9') &&
+		word != "-INFINITY"
 }
 
 // sort tells options from operands. It goes on after a fault, so that the caller sees whether the form is meant.

@@ -46,6 +46,7 @@ type client struct {
 	groups     v1.GroupServiceClient
 	resources  v1.ResourceServiceClient
 	signals    v1.SignalServiceClient
+	attributes v1.NodeAttributeServiceClient
 	types      v1.TypeServiceClient
 	config     v1.ConfigServiceClient
 	events     v1.EventServiceClient
@@ -76,6 +77,7 @@ func (a *app) dial() (*client, error) {
 		groups:     v1.NewGroupServiceClient(h, base),
 		resources:  v1.NewResourceServiceClient(h, base),
 		signals:    v1.NewSignalServiceClient(h, base),
+		attributes: v1.NewNodeAttributeServiceClient(h, base, agentOptions()...),
 		types:      v1.NewTypeServiceClient(h, base),
 		config:     v1.NewConfigServiceClient(h, base),
 		events:     v1.NewEventServiceClient(h, base),

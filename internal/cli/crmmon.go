@@ -58,6 +58,7 @@ type crmResource struct {
 	Role    string    `xml:"role,attr"`
 	Target  string    `xml:"target_role,attr,omitempty"`
 	Active  bool      `xml:"active,attr"`
+	Orphan  bool      `xml:"orphaned,attr"`
 	Blocked bool      `xml:"blocked,attr"`
 	Managed bool      `xml:"managed,attr"`
 	Failed  bool      `xml:"failed,attr"`
@@ -80,13 +81,16 @@ func (v *compatView) crmResource(g *v1.GroupInfo, info *v1.ResourceInfo, node st
 	if ocf := byName(v.cfg.GetTypes(), info.GetResource().GetType()).GetOcf(); ocf != nil {
 		r.Agent = "ocf:" + ocf.GetProvider() + ":" + ocf.GetAgent()
 	}
+	promoted := promotedOn(info, node)
 	switch {
+	case promoted != nil && *promoted:
+		r.Role = "Promoted"
 	case s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE:
 		r.Role = "Starting"
 	case s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE:
 		r.Role = "Stopping"
 	case isOnline(s):
-		r.Role = "Started"
+		r.Role = either(promoted != nil, "Unpromoted", "Started")
 	}
 	if r.Active = r.Role != "Stopped"; r.Active {
 		r.Running, r.Nodes = 1, []crmName{v.crmName(node)}
@@ -97,6 +101,26 @@ func (v *compatView) crmResource(g *v1.GroupInfo, info *v1.ResourceInfo, node st
 		r.Target = "Stopped"
 	}
 	return r
+}
+
+// promotedOn is nil unless a Leader promotes the resource.
+func promotedOn(info *v1.ResourceInfo, node string) *bool {
+	for _, on := range info.GetNodes() {
+		if on.GetNode() == node {
+			return on.Promoted
+		}
+	}
+	return nil
+}
+
+// crmPromotable is the resource of a group that a Leader promotes, or nil.
+func (v *compatView) crmPromotable(group string) *v1.ResourceInfo {
+	for _, info := range v.resourcesOf(group) {
+		if len(info.GetNodes()) > 0 && info.GetNodes()[0].Promoted != nil {
+			return info
+		}
+	}
+	return nil
 }
 
 func (r crmResource) String() string {
@@ -203,13 +227,18 @@ func crmGroups(x *compatCall, v *compatView, inactive bool, only string) {
 			}
 			continue
 		}
+		led := v.crmPromotable(g.GetName())
 		x.printf("  * Clone Set: %s [%s]%s:", g.GetName(), resources[0].GetResource().GetName(),
-			either(g.GetFrozen(), " (unmanaged)", ""))
+			either(led != nil, " (promotable)", "")+either(g.GetFrozen(), " (unmanaged)", ""))
 		roles := map[string][]string{}
 		for _, on := range g.GetNodes() {
 			switch state := on.GetState(); {
 			case state == v1.GroupState_GROUP_STATE_ONLINE:
-				roles["Started"] = append(roles["Started"], on.GetNode())
+				role := "Started"
+				if promoted := promotedOn(led, on.GetNode()); promoted != nil {
+					role = either(*promoted, "Promoted", "Unpromoted")
+				}
+				roles[role] = append(roles[role], on.GetNode())
 			case slices.Contains(g.GetActiveOn(), on.GetNode()):
 				for _, info := range resources {
 					x.printf("    * %s", v.crmResource(g, info, on.GetNode()))
@@ -218,7 +247,7 @@ func crmGroups(x *compatCall, v *compatView, inactive bool, only string) {
 				roles["Stopped"] = append(roles["Stopped"], on.GetNode())
 			}
 		}
-		for _, role := range []string{"Started", "Stopped"} {
+		for _, role := range []string{"Promoted", "Unpromoted", "Started", "Stopped"} {
 			if len(roles[role]) > 0 {
 				x.printf("    * %s: [ %s ]", role, strings.Join(roles[role], " "))
 			}
@@ -237,11 +266,8 @@ func crmStatus(x *compatCall, v *compatView, inactive bool) error {
 		crmGroups(x, v, inactive, "")
 	}
 	if x.has("-A") {
-		x.printf("\nNode Attributes:")
-		for _, n := range v.GetNodes() {
-			if n.GetSite() != "" {
-				x.printf("  * Node: %s:\n    * site\t: %s", n.GetName(), n.GetSite())
-			}
+		if err := crmNodeAttributes(x, v); err != nil {
+			return err
 		}
 	}
 	if x.has("-f") || x.has("--full") {
@@ -363,7 +389,8 @@ func crmXML(x *compatCall, v *compatView) error {
 			}
 		}
 		if several(g) {
-			m.Clones = append(m.Clones, crmClone{g.GetName(), false, !g.GetFrozen(), g.GetHeldOffline(), resources})
+			m.Clones = append(m.Clones, crmClone{g.GetName(), v.crmPromotable(g.GetName()) != nil, !g.GetFrozen(),
+				g.GetHeldOffline(), resources})
 		} else {
 			m.Groups = append(m.Groups, crmGroup{g.GetName(), len(resources), !g.GetFrozen(), g.GetHeldOffline(),
 				resources})

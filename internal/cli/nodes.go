@@ -57,7 +57,7 @@ func (a *app) nodeCommand() *cobra.Command {
 	})
 	return grouped(&cobra.Command{Use: "node", Short: "Add, stop, evacuate and remove nodes"},
 		append(a.membershipCommands(), list, show, a.nodeFreezeCommand(), a.nodeUnfreezeCommand(), a.nodeEvacuateCommand(), a.nodeLoadCommand(),
-			a.nodeStopCommand(), a.nodeSilenceCommand(), a.nodeConfirmDownCommand())...)
+			a.nodeStopCommand(), a.nodeSilenceCommand(), a.nodeConfirmDownCommand(), a.nodeAttributeCommand())...)
 }
 
 // simple is a command that does one thing at once to what it names.

@@ -27,6 +27,8 @@ type bootSpec struct {
 	RunDir     string `json:"run_dir"`
 	// Files in whose place it sees a block device of its own.
 	LockDisks []string `json:"lock_disks,omitempty"`
+	// Lines for its /etc/hosts, since agents reach other nodes by name.
+	Hosts string `json:"hosts,omitempty"`
 	// What to keep running: guard.
 	Command []string `json:"command"`
 	Env     []string `json:"env"`
@@ -153,6 +155,9 @@ func bootMachine(spec *bootSpec) error {
 	if err := newBootID(); err != nil {
 		return fmt.Errorf("give the node a boot ID: %w", err)
 	}
+	if err := addHosts(spec.Hosts); err != nil {
+		return fmt.Errorf("give the node the names of the others: %w", err)
+	}
 	if strings.HasPrefix(spec.LabDir, "/run/") { // hidden by the new /run
 		if err := os.MkdirAll(spec.LabDir, 0o700); err != nil {
 			return err
@@ -181,6 +186,19 @@ func newBootID() error {
 		return err
 	}
 	return unix.Mount(file, bootIDFile, "", unix.MS_BIND, "")
+}
+
+// addHosts covers the machine's /etc/hosts, if it has one, with a longer copy.
+func addHosts(lines string) error {
+	const file, hosts = "/run/hosts", "/etc/hosts"
+	known, err := os.ReadFile(hosts)
+	if err != nil {
+		return nil
+	}
+	if err := os.WriteFile(file, append([]byte(lines), known...), 0o644); err != nil {
+		return err
+	}
+	return unix.Mount(file, hosts, "", unix.MS_BIND, "")
 }
 
 // A supervisor keeps one program running and reaps every child.

@@ -127,6 +127,9 @@ func (l *Lab) bootSpec(p *nodePlan) *bootSpec {
 	if s.Mode == Namespaces {
 		s.StateMount, s.RunDir = stateMount, "/run/holdfast"
 		state = s.StateMount
+		for _, n := range l.rec.Plan.Nodes {
+			s.Hosts += n.Ports[0].Address.Addr().String() + " " + n.Name + "\n"
+		}
 	}
 	s.Command = l.rec.Command
 	switch {

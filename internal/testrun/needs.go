@@ -27,6 +27,7 @@ var programs = []need{
 	{"smbd", "samba"},
 	{"smbclient", "smbclient"},
 	{"mariadb-install-db", "mariadb-server"},
+	{"redis-server", "redis-server"},
 	{"named", "bind9"},
 	{"nsupdate", "bind9-dnsutils"},
 	{"nft", "nftables"},

@@ -1577,7 +1577,9 @@ type ResourceOnNode struct {
 	Node   string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Status *ResourceStatus        `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
 	// What is wanted of it there.
-	Want          Want `protobuf:"varint,3,opt,name=want,proto3,enum=holdfast.v1.Want" json:"want,omitempty"`
+	Want Want `protobuf:"varint,3,opt,name=want,proto3,enum=holdfast.v1.Want" json:"want,omitempty"`
+	// Of a promotable resource: this copy leads.
+	Promoted      *bool `protobuf:"varint,4,opt,name=promoted,proto3,oneof" json:"promoted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1631,6 +1633,13 @@ func (x *ResourceOnNode) GetWant() Want {
 		return x.Want
 	}
 	return Want_WANT_UNSPECIFIED
+}
+
+func (x *ResourceOnNode) GetPromoted() bool {
+	if x != nil && x.Promoted != nil {
+		return *x.Promoted
+	}
+	return false
 }
 
 // ResourceInfo is a resource everywhere.
@@ -13186,11 +13195,13 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x0earrival_bounds\x18\x12 \x03(\v2\x19.google.protobuf.DurationR\rarrivalBounds\x12%\n" +
 	"\x0earrival_counts\x18\x13 \x03(\x04R\rarrivalCounts\x12\x1a\n" +
 	"\bfailures\x18\x14 \x01(\x04R\bfailures\x127\n" +
-	"\tprobation\x18\x15 \x01(\v2\x19.google.protobuf.DurationR\tprobation\"\x80\x01\n" +
+	"\tprobation\x18\x15 \x01(\v2\x19.google.protobuf.DurationR\tprobation\"\xae\x01\n" +
 	"\x0eResourceOnNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\x06status\x18\x02 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x06status\x12%\n" +
-	"\x04want\x18\x03 \x01(\x0e2\x11.holdfast.v1.WantR\x04want\"\xc3\x01\n" +
+	"\x04want\x18\x03 \x01(\x0e2\x11.holdfast.v1.WantR\x04want\x12\x1f\n" +
+	"\bpromoted\x18\x04 \x01(\bH\x00R\bpromoted\x88\x01\x01B\v\n" +
+	"\t_promoted\"\xc3\x01\n" +
 	"\fResourceInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x121\n" +
 	"\bresource\x18\x02 \x01(\v2\x15.holdfast.v1.ResourceR\bresource\x127\n" +
@@ -14801,6 +14812,7 @@ func file_api_holdfast_v1_services_proto_init() {
 	}
 	file_api_holdfast_v1_groups_proto_init()
 	file_api_holdfast_v1_objects_proto_init()
+	file_api_holdfast_v1_services_proto_msgTypes[7].OneofWrappers = []any{}
 	file_api_holdfast_v1_services_proto_msgTypes[9].OneofWrappers = []any{}
 	file_api_holdfast_v1_services_proto_msgTypes[19].OneofWrappers = []any{}
 	file_api_holdfast_v1_services_proto_msgTypes[44].OneofWrappers = []any{

@@ -176,6 +176,10 @@ func (a *applier) change() *Refused {
 		return a.writeDiskGroup(c.WriteDiskGroup)
 	case *pb.Command_SetSignal:
 		return a.setSignal(c.SetSignal)
+	case *pb.Command_SetNodeAttribute:
+		return a.setNodeAttribute(c.SetNodeAttribute)
+	case *pb.Command_TellClone:
+		return a.tellClone(c.TellClone)
 	case *pb.Command_SetLoad:
 		return a.setLoad(c.SetLoad)
 	case *pb.Command_Enable:
@@ -232,7 +236,8 @@ func (a *applier) movesPlaces() bool {
 	switch c := a.c.GetChange().(type) {
 	case *pb.Command_Report, // fits what it is about
 		*pb.Command_Note, *pb.Command_Notified, *pb.Command_TriggerDone, *pb.Command_Steady, *pb.Command_SetSignal, *pb.Command_SetLoad, *pb.Command_WriteDiskGroup,
-		*pb.Command_Operate, *pb.Command_OperationDone, *pb.Command_FenceStarted:
+		*pb.Command_Operate, *pb.Command_OperationDone, *pb.Command_FenceStarted, *pb.Command_SetNodeAttribute,
+		*pb.Command_TellClone:
 		return false
 	case *pb.Command_Plan:
 		return len(c.Plan.GetPlaces()) > 0

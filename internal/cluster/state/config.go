@@ -56,6 +56,8 @@ func (a *applier) configure(c *pb.Configure) *Refused {
 	numberNodes(s)
 	fitNotified(s)
 	a.fitSignals()
+	a.fitNodeAttributes()
+	a.fitClones()
 	s.LongestPeerinact = maxDuration(maxDuration(s.GetLongestPeerinact(), before), Peerinact(s))
 	for _, c := range corrected {
 		a.cleared(c)

@@ -84,6 +84,10 @@ func TestGoldenBytes(t *testing.T) {
 		{Change: &pb.Command_SetPassword{SetPassword: &pb.SetPassword{User: "alice",
 			Password: &pb.Password{Salt: []byte{1}, Key: []byte{2}, Passes: 2, MemoryKib: 19456}}}},
 		{Change: &pb.Command_EndSession{EndSession: &pb.EndSession{Id: "A", ExpiresMs: 2000}}},
+		{Change: &pb.Command_SetNodeAttribute{SetNodeAttribute: &pb.SetNodeAttribute{Node: "n1", Name: "a", Value: "v",
+			UntilReboot: true}}},
+		{Change: &pb.Command_TellClone{TellClone: &pb.TellClone{Group: "web", Resource: "db", Node: "n1", RaftId: 1,
+			What: &pb.TellClone_Role{Role: pb.Copy_ROLE_LEADER}}}},
 	}
 	// Fields that came later: commands without them are stored as before.
 	more := []*pb.Command{

@@ -367,7 +367,7 @@ func anyCommand(t *rapid.T, s *pb.State, request uint64) *pb.Command {
 	epoch := s.View.Epoch + rapid.Uint64Range(0, 1).Draw(t, "ahead")
 	d := durationpb.New(time.Duration(rapid.IntRange(-1, 3000).Draw(t, "ms")) * time.Millisecond)
 	c := &pb.Command{Format: 1, Proposer: "p", Request: request, TimeMs: int64(request)}
-	switch rapid.IntRange(0, 26).Draw(t, "kind") {
+	switch rapid.IntRange(0, 29).Draw(t, "kind") {
 	case 0:
 		c.Change = &pb.Command_GuardStarted{GuardStarted: &pb.GuardStarted{Node: node, RaftId: id, GuardIncarnation: id, Rebooted: id%2 == 0}}
 	case 1:
@@ -437,6 +437,13 @@ func anyCommand(t *rapid.T, s *pb.State, request uint64) *pb.Command {
 		c.Change = &pb.Command_OperationDone{OperationDone: &pb.OperationDone{Id: id, Node: other, RaftId: MemberOf(s, other).GetRaftId()}}
 	case 25:
 		c.Change = &pb.Command_Operate{Operate: &pb.Operate{Operation: &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: other, Detach: true}}}
+	case 27:
+		c.Change = say(s, other, []any{StepStart, StepStop, StepPromote, StepDemote, follower, leader, stopped, id,
+			nil}[id]).Change
+	case 28:
+		c.Change = say(s, other, leader).Change
+	case 29:
+		c.Change, c.Proposer = note(node, group, []string{"", "v"}[id%2], id%3 == 0).Change, other
 	case 26:
 		c.Change = &pb.Command_SetFrozen{SetFrozen: &pb.SetFrozen{Node: other, Frozen: id%3 > 0, Evacuate: id%2 == 0, Temporary: map[bool]*pb.Freeze{true: {Reason: "r"}}[id%3 > 1]}}
 	}

@@ -127,12 +127,14 @@ func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1
 	case clone != nil && equals[agent].to == "IP":
 		im.report(r, value{}, agent, clonedAddress)
 		return nil
-	case promotable && strings.HasPrefix(name, "heartbeat:pgsql"):
+	case promotable && (name == "heartbeat:pgsqlms" || name == "heartbeat:pgsql" && !im.KeepAgents):
 		im.report(r, value{}, agent, postgres)
 		return become("PostgreSQL", im.postgres)
-	case promotable && (im.truth(im.meta(r, "notify"), false) || slices.Contains(clusterWide, name)):
+	case promotable && slices.Contains(beyondClones, name):
 		im.report(r, value{}, agent, needsPacemaker)
 		return nil
+	case promotable && (im.truth(im.meta(r, "notify"), false) || name == "heartbeat:pgsql"):
+		im.report(r, value{}, agent, agentNotes)
 	}
 	if e, ok := equals[agent]; ok && !im.KeepAgents {
 		other := func(name string) bool { return !slices.Contains(strings.Fields(e.parameters), name) }
@@ -149,9 +151,9 @@ func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1
 	return im.ocfType(r, params, promotable)
 }
 
-// clusterWide agents keep their replication in step through Pacemaker itself.
-var clusterWide = []string{"heartbeat:galera", "heartbeat:mariadb", "heartbeat:mysql", "heartbeat:redis",
-	"heartbeat:db2", "suse:SAPHana", "heartbeat:SAPHana", "suse:SAPHanaController", "heartbeat:SAPHanaController"}
+// beyondClones are agents that need more of Pacemaker than notifications, node attributes and one promoted copy.
+var beyondClones = []string{"heartbeat:galera", "suse:SAPHana", "heartbeat:SAPHana", "suse:SAPHanaController",
+	"heartbeat:SAPHanaController"}
 
 // initScript runs one that follows LSB: status exits with 0 if it runs, and with 1 to 3 if not.
 func initScript(name string) map[string]string {

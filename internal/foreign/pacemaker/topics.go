@@ -76,7 +76,10 @@ var (
 		"Upstart, Nagios or Heartbeat ran it", "Add a resource of type SystemdUnit or Application"+unfreeze)
 	clonedAddress = severe("An address cannot be on several nodes. It is left out, and its group is frozen",
 		"The nodes shared its load through CLUSTERIP", "Put one address before a load balancer"+unfreeze)
-	needsPacemaker = severe("This agent needs Pacemaker's notifications or node attributes. The resource is left "+
+	agentNotes = warning("The agent runs unchanged, but what it has noted in the CIB is not carried over",
+		"Node attributes and cluster properties told it which copy led last, and which ones were up to date",
+		"Before the first start, copy them with holdfast node attribute set (docs/tasks/promotable.md)")
+	needsPacemaker = severe("This agent reads the CIB or promotes several copies. The resource is left "+
 		"out, and its groups are frozen", "Its instances kept their replication in step through the cluster",
 		"Run one instance on a mirrored disk group (docs/tasks/volumes-cluster.md)"+unfreeze)
 	nothingPromoted = severe("No resource of this clone can be promoted. Its groups are frozen",

@@ -32,6 +32,10 @@ type Options struct {
 	ToolDir string
 	// APISocket is where this node serves its API.
 	APISocket string
+	// Program answers the commands of Pacemaker that promotable agents call. Empty: this one.
+	Program string
+	// Cluster may be nil: then no promotable OCF resource starts.
+	Cluster Cluster
 	// CgroupRoot is the control group (version 2) below which holdfast-NODE is made. Empty: that of this process.
 	CgroupRoot string
 	// Changed is called when the answer of Protect for a group has changed: without control groups the processes of a
@@ -101,12 +105,17 @@ type Host struct {
 	logDir      string
 	toolDir     string
 	apiSocket   string
+	program     string
+	cluster     Cluster
 	logsBounded sync.Once
 	// trimming keeps readers from a log that is half cut.
 	trimming sync.RWMutex
 
 	// dirs keeps Release from removing a control group that something is about to enter.
 	dirs sync.RWMutex
+
+	clonesMu sync.Mutex
+	clones   map[key]*clone
 
 	mu    sync.Mutex
 	pool  *pool
@@ -115,6 +124,8 @@ type Host struct {
 	// adapted is what agents that are programs remember, by resource.
 	adapted map[key]adapted
 	closed  bool
+	// toolsInstalled: see installTools.
+	toolsInstalled bool
 }
 
 // NewHost returns a host that has undone what an earlier one on this node left unfinished. Services that run are left
@@ -132,7 +143,9 @@ func NewHost(o Options) (*Host, error) {
 		pool: newPool(cpus()), calls: map[uint64]context.CancelFunc{}, stuck: map[key]bool{}, adapted: map[key]adapted{}, ocfRoot: ocfRoot, kindOf: kindOf, giveUpAfter: stuckTime,
 	}
 	h.toolDir, h.apiSocket = cmp.Or(o.ToolDir, filepath.Join(h.runDir, "tools")), o.APISocket
-	h.guard = o.Guard
+	h.guard, h.cluster, h.clones = o.Guard, o.Cluster, map[key]*clone{}
+	own, _ := os.Executable() // without it, agents report that they find no tools
+	h.program = cmp.Or(o.Program, own)
 	err := os.MkdirAll(h.recordsDir(), 0o700)
 	if err == nil {
 		h.logDir, err = makeLogDir(h.runDir, o.LogDir)

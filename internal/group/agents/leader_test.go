@@ -1,7 +1,6 @@
 package agents
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -37,23 +36,26 @@ func (p programmed) mustLead(e agent.EntryPoint) {
 
 // The agent Stateful of the package runs unchanged.
 func TestOCFPromotable(t *testing.T) {
-	p := imported(t, newRig(t, "cgroups"), "Stateful", map[string]string{"state": filepath.Join(t.TempDir(), "state")})
-	stopped := &v1.Bid{Refusal: "it does not run"}
+	c := newMemoryCluster()
+	p := imported(t, c.join(newRig(t, "cgroups"), "n1"), "Stateful",
+		map[string]string{"state": filepath.Join(t.TempDir(), "state")})
+	c.score(t, "5", false)
+	stopped, fit := &v1.Bid{Refusal: "it does not run"}, &v1.Bid{Score: 5}
 	p.wantRole(isOffline, stopped)
 	if res := p.lead(agent.Online); !strings.Contains(res.Err, "Stateful promote: not running (7)") {
 		t.Fatalf("%+v", res)
 	}
 	p.must(agent.Online)
-	p.wantRole(isOffline, &v1.Bid{Score: 5})
+	p.wantRole(isOffline, fit)
 	p.mustLead(agent.Online)
 	p.reopen()
-	p.wantRole(isOnline, &v1.Bid{Score: 10})
+	p.wantRole(isOnline, fit)
 	p.want(isOnline)
 	p.mustLead(agent.Offline)
-	p.wantRole(isOffline, &v1.Bid{Score: 5})
+	p.wantRole(isOffline, fit)
 	p.mustLead(agent.Online)
 	p.mustLead(agent.Clean)
-	p.wantRole(isOffline, &v1.Bid{Score: 5})
+	p.wantRole(isOffline, fit)
 
 	// Its stop refuses to end a leader, as after the end of a lease.
 	p.mustLead(agent.Online)
@@ -63,27 +65,20 @@ func TestOCFPromotable(t *testing.T) {
 }
 
 func TestOCFPromotionScores(t *testing.T) {
-	for commands, want := range map[string]*v1.Bid{
-		"true":                                  {Refusal: "its agent has set no promotion score"},
-		"crm_master -Q -l reboot -v 1000":       {Score: 1000},
-		"crm_master --lifetime=forever -v 7":    {Score: 7},
-		"crm_attribute --promotion -v INFINITY": {Score: ocfInfinity},
-		"crm_master -v -INFINITY": {Score: -ocfInfinity,
-			Refusal: `its agent has set the promotion score "-INFINITY"`},
-		"crm_master -v 3; crm_master -D": {Refusal: "its agent has set no " +
-			"promotion score"},
-		"crm_master -N other -v 3": {Refusal: "its agent has set no " +
-			"promotion score"},
-		"crm_master -N $(crm_node -n) --update 4":                                 {Score: 4},
-		"crm_attribute -n x -v 6; crm_master -v $(crm_attribute -n x -G -q)":      {Score: 6},
-		"crm_attribute -n y -G || crm_master -v $(crm_attribute -n y -G -q -d 2)": {Score: 2},
+	c := newMemoryCluster()
+	p := fakeOCF(t, c.join(newRig(t, "sessions"), "n1"), "exit 0")
+	p.typ.Promotable = true
+	p.wantRole(isOffline, &v1.Bid{Refusal: "its agent has set no promotion score"})
+	c.score(t, "7", false)
+	for said, want := range map[string]*v1.Bid{
+		"":          {Score: 7},
+		"1000":      {Score: 1000},
+		"INFINITY":  {Score: ocfInfinity},
+		"-INFINITY": {Score: -ocfInfinity, Refusal: `its agent has set the promotion score "-INFINITY"`},
+		"high":      {Refusal: `its agent has set the promotion score "high"`},
 	} {
-		t.Run(commands, func(t *testing.T) {
-			p := fakeOCF(t, newRig(t, "sessions"), commands, "exit 0")
-			t.Cleanup(func() { os.RemoveAll(p.h.stateDir()) })
-			p.typ.Promotable = true
-			p.wantRole(isOffline, want)
-		})
+		c.score(t, said, true)
+		p.wantRole(isOffline, want)
 	}
 }
 

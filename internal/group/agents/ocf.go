@@ -65,6 +65,14 @@ func ocfVerdict(status int) v1.Verdict {
 type ocfAgent struct {
 	adapter
 	program string
+	// clone is nil unless the resource is promotable.
+	clone *clone
+}
+
+func (h *Host) ocfAgentFor(c agent.Call, cl *clone) ocfAgent {
+	def := c.Definition.GetOcf()
+	return ocfAgent{program: filepath.Join(h.ocfRoot, "resource.d", def.GetProvider(), def.GetAgent()), clone: cl,
+		adapter: adapter{place: place{h: h, group: c.Group, resource: c.Resource}, call: c}}
 }
 
 func runOCF(ctx context.Context, h *Host, c agent.Call) agent.Result {
@@ -72,8 +80,7 @@ func runOCF(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	if !plainFile(def.GetProvider()) || !plainFile(def.GetAgent()) {
 		return failed(fmt.Errorf("type %s: provider %q and agent %q are no plain names", c.Type, def.GetProvider(), def.GetAgent()))
 	}
-	o := ocfAgent{program: filepath.Join(h.ocfRoot, "resource.d", def.GetProvider(), def.GetAgent())}
-	o.adapter = adapter{place: place{h: h, group: c.Group, resource: c.Resource}, call: c}
+	o := h.ocfAgentFor(c, h.cloneOf(c))
 	switch c.Entry {
 	case agent.Monitor:
 		return o.monitor(ctx)
@@ -171,13 +178,13 @@ func (o ocfAgent) prepare(action string, timeout, interval time.Duration) (launc
 	if err != nil {
 		return launch{}, err
 	}
-	env = append(env, promotable...)
 	if promotable != nil || o.call.Instances > 1 && !slices.Contains(ocfAlone, def.GetProvider()+":"+def.GetAgent()) {
 		env = append(env, "OCF_RESKEY_CRM_meta_clone="+strconv.Itoa(o.call.Instance),
 			"OCF_RESKEY_CRM_meta_clone_max="+strconv.Itoa(o.call.Instances),
 			"OCF_RESKEY_CRM_meta_clone_node_max=1", "OCF_RESKEY_CRM_meta_globally_unique=false",
 			"OCF_RESKEY_CRM_meta_notify=false")
 	}
+	env = append(env, promotable...)
 	switch action {
 	case "migrate_to":
 		env = append(env, "OCF_RESKEY_CRM_meta_migrate_source="+o.h.node, "OCF_RESKEY_CRM_meta_migrate_target="+o.call.Peer)
@@ -273,7 +280,7 @@ func (o ocfAgent) monitor(ctx context.Context) agent.Result {
 	def := o.call.Definition.GetOcf()
 	companion := filepath.Join(o.h.ocfRoot, "notify.d", def.GetProvider(), def.GetAgent()) // below resource.d it would be taken for an agent
 	accompanied := o.accompany(companion, o.parameters(), []string{"OCF_ROOT=" + o.h.ocfRoot})
-	out, err := o.run(ctx, l)
+	out, err := o.look(ctx, l)
 	if err != nil {
 		return failed(err)
 	}
@@ -324,14 +331,12 @@ func (o ocfAgent) judge(out outcome, expected bool) agent.Result {
 
 // start runs an action after which the resource is online here: start, or migrate_from for what has come from another node.
 func (o ocfAgent) start(ctx context.Context, action string) agent.Result {
-	l, err := o.prepare(action, o.call.Timeout, 0)
-	if err != nil {
-		return failed(err)
-	}
 	if o.learnAddress() {
 		o.h.changed(o.group)
 	}
-	out, err := o.begin(ctx, l, func(out outcome) bool { return out.status == ocfSuccess })
+	out, err := o.step(ctx, action, o.call.Timeout, func(l launch) (outcome, error) {
+		return o.begin(ctx, l, func(out outcome) bool { return out.status == ocfSuccess })
+	})
 	switch {
 	case err != nil:
 		return failed(err)
@@ -362,11 +367,7 @@ func (o ocfAgent) migrate(ctx context.Context) agent.Result {
 // halt runs stop once.
 func (o ocfAgent) halt(ctx context.Context, timeout time.Duration) error {
 	o.stepDown(ctx)
-	l, err := o.prepare("stop", timeout, 0)
-	if err != nil {
-		return err
-	}
-	out, err := o.runCall(ctx, "stop", l)
+	out, err := o.step(ctx, "stop", timeout, func(l launch) (outcome, error) { return o.runCall(ctx, "stop", l) })
 	if err == nil && out.status != ocfSuccess {
 		err = errors.New(o.saying("stop", out))
 	}
@@ -438,7 +439,7 @@ func (o ocfAgent) action(ctx context.Context) agent.Result {
 	}
 	l.argv = append(l.argv, o.call.Arguments...)
 	l.output = maxOutput
-	out, err := o.runCall(ctx, name, l)
+	out, err := o.inTurn(ctx, false, func() (outcome, error) { return o.runCall(ctx, name, l) })
 	r := agent.Result{Output: out.output}
 	switch {
 	case err != nil:
@@ -463,7 +464,7 @@ func (o ocfAgent) reload(ctx context.Context) agent.Result {
 	if err != nil {
 		return failed(err)
 	}
-	out, err := o.runCall(ctx, name, l)
+	out, err := o.inTurn(ctx, false, func() (outcome, error) { return o.runCall(ctx, name, l) })
 	switch {
 	case err != nil:
 		return failed(err)

@@ -58,9 +58,8 @@ func importOCF(ctx context.Context, root, name string, plain bool) (*v1.Resource
 		t.Promotable = true
 		notes = append(notes, "it is promotable: run it in a parallel group, and promote it by a resource of type "+
 			"Leader")
-		if slices.Contains(ocfClusterWide, provider+":"+program) {
-			notes = append(notes, "its replication needs Pacemaker's notifications or the attributes of other nodes, "+
-				"which Holdfast does not provide: use --plain, or a bundled type")
+		if provider+":"+program == "heartbeat:galera" {
+			notes = append(notes, "it serves only while several copies are promoted, and Holdfast promotes one")
 		}
 	}
 	return t, notes, nil
@@ -156,10 +155,4 @@ func OCFAgents() (out []string) {
 		}
 	}
 	return out
-}
-
-// ocfClusterWide are promotable agents that need more of Pacemaker than a promotion score.
-var ocfClusterWide = []string{
-	"heartbeat:conntrackd", "heartbeat:db2", "heartbeat:galera", "heartbeat:mariadb", "heartbeat:mpathpersist",
-	"heartbeat:mysql", "heartbeat:pgsql", "heartbeat:rabbitmq-server-ha", "heartbeat:redis", "heartbeat:sg_persist",
 }

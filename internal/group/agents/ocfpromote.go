@@ -1,9 +1,8 @@
 package agents
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -13,41 +12,60 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
-
-// crmTool is what promotable agents find under the names of Pacemaker's tools.
-//
-//go:embed crm/tool.sh
-var crmTool []byte
 
 // ocfInfinity is the greatest score.
 const ocfInfinity = 1_000_000
 
-// attributeDirs are where crmTool keeps attributes until a reboot, and for ever.
-func (h *Host) attributeDirs() (reboot, forever string) {
-	return filepath.Join(h.stateDir(), "attributes"), filepath.Join(h.toolDir, "attributes")
+// crmTools are the commands of Pacemaker that agents call, and that this program answers.
+var crmTools = []string{"attrd_updater", "crm_attribute", "crm_master", "crm_mon", "crm_node", "crm_resource"}
+
+// crmScripts stand in for programs that agents call only on their way to those.
+var crmScripts = map[string]string{
+	// Unless this names a release, agents take the host's name for the node's.
+	"pacemakerd": "#!/bin/sh\necho 'Pacemaker 2.1.0 (as Holdfast answers its commands)'\n",
+	// Agents hand its output to crm_mon, which asks the cluster instead.
+	"cibadmin": "#!/bin/sh\nexit 1\n",
 }
 
-// promotableEnv tells an agent that it may be promoted, and installs the tools with which it says how fit it is.
+// installTools makes them anew with each start of the daemon, whose program may have moved.
+func (h *Host) installTools() (dir string, err error) {
+	dir = filepath.Join(h.toolDir, "bin")
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.toolsInstalled {
+		return dir, nil
+	}
+	err = errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755))
+	for _, name := range crmTools {
+		err = cmp.Or(err, os.Symlink(h.program, filepath.Join(dir, name)))
+	}
+	for name, text := range crmScripts {
+		err = cmp.Or(err, atomicfile.WriteVolatile(filepath.Join(dir, name), []byte(text), 0o755))
+	}
+	h.toolsInstalled = err == nil
+	return dir, err
+}
+
+// promotableEnv tells an agent that it may be promoted, and where it finds the cluster.
 func (o ocfAgent) promotableEnv() ([]string, error) {
-	if !o.call.Definition.GetPromotable() {
+	if o.clone == nil {
 		return nil, nil
 	}
-	bin := filepath.Join(o.h.toolDir, "bin")
-	for _, name := range []string{"crm_master", "crm_attribute", "crm_node"} {
-		file := filepath.Join(bin, name)
-		if there, err := os.ReadFile(file); err == nil && bytes.Equal(there, crmTool) {
-			continue
-		}
-		if err := errors.Join(os.MkdirAll(bin, 0o755), atomicfile.WriteVolatile(file, crmTool, 0o755)); err != nil {
-			return nil, err
-		}
+	bin, err := o.h.installTools()
+	if err != nil {
+		return nil, err
 	}
-	reboot, forever := o.h.attributeDirs()
 	env := []string{
 		"HA_SBIN_DIR=" + bin, "PATH=" + bin + ":" + strings.TrimPrefix(defaultPath, "PATH="),
-		"HOLDFAST_UNTIL_REBOOT=" + reboot, "HOLDFAST_FOREVER=" + forever, "OCF_RESKEY_CRM_meta_promotable=true",
+		"HOLDFAST_API=" + o.h.apiSocket, "OCF_RESKEY_CRM_meta_promotable=true", "OCF_RESKEY_CRM_meta_notify=true",
+		"OCF_RESKEY_crm_feature_set=3.10.2", // of that release
+	}
+	if bash := findProgram("bash"); bash != "" {
+		env = append(env, "SHELL="+bash) // their library asks $SHELL for a process substitution
 	}
 	for _, limit := range []string{"master_max", "master_node_max", "promoted_max", "promoted_node_max"} {
 		env = append(env, "OCF_RESKEY_CRM_meta_"+limit+"=1")
@@ -55,17 +73,18 @@ func (o ocfAgent) promotableEnv() ([]string, error) {
 	return env, nil
 }
 
-// bid is made of the promotion score that the agent has set. Without a positive one it does not want to lead.
-func (o ocfAgent) bid() *v1.Bid {
-	reboot, forever := o.h.attributeDirs()
-	b, err := os.ReadFile(filepath.Join(reboot, "master-"+o.resource))
-	if err != nil {
-		b, err = os.ReadFile(filepath.Join(forever, "master-"+o.resource))
-	}
-	if err != nil {
+// bid is made of the promotion score that an agent has set. Without a positive one the copy must not lead.
+func (o ocfAgent) bid(ctx context.Context) *v1.Bid {
+	said, err := read(ctx, o.h, func(s *statepb.State) string {
+		of, name := s.GetNodeAttributes()[o.h.node], state.ScoreAttribute(o.resource)
+		return cmp.Or(of.GetUntilReboot()[name], of.GetForever()[name])
+	})
+	switch {
+	case err != nil:
+		return &v1.Bid{Refusal: "its promotion score is not known: " + err.Error()}
+	case said == "":
 		return &v1.Bid{Refusal: "its agent has set no promotion score"}
 	}
-	said := strings.TrimSpace(string(b))
 	score, _ := strconv.ParseInt(strings.Replace(said, "INFINITY", strconv.Itoa(ocfInfinity), 1), 10, 64)
 	if score <= 0 {
 		return &v1.Bid{Score: score, Refusal: fmt.Sprintf("its agent has set the promotion score %q", said)}
@@ -78,15 +97,15 @@ func (o ocfAgent) role(ctx context.Context) agent.Result {
 	if err != nil {
 		return failed(err)
 	}
-	out, err := o.run(ctx, l)
+	out, err := o.look(ctx, l)
 	if err != nil {
 		return failed(err)
 	}
 	switch out.status {
 	case ocfPromoted, ocfDegradedPromoted:
-		return role(o.call, true, o.bid())
+		return role(o.call, true, o.bid(ctx))
 	case ocfSuccess, ocfDegraded:
-		return role(o.call, false, o.bid())
+		return role(o.call, false, o.bid(ctx))
 	case ocfNotRunning, ocfNotInstalled:
 		return noRole(o.call)
 	case ocfFailedPromoted:
@@ -97,16 +116,14 @@ func (o ocfAgent) role(ctx context.Context) agent.Result {
 
 // changeRole runs promote or demote. Either may restart the service, so what it leaves running belongs to that.
 func (o ocfAgent) changeRole(ctx context.Context, action string) agent.Result {
-	l, err := o.prepare(action, timeLeft(ctx), 0)
-	if err != nil {
-		return failed(err)
-	}
-	l.service, l.keep = true, true
-	out, err := o.run(ctx, l)
+	out, err := o.step(ctx, action, timeLeft(ctx), func(l launch) (outcome, error) {
+		l.service, l.keep = true, true
+		return o.run(ctx, l)
+	})
 	switch {
 	case err != nil:
 		return failed(err)
-	case out.status == ocfSuccess, action == "demote" && out.status == ocfNotRunning:
+	case out.status == ocfSuccess, action == state.StepDemote && out.status == ocfNotRunning:
 		return agent.Result{}
 	}
 	return agent.Result{Err: o.saying(action, out), Verdict: ocfVerdict(out.status)}
@@ -114,12 +131,12 @@ func (o ocfAgent) changeRole(ctx context.Context, action string) agent.Result {
 
 // stepDown demotes a leader that is about to be stopped, as agents expect. Whether that worked, their stop will tell.
 func (o ocfAgent) stepDown(ctx context.Context) {
-	if !o.call.Definition.GetPromotable() {
+	if o.clone == nil {
 		return
 	}
 	ctx, cancel := half(ctx)
 	defer cancel()
 	if o.role(ctx).State != v1.ResourceState_RESOURCE_STATE_OFFLINE {
-		o.changeRole(ctx, "demote")
+		o.changeRole(ctx, state.StepDemote)
 	}
 }

@@ -193,6 +193,7 @@ func (h fakeHost) Protect(g *v1.Group, _ map[string]*v1.ResourceType) (*guardpb.
 	return &guardpb.Protect{Group: g.GetName(), Cgroup: "/cg/" + g.GetName()}, nil
 }
 func (h fakeHost) Idle(p *guardpb.Protect) bool { return p.GetGroup() == "idle" }
+func (h fakeHost) ClonesChanged(*statepb.State) {}
 func (h fakeHost) StatesChanged(look func(agents.Target) v1.ResourceState) {
 	if s := look(agents.Target{Group: "web", Resource: "app", Node: "n2"}); s != 0 {
 		h.b.say("web/app on n2 is %s", s)

@@ -58,6 +58,7 @@ type (
 		TakeDown(ctx context.Context, group string) error
 		Release(group string)
 		StatesChanged(look func(agents.Target) v1.ResourceState)
+		ClonesChanged(*statepb.State)
 		SetSignals(map[string]agents.Signal)
 		Notices() <-chan agent.Notice
 		RunProgram(ctx context.Context, p agents.Program) agents.ProgramResult

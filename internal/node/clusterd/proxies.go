@@ -4,8 +4,11 @@ package clusterd
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 )
@@ -28,4 +31,25 @@ func stateOf(s *statepb.State, t agents.Target) v1.ResourceState {
 func (n *node) proxiesOn() {
 	s := n.engine.State()
 	n.host.StatesChanged(func(t agents.Target) v1.ResourceState { return stateOf(s, t) })
+	n.host.ClonesChanged(s)
+}
+
+// forAgents is the replicated state as promotable agents use it. Not to be called by the loop.
+type forAgents struct{ b *backend }
+
+func (f forAgents) Read(ctx context.Context, read func(*statepb.State)) error {
+	return f.b.ask(ctx, func() { read(f.b.n.engine.State()) })
+}
+
+func (f forAgents) Submit(ctx context.Context, c *statepb.Command) error {
+	var local *api.Local
+	if err := f.b.ask(ctx, func() { local = f.b.n.localView() }); err != nil {
+		return err
+	}
+	if !local.Lease.Held {
+		return errors.New("this node has no quorum")
+	}
+	c.TimeMs = time.Now().UnixMilli()
+	_, err := f.b.Submit(ctx, c)
+	return err
 }

@@ -172,7 +172,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	host, err := agents.NewHost(agents.Options{
 		Node: n.id.Node, RunDir: n.o.RunDir, LogDir: filepath.Join(n.o.StateDir, identity.DirServiceLogs), Log: n.log,
 		Changed: func(group string) { n.post(func() { n.protect(group, false) }) },
-		Look:    n.look, MayStart: n.mayStart, Guard: n.protectNow,
+		Look:    n.look, MayStart: n.mayStart, Guard: n.protectNow, Cluster: forAgents{&backend{n}},
 		OpenStream: func(ctx context.Context, node string) (net.Conn, error) { return transport.OpenStream(ctx, node) },
 		ToolDir:    filepath.Join(n.o.StateDir, "ocf"), APISocket: filepath.Join(n.o.RunDir, APISocket),
 		Vold: agents.VolumeDaemon{

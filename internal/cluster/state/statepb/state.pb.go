@@ -272,6 +272,55 @@ func (MigrationStep) EnumDescriptor() ([]byte, []int) {
 	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{3}
 }
 
+type Copy_Role int32
+
+const (
+	Copy_ROLE_STOPPED  Copy_Role = 0
+	Copy_ROLE_FOLLOWER Copy_Role = 1
+	Copy_ROLE_LEADER   Copy_Role = 2
+)
+
+// Enum value maps for Copy_Role.
+var (
+	Copy_Role_name = map[int32]string{
+		0: "ROLE_STOPPED",
+		1: "ROLE_FOLLOWER",
+		2: "ROLE_LEADER",
+	}
+	Copy_Role_value = map[string]int32{
+		"ROLE_STOPPED":  0,
+		"ROLE_FOLLOWER": 1,
+		"ROLE_LEADER":   2,
+	}
+)
+
+func (x Copy_Role) Enum() *Copy_Role {
+	p := new(Copy_Role)
+	*p = x
+	return p
+}
+
+func (x Copy_Role) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Copy_Role) Descriptor() protoreflect.EnumDescriptor {
+	return file_internal_cluster_state_statepb_state_proto_enumTypes[4].Descriptor()
+}
+
+func (Copy_Role) Type() protoreflect.EnumType {
+	return &file_internal_cluster_state_statepb_state_proto_enumTypes[4]
+}
+
+func (x Copy_Role) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Copy_Role.Descriptor instead.
+func (Copy_Role) EnumDescriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{4, 0}
+}
+
 type PointTrouble_Kind int32
 
 const (
@@ -310,11 +359,11 @@ func (x PointTrouble_Kind) String() string {
 }
 
 func (PointTrouble_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_cluster_state_statepb_state_proto_enumTypes[4].Descriptor()
+	return file_internal_cluster_state_statepb_state_proto_enumTypes[5].Descriptor()
 }
 
 func (PointTrouble_Kind) Type() protoreflect.EnumType {
-	return &file_internal_cluster_state_statepb_state_proto_enumTypes[4]
+	return &file_internal_cluster_state_statepb_state_proto_enumTypes[5]
 }
 
 func (x PointTrouble_Kind) Number() protoreflect.EnumNumber {
@@ -323,7 +372,7 @@ func (x PointTrouble_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PointTrouble_Kind.Descriptor instead.
 func (PointTrouble_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{16, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{22, 0}
 }
 
 type Rotate_What int32
@@ -362,11 +411,11 @@ func (x Rotate_What) String() string {
 }
 
 func (Rotate_What) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_cluster_state_statepb_state_proto_enumTypes[5].Descriptor()
+	return file_internal_cluster_state_statepb_state_proto_enumTypes[6].Descriptor()
 }
 
 func (Rotate_What) Type() protoreflect.EnumType {
-	return &file_internal_cluster_state_statepb_state_proto_enumTypes[5]
+	return &file_internal_cluster_state_statepb_state_proto_enumTypes[6]
 }
 
 func (x Rotate_What) Number() protoreflect.EnumNumber {
@@ -375,7 +424,7 @@ func (x Rotate_What) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Rotate_What.Descriptor instead.
 func (Rotate_What) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89, 0}
 }
 
 // State is what every node agrees on at one index of the log.
@@ -452,6 +501,10 @@ type State struct {
 	Passwords map[string]*Password `protobuf:"bytes,90,rep,name=passwords,proto3" json:"passwords,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Sessions of the console that were ended early, by id: when each would have ended, Unix milliseconds.
 	EndedSessions map[string]int64 `protobuf:"bytes,91,rep,name=ended_sessions,json=endedSessions,proto3" json:"ended_sessions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// By node; those of the whole cluster under the empty name.
+	NodeAttributes map[string]*NodeAttributes `protobuf:"bytes,92,rep,name=node_attributes,json=nodeAttributes,proto3" json:"node_attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Of promotable OCF resources, by name.
+	Clones        map[string]*Clone `protobuf:"bytes,93,rep,name=clones,proto3" json:"clones,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -801,6 +854,499 @@ func (x *State) GetEndedSessions() map[string]int64 {
 	return nil
 }
 
+func (x *State) GetNodeAttributes() map[string]*NodeAttributes {
+	if x != nil {
+		return x.NodeAttributes
+	}
+	return nil
+}
+
+func (x *State) GetClones() map[string]*Clone {
+	if x != nil {
+		return x.Clones
+	}
+	return nil
+}
+
+// NodeAttributes are what OCF agents have noted about a node, by name.
+type NodeAttributes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Forever       map[string]string      `protobuf:"bytes,1,rep,name=forever,proto3" json:"forever,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	UntilReboot   map[string]string      `protobuf:"bytes,2,rep,name=until_reboot,json=untilReboot,proto3" json:"until_reboot,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeAttributes) Reset() {
+	*x = NodeAttributes{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeAttributes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeAttributes) ProtoMessage() {}
+
+func (x *NodeAttributes) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeAttributes.ProtoReflect.Descriptor instead.
+func (*NodeAttributes) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NodeAttributes) GetForever() map[string]string {
+	if x != nil {
+		return x.Forever
+	}
+	return nil
+}
+
+func (x *NodeAttributes) GetUntilReboot() map[string]string {
+	if x != nil {
+		return x.UntilReboot
+	}
+	return nil
+}
+
+// SetNodeAttribute. An empty value removes it.
+type SetNodeAttribute struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Value         string                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	UntilReboot   bool                   `protobuf:"varint,4,opt,name=until_reboot,json=untilReboot,proto3" json:"until_reboot,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetNodeAttribute) Reset() {
+	*x = SetNodeAttribute{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetNodeAttribute) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetNodeAttribute) ProtoMessage() {}
+
+func (x *SetNodeAttribute) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetNodeAttribute.ProtoReflect.Descriptor instead.
+func (*SetNodeAttribute) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SetNodeAttribute) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *SetNodeAttribute) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetNodeAttribute) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *SetNodeAttribute) GetUntilReboot() bool {
+	if x != nil {
+		return x.UntilReboot
+	}
+	return false
+}
+
+// Clone is what the copies of a promotable OCF resource know of each other.
+type Clone struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// By node. A copy that neither runs nor starts has none.
+	Copies map[string]*Copy `protobuf:"bytes,2,rep,name=copies,proto3" json:"copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Those that a copy still has to get, oldest first.
+	Notifications []*CloneNotification `protobuf:"bytes,3,rep,name=notifications,proto3" json:"notifications,omitempty"`
+	// Of the newest notification.
+	LastNumber    uint64 `protobuf:"varint,4,opt,name=last_number,json=lastNumber,proto3" json:"last_number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Clone) Reset() {
+	*x = Clone{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Clone) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Clone) ProtoMessage() {}
+
+func (x *Clone) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Clone.ProtoReflect.Descriptor instead.
+func (*Clone) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Clone) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Clone) GetCopies() map[string]*Copy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *Clone) GetNotifications() []*CloneNotification {
+	if x != nil {
+		return x.Notifications
+	}
+	return nil
+}
+
+func (x *Clone) GetLastNumber() uint64 {
+	if x != nil {
+		return x.LastNumber
+	}
+	return 0
+}
+
+// Copy is a promotable resource on one node.
+type Copy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Role  Copy_Role              `protobuf:"varint,1,opt,name=role,proto3,enum=holdfast.state.v1.Copy_Role" json:"role,omitempty"`
+	// The step that it has announced and not ended.
+	Announced     *CloneNotification `protobuf:"bytes,2,opt,name=announced,proto3" json:"announced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Copy) Reset() {
+	*x = Copy{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Copy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Copy) ProtoMessage() {}
+
+func (x *Copy) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Copy.ProtoReflect.Descriptor instead.
+func (*Copy) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Copy) GetRole() Copy_Role {
+	if x != nil {
+		return x.Role
+	}
+	return Copy_ROLE_STOPPED
+}
+
+func (x *Copy) GetAnnounced() *CloneNotification {
+	if x != nil {
+		return x.Announced
+	}
+	return nil
+}
+
+// CloneNotification says that a copy is about to take a step, or has taken it.
+type CloneNotification struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// start, stop, promote or demote.
+	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	Post      bool   `protobuf:"varint,3,opt,name=post,proto3" json:"post,omitempty"`
+	// Of the copy that takes the step.
+	Node string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	// The nodes whose copies had these roles before the step.
+	Followers []string `protobuf:"bytes,5,rep,name=followers,proto3" json:"followers,omitempty"`
+	Leaders   []string `protobuf:"bytes,6,rep,name=leaders,proto3" json:"leaders,omitempty"`
+	// The nodes whose copies still have to get it.
+	Waiting       []string `protobuf:"bytes,7,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloneNotification) Reset() {
+	*x = CloneNotification{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloneNotification) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloneNotification) ProtoMessage() {}
+
+func (x *CloneNotification) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloneNotification.ProtoReflect.Descriptor instead.
+func (*CloneNotification) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CloneNotification) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *CloneNotification) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *CloneNotification) GetPost() bool {
+	if x != nil {
+		return x.Post
+	}
+	return false
+}
+
+func (x *CloneNotification) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *CloneNotification) GetFollowers() []string {
+	if x != nil {
+		return x.Followers
+	}
+	return nil
+}
+
+func (x *CloneNotification) GetLeaders() []string {
+	if x != nil {
+		return x.Leaders
+	}
+	return nil
+}
+
+func (x *CloneNotification) GetWaiting() []string {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+// TellClone is what a node says about its copy.
+type TellClone struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Group    string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Resource string                 `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
+	Node     string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	RaftId   uint64                 `protobuf:"varint,4,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
+	// Types that are valid to be assigned to What:
+	//
+	//	*TellClone_Announce
+	//	*TellClone_Role
+	//	*TellClone_Notified
+	What          isTellClone_What `protobuf_oneof:"what"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TellClone) Reset() {
+	*x = TellClone{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TellClone) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TellClone) ProtoMessage() {}
+
+func (x *TellClone) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TellClone.ProtoReflect.Descriptor instead.
+func (*TellClone) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TellClone) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *TellClone) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *TellClone) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *TellClone) GetRaftId() uint64 {
+	if x != nil {
+		return x.RaftId
+	}
+	return 0
+}
+
+func (x *TellClone) GetWhat() isTellClone_What {
+	if x != nil {
+		return x.What
+	}
+	return nil
+}
+
+func (x *TellClone) GetAnnounce() string {
+	if x != nil {
+		if x, ok := x.What.(*TellClone_Announce); ok {
+			return x.Announce
+		}
+	}
+	return ""
+}
+
+func (x *TellClone) GetRole() Copy_Role {
+	if x != nil {
+		if x, ok := x.What.(*TellClone_Role); ok {
+			return x.Role
+		}
+	}
+	return Copy_ROLE_STOPPED
+}
+
+func (x *TellClone) GetNotified() uint64 {
+	if x != nil {
+		if x, ok := x.What.(*TellClone_Notified); ok {
+			return x.Notified
+		}
+	}
+	return 0
+}
+
+type isTellClone_What interface {
+	isTellClone_What()
+}
+
+type TellClone_Announce struct {
+	// It is about to take this step: start, stop, promote or demote.
+	Announce string `protobuf:"bytes,5,opt,name=announce,proto3,oneof"`
+}
+
+type TellClone_Role struct {
+	// It has this role now.
+	Role Copy_Role `protobuf:"varint,6,opt,name=role,proto3,enum=holdfast.state.v1.Copy_Role,oneof"`
+}
+
+type TellClone_Notified struct {
+	// It has got the notification with this number.
+	Notified uint64 `protobuf:"varint,7,opt,name=notified,proto3,oneof"`
+}
+
+func (*TellClone_Announce) isTellClone_What() {}
+
+func (*TellClone_Role) isTellClone_What() {}
+
+func (*TellClone_Notified) isTellClone_What() {}
+
 // Password is what Argon2id has made of one, with one lane.
 type Password struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -814,7 +1360,7 @@ type Password struct {
 
 func (x *Password) Reset() {
 	*x = Password{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[1]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -826,7 +1372,7 @@ func (x *Password) String() string {
 func (*Password) ProtoMessage() {}
 
 func (x *Password) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[1]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -839,7 +1385,7 @@ func (x *Password) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Password.ProtoReflect.Descriptor instead.
 func (*Password) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{1}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Password) GetSalt() []byte {
@@ -881,7 +1427,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +1439,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +1452,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{2}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -934,7 +1480,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -946,7 +1492,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -959,7 +1505,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{3}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *EndSession) GetId() string {
@@ -988,7 +1534,7 @@ type DiskGroupRecord struct {
 
 func (x *DiskGroupRecord) Reset() {
 	*x = DiskGroupRecord{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1546,7 @@ func (x *DiskGroupRecord) String() string {
 func (*DiskGroupRecord) ProtoMessage() {}
 
 func (x *DiskGroupRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1559,7 @@ func (x *DiskGroupRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupRecord.ProtoReflect.Descriptor instead.
 func (*DiskGroupRecord) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{4}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DiskGroupRecord) GetVersion() uint64 {
@@ -1041,7 +1587,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1053,7 +1599,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1066,7 +1612,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{5}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Signal) GetNodes() map[string]*SignalValue {
@@ -1095,7 +1641,7 @@ type SignalValue struct {
 
 func (x *SignalValue) Reset() {
 	*x = SignalValue{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1107,7 +1653,7 @@ func (x *SignalValue) String() string {
 func (*SignalValue) ProtoMessage() {}
 
 func (x *SignalValue) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1120,7 +1666,7 @@ func (x *SignalValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalValue.ProtoReflect.Descriptor instead.
 func (*SignalValue) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SignalValue) GetState() v1.SignalState {
@@ -1189,7 +1735,7 @@ type TriggerRun struct {
 
 func (x *TriggerRun) Reset() {
 	*x = TriggerRun{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1747,7 @@ func (x *TriggerRun) String() string {
 func (*TriggerRun) ProtoMessage() {}
 
 func (x *TriggerRun) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1760,7 @@ func (x *TriggerRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerRun.ProtoReflect.Descriptor instead.
 func (*TriggerRun) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TriggerRun) GetNumber() uint64 {
@@ -1329,7 +1875,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1887,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1900,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Freeze) GetBy() string {
@@ -1409,7 +1955,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1967,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1980,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Witness) GetRaftId() uint64 {
@@ -1497,7 +2043,7 @@ type FormerPoints struct {
 
 func (x *FormerPoints) Reset() {
 	*x = FormerPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +2055,7 @@ func (x *FormerPoints) String() string {
 func (*FormerPoints) ProtoMessage() {}
 
 func (x *FormerPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +2068,7 @@ func (x *FormerPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerPoints.ProtoReflect.Descriptor instead.
 func (*FormerPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FormerPoints) GetRaftId() uint64 {
@@ -1549,7 +2095,7 @@ type Points struct {
 
 func (x *Points) Reset() {
 	*x = Points{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +2107,7 @@ func (x *Points) String() string {
 func (*Points) ProtoMessage() {}
 
 func (x *Points) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1574,7 +2120,7 @@ func (x *Points) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Points.ProtoReflect.Descriptor instead.
 func (*Points) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Points) GetPoints() []*v1.CoordinationPoint {
@@ -1604,7 +2150,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +2162,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +2175,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Invitation) GetId() string {
@@ -1688,7 +2234,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +2246,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +2259,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Secret) GetGeneration() uint64 {
@@ -1755,7 +2301,7 @@ type Rotation struct {
 
 func (x *Rotation) Reset() {
 	*x = Rotation{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +2313,7 @@ func (x *Rotation) String() string {
 func (*Rotation) ProtoMessage() {}
 
 func (x *Rotation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +2326,7 @@ func (x *Rotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotation.ProtoReflect.Descriptor instead.
 func (*Rotation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Rotation) GetPhase() RotationPhase {
@@ -1849,7 +2395,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1861,7 +2407,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1874,7 +2420,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{15}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Standing) GetRaftId() uint64 {
@@ -1974,7 +2520,7 @@ type PointTrouble struct {
 
 func (x *PointTrouble) Reset() {
 	*x = PointTrouble{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1986,7 +2532,7 @@ func (x *PointTrouble) String() string {
 func (*PointTrouble) ProtoMessage() {}
 
 func (x *PointTrouble) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1999,7 +2545,7 @@ func (x *PointTrouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointTrouble.ProtoReflect.Descriptor instead.
 func (*PointTrouble) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{16}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PointTrouble) GetPoint() string {
@@ -2033,7 +2579,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2591,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2604,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{17}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Requests) GetApplied() []uint64 {
@@ -2080,7 +2626,7 @@ type View struct {
 
 func (x *View) Reset() {
 	*x = View{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2638,7 @@ func (x *View) String() string {
 func (*View) ProtoMessage() {}
 
 func (x *View) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2651,7 @@ func (x *View) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use View.ProtoReflect.Descriptor instead.
 func (*View) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{18}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *View) GetEpoch() uint64 {
@@ -2141,7 +2687,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2699,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2712,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{19}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Member) GetNode() string {
@@ -2246,7 +2792,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2804,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2817,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{20}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeStatus) GetPhase() NodePhase {
@@ -2414,7 +2960,7 @@ type Pace struct {
 
 func (x *Pace) Reset() {
 	*x = Pace{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2426,7 +2972,7 @@ func (x *Pace) String() string {
 func (*Pace) ProtoMessage() {}
 
 func (x *Pace) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2439,7 +2985,7 @@ func (x *Pace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pace.ProtoReflect.Descriptor instead.
 func (*Pace) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{21}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Pace) GetPeerinact() *durationpb.Duration {
@@ -2480,7 +3026,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2492,7 +3038,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2505,7 +3051,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{22}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Fence) GetRaftId() uint64 {
@@ -2555,7 +3101,7 @@ type Silence struct {
 
 func (x *Silence) Reset() {
 	*x = Silence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +3113,7 @@ func (x *Silence) String() string {
 func (*Silence) ProtoMessage() {}
 
 func (x *Silence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +3126,7 @@ func (x *Silence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Silence.ProtoReflect.Descriptor instead.
 func (*Silence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{23}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Silence) GetRaftId() uint64 {
@@ -2625,7 +3171,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +3183,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +3196,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{24}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GroupStatus) GetNodes() map[string]*GroupOnNode {
@@ -2779,7 +3325,7 @@ type Instance struct {
 
 func (x *Instance) Reset() {
 	*x = Instance{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2791,7 +3337,7 @@ func (x *Instance) String() string {
 func (*Instance) ProtoMessage() {}
 
 func (x *Instance) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2804,7 +3350,7 @@ func (x *Instance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Instance.ProtoReflect.Descriptor instead.
 func (*Instance) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{25}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Instance) GetTried() []string {
@@ -3128,7 +3674,7 @@ type GroupOnNode struct {
 
 func (x *GroupOnNode) Reset() {
 	*x = GroupOnNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3686,7 @@ func (x *GroupOnNode) String() string {
 func (*GroupOnNode) ProtoMessage() {}
 
 func (x *GroupOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3699,7 @@ func (x *GroupOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNode.ProtoReflect.Descriptor instead.
 func (*GroupOnNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{26}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GroupOnNode) GetWant() v1.Want {
@@ -3332,6 +3878,8 @@ type Command struct {
 	//	*Command_WriteDiskGroup
 	//	*Command_SetPassword
 	//	*Command_EndSession
+	//	*Command_SetNodeAttribute
+	//	*Command_TellClone
 	Change isCommand_Change `protobuf_oneof:"change"`
 	// Who asked for it, if a person did. Becomes an event if it is applied.
 	Audit         *Audit `protobuf:"bytes,49,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -3341,7 +3889,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3353,7 +3901,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3366,7 +3914,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{27}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Command) GetFormat() uint32 {
@@ -3872,6 +4420,24 @@ func (x *Command) GetEndSession() *EndSession {
 	return nil
 }
 
+func (x *Command) GetSetNodeAttribute() *SetNodeAttribute {
+	if x != nil {
+		if x, ok := x.Change.(*Command_SetNodeAttribute); ok {
+			return x.SetNodeAttribute
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTellClone() *TellClone {
+	if x != nil {
+		if x, ok := x.Change.(*Command_TellClone); ok {
+			return x.TellClone
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *Audit {
 	if x != nil {
 		return x.Audit
@@ -4091,6 +4657,14 @@ type Command_EndSession struct {
 	EndSession *EndSession `protobuf:"bytes,91,opt,name=end_session,json=endSession,proto3,oneof"`
 }
 
+type Command_SetNodeAttribute struct {
+	SetNodeAttribute *SetNodeAttribute `protobuf:"bytes,92,opt,name=set_node_attribute,json=setNodeAttribute,proto3,oneof"`
+}
+
+type Command_TellClone struct {
+	TellClone *TellClone `protobuf:"bytes,93,opt,name=tell_clone,json=tellClone,proto3,oneof"`
+}
+
 func (*Command_Configure) isCommand_Change() {}
 
 func (*Command_GuardStarted) isCommand_Change() {}
@@ -4195,6 +4769,10 @@ func (*Command_SetPassword) isCommand_Change() {}
 
 func (*Command_EndSession) isCommand_Change() {}
 
+func (*Command_SetNodeAttribute) isCommand_Change() {}
+
+func (*Command_TellClone) isCommand_Change() {}
+
 // Steady forgets the evictions of a member that has been one for long enough.
 type Steady struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4206,7 +4784,7 @@ type Steady struct {
 
 func (x *Steady) Reset() {
 	*x = Steady{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4218,7 +4796,7 @@ func (x *Steady) String() string {
 func (*Steady) ProtoMessage() {}
 
 func (x *Steady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4231,7 +4809,7 @@ func (x *Steady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Steady.ProtoReflect.Descriptor instead.
 func (*Steady) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{28}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Steady) GetNode() string {
@@ -4260,7 +4838,7 @@ type EndJoin struct {
 
 func (x *EndJoin) Reset() {
 	*x = EndJoin{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4272,7 +4850,7 @@ func (x *EndJoin) String() string {
 func (*EndJoin) ProtoMessage() {}
 
 func (x *EndJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4285,7 +4863,7 @@ func (x *EndJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJoin.ProtoReflect.Descriptor instead.
 func (*EndJoin) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{29}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *EndJoin) GetNode() string {
@@ -4315,7 +4893,7 @@ type WantPoints struct {
 
 func (x *WantPoints) Reset() {
 	*x = WantPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4905,7 @@ func (x *WantPoints) String() string {
 func (*WantPoints) ProtoMessage() {}
 
 func (x *WantPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4918,7 @@ func (x *WantPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantPoints.ProtoReflect.Descriptor instead.
 func (*WantPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{30}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WantPoints) GetBaseRaftId() uint64 {
@@ -4372,7 +4950,7 @@ type SetPointPaths struct {
 
 func (x *SetPointPaths) Reset() {
 	*x = SetPointPaths{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4384,7 +4962,7 @@ func (x *SetPointPaths) String() string {
 func (*SetPointPaths) ProtoMessage() {}
 
 func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4397,7 +4975,7 @@ func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPaths.ProtoReflect.Descriptor instead.
 func (*SetPointPaths) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{31}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetPointPaths) GetWitnessRaftId() uint64 {
@@ -4441,7 +5019,7 @@ type SetPoints struct {
 
 func (x *SetPoints) Reset() {
 	*x = SetPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4453,7 +5031,7 @@ func (x *SetPoints) String() string {
 func (*SetPoints) ProtoMessage() {}
 
 func (x *SetPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4466,7 +5044,7 @@ func (x *SetPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPoints.ProtoReflect.Descriptor instead.
 func (*SetPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{32}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SetPoints) GetBaseEpoch() uint64 {
@@ -4494,7 +5072,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4506,7 +5084,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4519,7 +5097,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{33}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Configure) GetBaseRevision() uint64 {
@@ -4552,7 +5130,7 @@ type GuardStarted struct {
 
 func (x *GuardStarted) Reset() {
 	*x = GuardStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4564,7 +5142,7 @@ func (x *GuardStarted) String() string {
 func (*GuardStarted) ProtoMessage() {}
 
 func (x *GuardStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4577,7 +5155,7 @@ func (x *GuardStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardStarted.ProtoReflect.Descriptor instead.
 func (*GuardStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GuardStarted) GetNode() string {
@@ -4641,7 +5219,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4653,7 +5231,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4666,7 +5244,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{35}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Statement) GetVoter() string {
@@ -4760,7 +5338,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4772,7 +5350,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4785,7 +5363,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Evict) GetBaseEpoch() uint64 {
@@ -4830,7 +5408,7 @@ type Evictee struct {
 
 func (x *Evictee) Reset() {
 	*x = Evictee{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +5420,7 @@ func (x *Evictee) String() string {
 func (*Evictee) ProtoMessage() {}
 
 func (x *Evictee) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +5433,7 @@ func (x *Evictee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evictee.ProtoReflect.Descriptor instead.
 func (*Evictee) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Evictee) GetNode() string {
@@ -4890,7 +5468,7 @@ type Stays struct {
 
 func (x *Stays) Reset() {
 	*x = Stays{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4902,7 +5480,7 @@ func (x *Stays) String() string {
 func (*Stays) ProtoMessage() {}
 
 func (x *Stays) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4915,7 +5493,7 @@ func (x *Stays) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stays.ProtoReflect.Descriptor instead.
 func (*Stays) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Stays) GetNode() string {
@@ -4946,7 +5524,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4958,7 +5536,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4971,7 +5549,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Leave) GetBaseEpoch() uint64 {
@@ -5014,7 +5592,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5026,7 +5604,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5039,7 +5617,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Join) GetNode() string {
@@ -5096,7 +5674,7 @@ type Promote struct {
 
 func (x *Promote) Reset() {
 	*x = Promote{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5108,7 +5686,7 @@ func (x *Promote) String() string {
 func (*Promote) ProtoMessage() {}
 
 func (x *Promote) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5121,7 +5699,7 @@ func (x *Promote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Promote.ProtoReflect.Descriptor instead.
 func (*Promote) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Promote) GetBaseEpoch() uint64 {
@@ -5157,7 +5735,7 @@ type Proven struct {
 
 func (x *Proven) Reset() {
 	*x = Proven{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5169,7 +5747,7 @@ func (x *Proven) String() string {
 func (*Proven) ProtoMessage() {}
 
 func (x *Proven) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5182,7 +5760,7 @@ func (x *Proven) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proven.ProtoReflect.Descriptor instead.
 func (*Proven) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Proven) GetNode() string {
@@ -5218,7 +5796,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5808,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5821,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Report) GetNode() string {
@@ -5281,7 +5859,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5871,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5884,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GroupReport) GetGroup() string {
@@ -5361,7 +5939,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5373,7 +5951,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5386,7 +5964,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Plan) GetBasePlanRevision() uint64 {
@@ -5506,7 +6084,7 @@ type LoadChange struct {
 
 func (x *LoadChange) Reset() {
 	*x = LoadChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5518,7 +6096,7 @@ func (x *LoadChange) String() string {
 func (*LoadChange) ProtoMessage() {}
 
 func (x *LoadChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5531,7 +6109,7 @@ func (x *LoadChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadChange.ProtoReflect.Descriptor instead.
 func (*LoadChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LoadChange) GetNode() string {
@@ -5572,7 +6150,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5584,7 +6162,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5597,7 +6175,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Order) GetGroup() string {
@@ -5659,7 +6237,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5671,7 +6249,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5684,7 +6262,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Migration) GetPeer() string {
@@ -5735,7 +6313,7 @@ type GroupChange struct {
 
 func (x *GroupChange) Reset() {
 	*x = GroupChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5747,7 +6325,7 @@ func (x *GroupChange) String() string {
 func (*GroupChange) ProtoMessage() {}
 
 func (x *GroupChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5760,7 +6338,7 @@ func (x *GroupChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupChange.ProtoReflect.Descriptor instead.
 func (*GroupChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GroupChange) GetGroup() string {
@@ -5819,7 +6397,7 @@ type PlaceChange struct {
 
 func (x *PlaceChange) Reset() {
 	*x = PlaceChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5831,7 +6409,7 @@ func (x *PlaceChange) String() string {
 func (*PlaceChange) ProtoMessage() {}
 
 func (x *PlaceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5844,7 +6422,7 @@ func (x *PlaceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceChange.ProtoReflect.Descriptor instead.
 func (*PlaceChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PlaceChange) GetGroup() string {
@@ -5889,7 +6467,7 @@ type GroupFlags struct {
 
 func (x *GroupFlags) Reset() {
 	*x = GroupFlags{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5901,7 +6479,7 @@ func (x *GroupFlags) String() string {
 func (*GroupFlags) ProtoMessage() {}
 
 func (x *GroupFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5914,7 +6492,7 @@ func (x *GroupFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFlags.ProtoReflect.Descriptor instead.
 func (*GroupFlags) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GroupFlags) GetGroup() string {
@@ -5950,7 +6528,7 @@ type OperationChange struct {
 
 func (x *OperationChange) Reset() {
 	*x = OperationChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5962,7 +6540,7 @@ func (x *OperationChange) String() string {
 func (*OperationChange) ProtoMessage() {}
 
 func (x *OperationChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5975,7 +6553,7 @@ func (x *OperationChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationChange.ProtoReflect.Descriptor instead.
 func (*OperationChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *OperationChange) GetId() uint64 {
@@ -6009,7 +6587,7 @@ type Operate struct {
 
 func (x *Operate) Reset() {
 	*x = Operate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6021,7 +6599,7 @@ func (x *Operate) String() string {
 func (*Operate) ProtoMessage() {}
 
 func (x *Operate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6034,7 +6612,7 @@ func (x *Operate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operate.ProtoReflect.Descriptor instead.
 func (*Operate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Operate) GetOperation() *v1.Operation {
@@ -6062,7 +6640,7 @@ type SetFrozen struct {
 
 func (x *SetFrozen) Reset() {
 	*x = SetFrozen{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6074,7 +6652,7 @@ func (x *SetFrozen) String() string {
 func (*SetFrozen) ProtoMessage() {}
 
 func (x *SetFrozen) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6087,7 +6665,7 @@ func (x *SetFrozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFrozen.ProtoReflect.Descriptor instead.
 func (*SetFrozen) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetFrozen) GetGroup() string {
@@ -6147,7 +6725,7 @@ type TriggerDone struct {
 
 func (x *TriggerDone) Reset() {
 	*x = TriggerDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6159,7 +6737,7 @@ func (x *TriggerDone) String() string {
 func (*TriggerDone) ProtoMessage() {}
 
 func (x *TriggerDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6172,7 +6750,7 @@ func (x *TriggerDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerDone.ProtoReflect.Descriptor instead.
 func (*TriggerDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TriggerDone) GetNumber() uint64 {
@@ -6221,7 +6799,7 @@ type Notified struct {
 
 func (x *Notified) Reset() {
 	*x = Notified{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6233,7 +6811,7 @@ func (x *Notified) String() string {
 func (*Notified) ProtoMessage() {}
 
 func (x *Notified) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6246,7 +6824,7 @@ func (x *Notified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notified.ProtoReflect.Descriptor instead.
 func (*Notified) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Notified) GetNotifier() string {
@@ -6276,7 +6854,7 @@ type SetSignal struct {
 
 func (x *SetSignal) Reset() {
 	*x = SetSignal{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6288,7 +6866,7 @@ func (x *SetSignal) String() string {
 func (*SetSignal) ProtoMessage() {}
 
 func (x *SetSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6301,7 +6879,7 @@ func (x *SetSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignal.ProtoReflect.Descriptor instead.
 func (*SetSignal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SetSignal) GetName() string {
@@ -6340,7 +6918,7 @@ type WriteDiskGroup struct {
 
 func (x *WriteDiskGroup) Reset() {
 	*x = WriteDiskGroup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6352,7 +6930,7 @@ func (x *WriteDiskGroup) String() string {
 func (*WriteDiskGroup) ProtoMessage() {}
 
 func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6365,7 +6943,7 @@ func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteDiskGroup.ProtoReflect.Descriptor instead.
 func (*WriteDiskGroup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WriteDiskGroup) GetGroup() string {
@@ -6409,7 +6987,7 @@ type SetLoad struct {
 
 func (x *SetLoad) Reset() {
 	*x = SetLoad{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6421,7 +6999,7 @@ func (x *SetLoad) String() string {
 func (*SetLoad) ProtoMessage() {}
 
 func (x *SetLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6434,7 +7012,7 @@ func (x *SetLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoad.ProtoReflect.Descriptor instead.
 func (*SetLoad) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SetLoad) GetNode() string {
@@ -6474,7 +7052,7 @@ type Enable struct {
 
 func (x *Enable) Reset() {
 	*x = Enable{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6486,7 +7064,7 @@ func (x *Enable) String() string {
 func (*Enable) ProtoMessage() {}
 
 func (x *Enable) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6499,7 +7077,7 @@ func (x *Enable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enable.ProtoReflect.Descriptor instead.
 func (*Enable) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Enable) GetGroup() string {
@@ -6542,7 +7120,7 @@ type SetSwitching struct {
 
 func (x *SetSwitching) Reset() {
 	*x = SetSwitching{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6554,7 +7132,7 @@ func (x *SetSwitching) String() string {
 func (*SetSwitching) ProtoMessage() {}
 
 func (x *SetSwitching) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6567,7 +7145,7 @@ func (x *SetSwitching) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSwitching.ProtoReflect.Descriptor instead.
 func (*SetSwitching) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SetSwitching) GetGroup() string {
@@ -6599,7 +7177,7 @@ type ClearAdminWait struct {
 
 func (x *ClearAdminWait) Reset() {
 	*x = ClearAdminWait{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6611,7 +7189,7 @@ func (x *ClearAdminWait) String() string {
 func (*ClearAdminWait) ProtoMessage() {}
 
 func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6624,7 +7202,7 @@ func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWait.ProtoReflect.Descriptor instead.
 func (*ClearAdminWait) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ClearAdminWait) GetGroup() string {
@@ -6667,7 +7245,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6679,7 +7257,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6692,7 +7270,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SetMaintenance) GetGroup() string {
@@ -6723,7 +7301,7 @@ type OperationDone struct {
 
 func (x *OperationDone) Reset() {
 	*x = OperationDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6735,7 +7313,7 @@ func (x *OperationDone) String() string {
 func (*OperationDone) ProtoMessage() {}
 
 func (x *OperationDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6748,7 +7326,7 @@ func (x *OperationDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDone.ProtoReflect.Descriptor instead.
 func (*OperationDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *OperationDone) GetId() uint64 {
@@ -6800,7 +7378,7 @@ type Clear struct {
 
 func (x *Clear) Reset() {
 	*x = Clear{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6812,7 +7390,7 @@ func (x *Clear) String() string {
 func (*Clear) ProtoMessage() {}
 
 func (x *Clear) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6825,7 +7403,7 @@ func (x *Clear) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clear.ProtoReflect.Descriptor instead.
 func (*Clear) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Clear) GetGroup() string {
@@ -6863,7 +7441,7 @@ type Flush struct {
 
 func (x *Flush) Reset() {
 	*x = Flush{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6875,7 +7453,7 @@ func (x *Flush) String() string {
 func (*Flush) ProtoMessage() {}
 
 func (x *Flush) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6888,7 +7466,7 @@ func (x *Flush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flush.ProtoReflect.Descriptor instead.
 func (*Flush) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Flush) GetGroup() string {
@@ -6924,7 +7502,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6936,7 +7514,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6949,7 +7527,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Probe) GetGroup() string {
@@ -6985,7 +7563,7 @@ type AnnounceSilence struct {
 
 func (x *AnnounceSilence) Reset() {
 	*x = AnnounceSilence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7575,7 @@ func (x *AnnounceSilence) String() string {
 func (*AnnounceSilence) ProtoMessage() {}
 
 func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7588,7 @@ func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceSilence.ProtoReflect.Descriptor instead.
 func (*AnnounceSilence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AnnounceSilence) GetNode() string {
@@ -7045,7 +7623,7 @@ type SilenceOver struct {
 
 func (x *SilenceOver) Reset() {
 	*x = SilenceOver{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7057,7 +7635,7 @@ func (x *SilenceOver) String() string {
 func (*SilenceOver) ProtoMessage() {}
 
 func (x *SilenceOver) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7070,7 +7648,7 @@ func (x *SilenceOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceOver.ProtoReflect.Descriptor instead.
 func (*SilenceOver) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SilenceOver) GetNode() string {
@@ -7098,7 +7676,7 @@ type TimersSettled struct {
 
 func (x *TimersSettled) Reset() {
 	*x = TimersSettled{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7110,7 +7688,7 @@ func (x *TimersSettled) String() string {
 func (*TimersSettled) ProtoMessage() {}
 
 func (x *TimersSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7123,7 +7701,7 @@ func (x *TimersSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimersSettled.ProtoReflect.Descriptor instead.
 func (*TimersSettled) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *TimersSettled) GetConfigRevision() uint64 {
@@ -7152,7 +7730,7 @@ type SetPace struct {
 
 func (x *SetPace) Reset() {
 	*x = SetPace{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7164,7 +7742,7 @@ func (x *SetPace) String() string {
 func (*SetPace) ProtoMessage() {}
 
 func (x *SetPace) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7177,7 +7755,7 @@ func (x *SetPace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPace.ProtoReflect.Descriptor instead.
 func (*SetPace) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SetPace) GetNode() string {
@@ -7212,7 +7790,7 @@ type Shorten struct {
 
 func (x *Shorten) Reset() {
 	*x = Shorten{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7224,7 +7802,7 @@ func (x *Shorten) String() string {
 func (*Shorten) ProtoMessage() {}
 
 func (x *Shorten) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7237,7 +7815,7 @@ func (x *Shorten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shorten.ProtoReflect.Descriptor instead.
 func (*Shorten) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Shorten) GetTimersRevision() uint64 {
@@ -7267,7 +7845,7 @@ type ClusterStarted struct {
 
 func (x *ClusterStarted) Reset() {
 	*x = ClusterStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7279,7 +7857,7 @@ func (x *ClusterStarted) String() string {
 func (*ClusterStarted) ProtoMessage() {}
 
 func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7292,7 +7870,7 @@ func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStarted.ProtoReflect.Descriptor instead.
 func (*ClusterStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ClusterStarted) GetNode() string {
@@ -7326,7 +7904,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7338,7 +7916,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7351,7 +7929,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Note) GetEvents() []*v1.Event {
@@ -7378,7 +7956,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7390,7 +7968,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7403,7 +7981,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Audit) GetWho() string {
@@ -7444,7 +8022,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7456,7 +8034,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7469,7 +8047,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Invite) GetInvitation() *Invitation {
@@ -7491,7 +8069,7 @@ type Enroll struct {
 
 func (x *Enroll) Reset() {
 	*x = Enroll{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7503,7 +8081,7 @@ func (x *Enroll) String() string {
 func (*Enroll) ProtoMessage() {}
 
 func (x *Enroll) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7516,7 +8094,7 @@ func (x *Enroll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enroll.ProtoReflect.Descriptor instead.
 func (*Enroll) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Enroll) GetId() string {
@@ -7543,7 +8121,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7555,7 +8133,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7568,7 +8146,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Withdraw) GetId() string {
@@ -7591,7 +8169,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7603,7 +8181,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7616,7 +8194,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RemoveNode) GetNode() string {
@@ -7643,7 +8221,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7655,7 +8233,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7668,7 +8246,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SetUser) GetUser() *v1.User {
@@ -7688,7 +8266,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7700,7 +8278,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7713,7 +8291,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -7734,7 +8312,7 @@ type Stand struct {
 
 func (x *Stand) Reset() {
 	*x = Stand{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7746,7 +8324,7 @@ func (x *Stand) String() string {
 func (*Stand) ProtoMessage() {}
 
 func (x *Stand) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7759,7 +8337,7 @@ func (x *Stand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stand.ProtoReflect.Descriptor instead.
 func (*Stand) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Stand) GetNode() string {
@@ -7790,7 +8368,7 @@ type Rotate struct {
 
 func (x *Rotate) Reset() {
 	*x = Rotate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7802,7 +8380,7 @@ func (x *Rotate) String() string {
 func (*Rotate) ProtoMessage() {}
 
 func (x *Rotate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7815,7 +8393,7 @@ func (x *Rotate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotate.ProtoReflect.Descriptor instead.
 func (*Rotate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Rotate) GetWhat() Rotate_What {
@@ -7849,7 +8427,7 @@ type Destroy struct {
 
 func (x *Destroy) Reset() {
 	*x = Destroy{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7861,7 +8439,7 @@ func (x *Destroy) String() string {
 func (*Destroy) ProtoMessage() {}
 
 func (x *Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7874,7 +8452,7 @@ func (x *Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destroy.ProtoReflect.Descriptor instead.
 func (*Destroy) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Destroy) GetName() string {
@@ -7898,7 +8476,7 @@ type FenceStarted struct {
 
 func (x *FenceStarted) Reset() {
 	*x = FenceStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7910,7 +8488,7 @@ func (x *FenceStarted) String() string {
 func (*FenceStarted) ProtoMessage() {}
 
 func (x *FenceStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7923,7 +8501,7 @@ func (x *FenceStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceStarted.ProtoReflect.Descriptor instead.
 func (*FenceStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *FenceStarted) GetNode() string {
@@ -7970,7 +8548,7 @@ type FenceDone struct {
 
 func (x *FenceDone) Reset() {
 	*x = FenceDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7982,7 +8560,7 @@ func (x *FenceDone) String() string {
 func (*FenceDone) ProtoMessage() {}
 
 func (x *FenceDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7995,7 +8573,7 @@ func (x *FenceDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceDone.ProtoReflect.Descriptor instead.
 func (*FenceDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *FenceDone) GetNumber() uint64 {
@@ -8046,7 +8624,7 @@ type Unfence struct {
 
 func (x *Unfence) Reset() {
 	*x = Unfence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8058,7 +8636,7 @@ func (x *Unfence) String() string {
 func (*Unfence) ProtoMessage() {}
 
 func (x *Unfence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8071,7 +8649,7 @@ func (x *Unfence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfence.ProtoReflect.Descriptor instead.
 func (*Unfence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Unfence) GetNode() string {
@@ -8108,7 +8686,7 @@ type ConfirmDown struct {
 
 func (x *ConfirmDown) Reset() {
 	*x = ConfirmDown{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8120,7 +8698,7 @@ func (x *ConfirmDown) String() string {
 func (*ConfirmDown) ProtoMessage() {}
 
 func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8133,7 +8711,7 @@ func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmDown.ProtoReflect.Descriptor instead.
 func (*ConfirmDown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ConfirmDown) GetNode() string {
@@ -8169,7 +8747,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8181,7 +8759,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8194,7 +8772,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Backup) GetState() []byte {
@@ -8225,7 +8803,7 @@ type SealedAuthority struct {
 
 func (x *SealedAuthority) Reset() {
 	*x = SealedAuthority{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8237,7 +8815,7 @@ func (x *SealedAuthority) String() string {
 func (*SealedAuthority) ProtoMessage() {}
 
 func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8250,7 +8828,7 @@ func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedAuthority.ProtoReflect.Descriptor instead.
 func (*SealedAuthority) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SealedAuthority) GetSalt() []byte {
@@ -8278,7 +8856,7 @@ var File_internal_cluster_state_statepb_state_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"\xa2\x1d\n" +
+	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"\xf2\x1f\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.holdfast.v1.ClusterR\acluster\x129\n" +
@@ -8333,7 +8911,9 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\vdisk_groups\x18F \x03(\v2(.holdfast.state.v1.State.DiskGroupsEntryR\n" +
 	"diskGroups\x12E\n" +
 	"\tpasswords\x18Z \x03(\v2'.holdfast.state.v1.State.PasswordsEntryR\tpasswords\x12R\n" +
-	"\x0eended_sessions\x18[ \x03(\v2+.holdfast.state.v1.State.EndedSessionsEntryR\rendedSessions\x1aK\n" +
+	"\x0eended_sessions\x18[ \x03(\v2+.holdfast.state.v1.State.EndedSessionsEntryR\rendedSessions\x12U\n" +
+	"\x0fnode_attributes\x18\\ \x03(\v2,.holdfast.state.v1.State.NodeAttributesEntryR\x0enodeAttributes\x12<\n" +
+	"\x06clones\x18] \x03(\v2$.holdfast.state.v1.State.ClonesEntryR\x06clones\x1aK\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
@@ -8384,7 +8964,60 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.state.v1.PasswordR\x05value:\x028\x01\x1a@\n" +
 	"\x12EndedSessionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"g\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1ad\n" +
+	"\x13NodeAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x127\n" +
+	"\x05value\x18\x02 \x01(\v2!.holdfast.state.v1.NodeAttributesR\x05value:\x028\x01\x1aS\n" +
+	"\vClonesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.holdfast.state.v1.CloneR\x05value:\x028\x01\"\xad\x02\n" +
+	"\x0eNodeAttributes\x12H\n" +
+	"\aforever\x18\x01 \x03(\v2..holdfast.state.v1.NodeAttributes.ForeverEntryR\aforever\x12U\n" +
+	"\funtil_reboot\x18\x02 \x03(\v22.holdfast.state.v1.NodeAttributes.UntilRebootEntryR\vuntilReboot\x1a:\n" +
+	"\fForeverEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10UntilRebootEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
+	"\x10SetNodeAttribute\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\x12!\n" +
+	"\funtil_reboot\x18\x04 \x01(\bR\vuntilReboot\"\x9c\x02\n" +
+	"\x05Clone\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12<\n" +
+	"\x06copies\x18\x02 \x03(\v2$.holdfast.state.v1.Clone.CopiesEntryR\x06copies\x12J\n" +
+	"\rnotifications\x18\x03 \x03(\v2$.holdfast.state.v1.CloneNotificationR\rnotifications\x12\x1f\n" +
+	"\vlast_number\x18\x04 \x01(\x04R\n" +
+	"lastNumber\x1aR\n" +
+	"\vCopiesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
+	"\x05value\x18\x02 \x01(\v2\x17.holdfast.state.v1.CopyR\x05value:\x028\x01\"\xba\x01\n" +
+	"\x04Copy\x120\n" +
+	"\x04role\x18\x01 \x01(\x0e2\x1c.holdfast.state.v1.Copy.RoleR\x04role\x12B\n" +
+	"\tannounced\x18\x02 \x01(\v2$.holdfast.state.v1.CloneNotificationR\tannounced\"<\n" +
+	"\x04Role\x12\x10\n" +
+	"\fROLE_STOPPED\x10\x00\x12\x11\n" +
+	"\rROLE_FOLLOWER\x10\x01\x12\x0f\n" +
+	"\vROLE_LEADER\x10\x02\"\xc3\x01\n" +
+	"\x11CloneNotification\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\x12\x12\n" +
+	"\x04post\x18\x03 \x01(\bR\x04post\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\x12\x1c\n" +
+	"\tfollowers\x18\x05 \x03(\tR\tfollowers\x12\x18\n" +
+	"\aleaders\x18\x06 \x03(\tR\aleaders\x12\x18\n" +
+	"\awaiting\x18\a \x03(\tR\awaiting\"\xe2\x01\n" +
+	"\tTellClone\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
+	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x17\n" +
+	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x1c\n" +
+	"\bannounce\x18\x05 \x01(\tH\x00R\bannounce\x122\n" +
+	"\x04role\x18\x06 \x01(\x0e2\x1c.holdfast.state.v1.Copy.RoleH\x00R\x04role\x12\x1c\n" +
+	"\bnotified\x18\a \x01(\x04H\x00R\bnotifiedB\x06\n" +
+	"\x04what\"g\n" +
 	"\bPassword\x12\x12\n" +
 	"\x04salt\x18\x01 \x01(\fR\x04salt\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +
@@ -8661,7 +9294,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x05value:\x028\x01\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\x95\x1a\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xa9\x1b\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x1a\n" +
@@ -8727,7 +9360,10 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x10write_disk_group\x18H \x01(\v2!.holdfast.state.v1.WriteDiskGroupH\x00R\x0ewriteDiskGroup\x12C\n" +
 	"\fset_password\x18Z \x01(\v2\x1e.holdfast.state.v1.SetPasswordH\x00R\vsetPassword\x12@\n" +
 	"\vend_session\x18[ \x01(\v2\x1d.holdfast.state.v1.EndSessionH\x00R\n" +
-	"endSession\x12.\n" +
+	"endSession\x12S\n" +
+	"\x12set_node_attribute\x18\\ \x01(\v2#.holdfast.state.v1.SetNodeAttributeH\x00R\x10setNodeAttribute\x12=\n" +
+	"\n" +
+	"tell_clone\x18] \x01(\v2\x1c.holdfast.state.v1.TellCloneH\x00R\ttellClone\x12.\n" +
 	"\x05audit\x181 \x01(\v2\x18.holdfast.state.v1.AuditR\x05auditB\b\n" +
 	"\x06change\"5\n" +
 	"\x06Steady\x12\x12\n" +
@@ -9091,351 +9727,377 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 	return file_internal_cluster_state_statepb_state_proto_rawDescData
 }
 
-var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
+var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 135)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(RotationPhase)(0),           // 0: holdfast.state.v1.RotationPhase
 	(NodePhase)(0),               // 1: holdfast.state.v1.NodePhase
 	(Proof)(0),                   // 2: holdfast.state.v1.Proof
 	(MigrationStep)(0),           // 3: holdfast.state.v1.MigrationStep
-	(PointTrouble_Kind)(0),       // 4: holdfast.state.v1.PointTrouble.Kind
-	(Rotate_What)(0),             // 5: holdfast.state.v1.Rotate.What
-	(*State)(nil),                // 6: holdfast.state.v1.State
-	(*Password)(nil),             // 7: holdfast.state.v1.Password
-	(*SetPassword)(nil),          // 8: holdfast.state.v1.SetPassword
-	(*EndSession)(nil),           // 9: holdfast.state.v1.EndSession
-	(*DiskGroupRecord)(nil),      // 10: holdfast.state.v1.DiskGroupRecord
-	(*Signal)(nil),               // 11: holdfast.state.v1.Signal
-	(*SignalValue)(nil),          // 12: holdfast.state.v1.SignalValue
-	(*TriggerRun)(nil),           // 13: holdfast.state.v1.TriggerRun
-	(*Freeze)(nil),               // 14: holdfast.state.v1.Freeze
-	(*Witness)(nil),              // 15: holdfast.state.v1.Witness
-	(*FormerPoints)(nil),         // 16: holdfast.state.v1.FormerPoints
-	(*Points)(nil),               // 17: holdfast.state.v1.Points
-	(*Invitation)(nil),           // 18: holdfast.state.v1.Invitation
-	(*Secret)(nil),               // 19: holdfast.state.v1.Secret
-	(*Rotation)(nil),             // 20: holdfast.state.v1.Rotation
-	(*Standing)(nil),             // 21: holdfast.state.v1.Standing
-	(*PointTrouble)(nil),         // 22: holdfast.state.v1.PointTrouble
-	(*Requests)(nil),             // 23: holdfast.state.v1.Requests
-	(*View)(nil),                 // 24: holdfast.state.v1.View
-	(*Member)(nil),               // 25: holdfast.state.v1.Member
-	(*NodeStatus)(nil),           // 26: holdfast.state.v1.NodeStatus
-	(*Pace)(nil),                 // 27: holdfast.state.v1.Pace
-	(*Fence)(nil),                // 28: holdfast.state.v1.Fence
-	(*Silence)(nil),              // 29: holdfast.state.v1.Silence
-	(*GroupStatus)(nil),          // 30: holdfast.state.v1.GroupStatus
-	(*Instance)(nil),             // 31: holdfast.state.v1.Instance
-	(*GroupOnNode)(nil),          // 32: holdfast.state.v1.GroupOnNode
-	(*Command)(nil),              // 33: holdfast.state.v1.Command
-	(*Steady)(nil),               // 34: holdfast.state.v1.Steady
-	(*EndJoin)(nil),              // 35: holdfast.state.v1.EndJoin
-	(*WantPoints)(nil),           // 36: holdfast.state.v1.WantPoints
-	(*SetPointPaths)(nil),        // 37: holdfast.state.v1.SetPointPaths
-	(*SetPoints)(nil),            // 38: holdfast.state.v1.SetPoints
-	(*Configure)(nil),            // 39: holdfast.state.v1.Configure
-	(*GuardStarted)(nil),         // 40: holdfast.state.v1.GuardStarted
-	(*Statement)(nil),            // 41: holdfast.state.v1.Statement
-	(*Evict)(nil),                // 42: holdfast.state.v1.Evict
-	(*Evictee)(nil),              // 43: holdfast.state.v1.Evictee
-	(*Stays)(nil),                // 44: holdfast.state.v1.Stays
-	(*Leave)(nil),                // 45: holdfast.state.v1.Leave
-	(*Join)(nil),                 // 46: holdfast.state.v1.Join
-	(*Promote)(nil),              // 47: holdfast.state.v1.Promote
-	(*Proven)(nil),               // 48: holdfast.state.v1.Proven
-	(*Report)(nil),               // 49: holdfast.state.v1.Report
-	(*GroupReport)(nil),          // 50: holdfast.state.v1.GroupReport
-	(*Plan)(nil),                 // 51: holdfast.state.v1.Plan
-	(*LoadChange)(nil),           // 52: holdfast.state.v1.LoadChange
-	(*Order)(nil),                // 53: holdfast.state.v1.Order
-	(*Migration)(nil),            // 54: holdfast.state.v1.Migration
-	(*GroupChange)(nil),          // 55: holdfast.state.v1.GroupChange
-	(*PlaceChange)(nil),          // 56: holdfast.state.v1.PlaceChange
-	(*GroupFlags)(nil),           // 57: holdfast.state.v1.GroupFlags
-	(*OperationChange)(nil),      // 58: holdfast.state.v1.OperationChange
-	(*Operate)(nil),              // 59: holdfast.state.v1.Operate
-	(*SetFrozen)(nil),            // 60: holdfast.state.v1.SetFrozen
-	(*TriggerDone)(nil),          // 61: holdfast.state.v1.TriggerDone
-	(*Notified)(nil),             // 62: holdfast.state.v1.Notified
-	(*SetSignal)(nil),            // 63: holdfast.state.v1.SetSignal
-	(*WriteDiskGroup)(nil),       // 64: holdfast.state.v1.WriteDiskGroup
-	(*SetLoad)(nil),              // 65: holdfast.state.v1.SetLoad
-	(*Enable)(nil),               // 66: holdfast.state.v1.Enable
-	(*SetSwitching)(nil),         // 67: holdfast.state.v1.SetSwitching
-	(*ClearAdminWait)(nil),       // 68: holdfast.state.v1.ClearAdminWait
-	(*SetMaintenance)(nil),       // 69: holdfast.state.v1.SetMaintenance
-	(*OperationDone)(nil),        // 70: holdfast.state.v1.OperationDone
-	(*Clear)(nil),                // 71: holdfast.state.v1.Clear
-	(*Flush)(nil),                // 72: holdfast.state.v1.Flush
-	(*Probe)(nil),                // 73: holdfast.state.v1.Probe
-	(*AnnounceSilence)(nil),      // 74: holdfast.state.v1.AnnounceSilence
-	(*SilenceOver)(nil),          // 75: holdfast.state.v1.SilenceOver
-	(*TimersSettled)(nil),        // 76: holdfast.state.v1.TimersSettled
-	(*SetPace)(nil),              // 77: holdfast.state.v1.SetPace
-	(*Shorten)(nil),              // 78: holdfast.state.v1.Shorten
-	(*ClusterStarted)(nil),       // 79: holdfast.state.v1.ClusterStarted
-	(*Note)(nil),                 // 80: holdfast.state.v1.Note
-	(*Audit)(nil),                // 81: holdfast.state.v1.Audit
-	(*Invite)(nil),               // 82: holdfast.state.v1.Invite
-	(*Enroll)(nil),               // 83: holdfast.state.v1.Enroll
-	(*Withdraw)(nil),             // 84: holdfast.state.v1.Withdraw
-	(*RemoveNode)(nil),           // 85: holdfast.state.v1.RemoveNode
-	(*SetUser)(nil),              // 86: holdfast.state.v1.SetUser
-	(*DeleteUser)(nil),           // 87: holdfast.state.v1.DeleteUser
-	(*Stand)(nil),                // 88: holdfast.state.v1.Stand
-	(*Rotate)(nil),               // 89: holdfast.state.v1.Rotate
-	(*Destroy)(nil),              // 90: holdfast.state.v1.Destroy
-	(*FenceStarted)(nil),         // 91: holdfast.state.v1.FenceStarted
-	(*FenceDone)(nil),            // 92: holdfast.state.v1.FenceDone
-	(*Unfence)(nil),              // 93: holdfast.state.v1.Unfence
-	(*ConfirmDown)(nil),          // 94: holdfast.state.v1.ConfirmDown
-	(*Backup)(nil),               // 95: holdfast.state.v1.Backup
-	(*SealedAuthority)(nil),      // 96: holdfast.state.v1.SealedAuthority
-	nil,                          // 97: holdfast.state.v1.State.NodesEntry
-	nil,                          // 98: holdfast.state.v1.State.TypesEntry
-	nil,                          // 99: holdfast.state.v1.State.GroupsEntry
-	nil,                          // 100: holdfast.state.v1.State.LearnersEntry
-	nil,                          // 101: holdfast.state.v1.State.NodeStatusEntry
-	nil,                          // 102: holdfast.state.v1.State.GroupStatusEntry
-	nil,                          // 103: holdfast.state.v1.State.RequestsEntry
-	nil,                          // 104: holdfast.state.v1.State.CertificatesEntry
-	nil,                          // 105: holdfast.state.v1.State.InvitationsEntry
-	nil,                          // 106: holdfast.state.v1.State.UsersEntry
-	nil,                          // 107: holdfast.state.v1.State.StandingsEntry
-	nil,                          // 108: holdfast.state.v1.State.NotifiedEntry
-	nil,                          // 109: holdfast.state.v1.State.SignalsEntry
-	nil,                          // 110: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                          // 111: holdfast.state.v1.State.PasswordsEntry
-	nil,                          // 112: holdfast.state.v1.State.EndedSessionsEntry
-	nil,                          // 113: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                          // 114: holdfast.state.v1.Signal.NodesEntry
-	nil,                          // 115: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                          // 116: holdfast.state.v1.Witness.TroublesEntry
-	nil,                          // 117: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                          // 118: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                          // 119: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                          // 120: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                          // 121: holdfast.state.v1.Instance.VetoesEntry
-	nil,                          // 122: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                          // 123: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                          // 124: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                          // 125: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                          // 126: holdfast.state.v1.Plan.ResetsEntry
-	nil,                          // 127: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                          // 128: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                          // 129: holdfast.state.v1.SetLoad.LoadEntry
-	(*v1.Cluster)(nil),           // 130: holdfast.v1.Cluster
-	(*v1.Operation)(nil),         // 131: holdfast.v1.Operation
-	(*v1.Event)(nil),             // 132: holdfast.v1.Event
-	(*v1.Decision)(nil),          // 133: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),  // 134: google.protobuf.Duration
-	(*v1.FenceOperation)(nil),    // 135: holdfast.v1.FenceOperation
-	(v1.SignalState)(0),          // 136: holdfast.v1.SignalState
-	(*v1.CoordinationPoint)(nil), // 137: holdfast.v1.CoordinationPoint
-	(*v1.Node)(nil),              // 138: holdfast.v1.Node
-	(v1.Want)(0),                 // 139: holdfast.v1.Want
-	(*v1.Configuration)(nil),     // 140: holdfast.v1.Configuration
-	(v1.OperationState)(0),       // 141: holdfast.v1.OperationState
-	(*v1.User)(nil),              // 142: holdfast.v1.User
-	(v1.FenceResult)(0),          // 143: holdfast.v1.FenceResult
-	(*v1.ResourceType)(nil),      // 144: holdfast.v1.ResourceType
-	(*v1.Group)(nil),             // 145: holdfast.v1.Group
-	(*v1.ResourceStatus)(nil),    // 146: holdfast.v1.ResourceStatus
+	(Copy_Role)(0),               // 4: holdfast.state.v1.Copy.Role
+	(PointTrouble_Kind)(0),       // 5: holdfast.state.v1.PointTrouble.Kind
+	(Rotate_What)(0),             // 6: holdfast.state.v1.Rotate.What
+	(*State)(nil),                // 7: holdfast.state.v1.State
+	(*NodeAttributes)(nil),       // 8: holdfast.state.v1.NodeAttributes
+	(*SetNodeAttribute)(nil),     // 9: holdfast.state.v1.SetNodeAttribute
+	(*Clone)(nil),                // 10: holdfast.state.v1.Clone
+	(*Copy)(nil),                 // 11: holdfast.state.v1.Copy
+	(*CloneNotification)(nil),    // 12: holdfast.state.v1.CloneNotification
+	(*TellClone)(nil),            // 13: holdfast.state.v1.TellClone
+	(*Password)(nil),             // 14: holdfast.state.v1.Password
+	(*SetPassword)(nil),          // 15: holdfast.state.v1.SetPassword
+	(*EndSession)(nil),           // 16: holdfast.state.v1.EndSession
+	(*DiskGroupRecord)(nil),      // 17: holdfast.state.v1.DiskGroupRecord
+	(*Signal)(nil),               // 18: holdfast.state.v1.Signal
+	(*SignalValue)(nil),          // 19: holdfast.state.v1.SignalValue
+	(*TriggerRun)(nil),           // 20: holdfast.state.v1.TriggerRun
+	(*Freeze)(nil),               // 21: holdfast.state.v1.Freeze
+	(*Witness)(nil),              // 22: holdfast.state.v1.Witness
+	(*FormerPoints)(nil),         // 23: holdfast.state.v1.FormerPoints
+	(*Points)(nil),               // 24: holdfast.state.v1.Points
+	(*Invitation)(nil),           // 25: holdfast.state.v1.Invitation
+	(*Secret)(nil),               // 26: holdfast.state.v1.Secret
+	(*Rotation)(nil),             // 27: holdfast.state.v1.Rotation
+	(*Standing)(nil),             // 28: holdfast.state.v1.Standing
+	(*PointTrouble)(nil),         // 29: holdfast.state.v1.PointTrouble
+	(*Requests)(nil),             // 30: holdfast.state.v1.Requests
+	(*View)(nil),                 // 31: holdfast.state.v1.View
+	(*Member)(nil),               // 32: holdfast.state.v1.Member
+	(*NodeStatus)(nil),           // 33: holdfast.state.v1.NodeStatus
+	(*Pace)(nil),                 // 34: holdfast.state.v1.Pace
+	(*Fence)(nil),                // 35: holdfast.state.v1.Fence
+	(*Silence)(nil),              // 36: holdfast.state.v1.Silence
+	(*GroupStatus)(nil),          // 37: holdfast.state.v1.GroupStatus
+	(*Instance)(nil),             // 38: holdfast.state.v1.Instance
+	(*GroupOnNode)(nil),          // 39: holdfast.state.v1.GroupOnNode
+	(*Command)(nil),              // 40: holdfast.state.v1.Command
+	(*Steady)(nil),               // 41: holdfast.state.v1.Steady
+	(*EndJoin)(nil),              // 42: holdfast.state.v1.EndJoin
+	(*WantPoints)(nil),           // 43: holdfast.state.v1.WantPoints
+	(*SetPointPaths)(nil),        // 44: holdfast.state.v1.SetPointPaths
+	(*SetPoints)(nil),            // 45: holdfast.state.v1.SetPoints
+	(*Configure)(nil),            // 46: holdfast.state.v1.Configure
+	(*GuardStarted)(nil),         // 47: holdfast.state.v1.GuardStarted
+	(*Statement)(nil),            // 48: holdfast.state.v1.Statement
+	(*Evict)(nil),                // 49: holdfast.state.v1.Evict
+	(*Evictee)(nil),              // 50: holdfast.state.v1.Evictee
+	(*Stays)(nil),                // 51: holdfast.state.v1.Stays
+	(*Leave)(nil),                // 52: holdfast.state.v1.Leave
+	(*Join)(nil),                 // 53: holdfast.state.v1.Join
+	(*Promote)(nil),              // 54: holdfast.state.v1.Promote
+	(*Proven)(nil),               // 55: holdfast.state.v1.Proven
+	(*Report)(nil),               // 56: holdfast.state.v1.Report
+	(*GroupReport)(nil),          // 57: holdfast.state.v1.GroupReport
+	(*Plan)(nil),                 // 58: holdfast.state.v1.Plan
+	(*LoadChange)(nil),           // 59: holdfast.state.v1.LoadChange
+	(*Order)(nil),                // 60: holdfast.state.v1.Order
+	(*Migration)(nil),            // 61: holdfast.state.v1.Migration
+	(*GroupChange)(nil),          // 62: holdfast.state.v1.GroupChange
+	(*PlaceChange)(nil),          // 63: holdfast.state.v1.PlaceChange
+	(*GroupFlags)(nil),           // 64: holdfast.state.v1.GroupFlags
+	(*OperationChange)(nil),      // 65: holdfast.state.v1.OperationChange
+	(*Operate)(nil),              // 66: holdfast.state.v1.Operate
+	(*SetFrozen)(nil),            // 67: holdfast.state.v1.SetFrozen
+	(*TriggerDone)(nil),          // 68: holdfast.state.v1.TriggerDone
+	(*Notified)(nil),             // 69: holdfast.state.v1.Notified
+	(*SetSignal)(nil),            // 70: holdfast.state.v1.SetSignal
+	(*WriteDiskGroup)(nil),       // 71: holdfast.state.v1.WriteDiskGroup
+	(*SetLoad)(nil),              // 72: holdfast.state.v1.SetLoad
+	(*Enable)(nil),               // 73: holdfast.state.v1.Enable
+	(*SetSwitching)(nil),         // 74: holdfast.state.v1.SetSwitching
+	(*ClearAdminWait)(nil),       // 75: holdfast.state.v1.ClearAdminWait
+	(*SetMaintenance)(nil),       // 76: holdfast.state.v1.SetMaintenance
+	(*OperationDone)(nil),        // 77: holdfast.state.v1.OperationDone
+	(*Clear)(nil),                // 78: holdfast.state.v1.Clear
+	(*Flush)(nil),                // 79: holdfast.state.v1.Flush
+	(*Probe)(nil),                // 80: holdfast.state.v1.Probe
+	(*AnnounceSilence)(nil),      // 81: holdfast.state.v1.AnnounceSilence
+	(*SilenceOver)(nil),          // 82: holdfast.state.v1.SilenceOver
+	(*TimersSettled)(nil),        // 83: holdfast.state.v1.TimersSettled
+	(*SetPace)(nil),              // 84: holdfast.state.v1.SetPace
+	(*Shorten)(nil),              // 85: holdfast.state.v1.Shorten
+	(*ClusterStarted)(nil),       // 86: holdfast.state.v1.ClusterStarted
+	(*Note)(nil),                 // 87: holdfast.state.v1.Note
+	(*Audit)(nil),                // 88: holdfast.state.v1.Audit
+	(*Invite)(nil),               // 89: holdfast.state.v1.Invite
+	(*Enroll)(nil),               // 90: holdfast.state.v1.Enroll
+	(*Withdraw)(nil),             // 91: holdfast.state.v1.Withdraw
+	(*RemoveNode)(nil),           // 92: holdfast.state.v1.RemoveNode
+	(*SetUser)(nil),              // 93: holdfast.state.v1.SetUser
+	(*DeleteUser)(nil),           // 94: holdfast.state.v1.DeleteUser
+	(*Stand)(nil),                // 95: holdfast.state.v1.Stand
+	(*Rotate)(nil),               // 96: holdfast.state.v1.Rotate
+	(*Destroy)(nil),              // 97: holdfast.state.v1.Destroy
+	(*FenceStarted)(nil),         // 98: holdfast.state.v1.FenceStarted
+	(*FenceDone)(nil),            // 99: holdfast.state.v1.FenceDone
+	(*Unfence)(nil),              // 100: holdfast.state.v1.Unfence
+	(*ConfirmDown)(nil),          // 101: holdfast.state.v1.ConfirmDown
+	(*Backup)(nil),               // 102: holdfast.state.v1.Backup
+	(*SealedAuthority)(nil),      // 103: holdfast.state.v1.SealedAuthority
+	nil,                          // 104: holdfast.state.v1.State.NodesEntry
+	nil,                          // 105: holdfast.state.v1.State.TypesEntry
+	nil,                          // 106: holdfast.state.v1.State.GroupsEntry
+	nil,                          // 107: holdfast.state.v1.State.LearnersEntry
+	nil,                          // 108: holdfast.state.v1.State.NodeStatusEntry
+	nil,                          // 109: holdfast.state.v1.State.GroupStatusEntry
+	nil,                          // 110: holdfast.state.v1.State.RequestsEntry
+	nil,                          // 111: holdfast.state.v1.State.CertificatesEntry
+	nil,                          // 112: holdfast.state.v1.State.InvitationsEntry
+	nil,                          // 113: holdfast.state.v1.State.UsersEntry
+	nil,                          // 114: holdfast.state.v1.State.StandingsEntry
+	nil,                          // 115: holdfast.state.v1.State.NotifiedEntry
+	nil,                          // 116: holdfast.state.v1.State.SignalsEntry
+	nil,                          // 117: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                          // 118: holdfast.state.v1.State.PasswordsEntry
+	nil,                          // 119: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                          // 120: holdfast.state.v1.State.NodeAttributesEntry
+	nil,                          // 121: holdfast.state.v1.State.ClonesEntry
+	nil,                          // 122: holdfast.state.v1.NodeAttributes.ForeverEntry
+	nil,                          // 123: holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	nil,                          // 124: holdfast.state.v1.Clone.CopiesEntry
+	nil,                          // 125: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                          // 126: holdfast.state.v1.Signal.NodesEntry
+	nil,                          // 127: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                          // 128: holdfast.state.v1.Witness.TroublesEntry
+	nil,                          // 129: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                          // 130: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                          // 131: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                          // 132: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                          // 133: holdfast.state.v1.Instance.VetoesEntry
+	nil,                          // 134: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                          // 135: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                          // 136: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                          // 137: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                          // 138: holdfast.state.v1.Plan.ResetsEntry
+	nil,                          // 139: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                          // 140: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                          // 141: holdfast.state.v1.SetLoad.LoadEntry
+	(*v1.Cluster)(nil),           // 142: holdfast.v1.Cluster
+	(*v1.Operation)(nil),         // 143: holdfast.v1.Operation
+	(*v1.Event)(nil),             // 144: holdfast.v1.Event
+	(*v1.Decision)(nil),          // 145: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),  // 146: google.protobuf.Duration
+	(*v1.FenceOperation)(nil),    // 147: holdfast.v1.FenceOperation
+	(v1.SignalState)(0),          // 148: holdfast.v1.SignalState
+	(*v1.CoordinationPoint)(nil), // 149: holdfast.v1.CoordinationPoint
+	(*v1.Node)(nil),              // 150: holdfast.v1.Node
+	(v1.Want)(0),                 // 151: holdfast.v1.Want
+	(*v1.Configuration)(nil),     // 152: holdfast.v1.Configuration
+	(v1.OperationState)(0),       // 153: holdfast.v1.OperationState
+	(*v1.User)(nil),              // 154: holdfast.v1.User
+	(v1.FenceResult)(0),          // 155: holdfast.v1.FenceResult
+	(*v1.ResourceType)(nil),      // 156: holdfast.v1.ResourceType
+	(*v1.Group)(nil),             // 157: holdfast.v1.Group
+	(*v1.ResourceStatus)(nil),    // 158: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	130, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
-	97,  // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
-	98,  // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
-	99,  // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
-	24,  // 4: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
-	100, // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
-	101, // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
-	102, // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	131, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	132, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	133, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	134, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
-	25,  // 12: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
-	103, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
-	15,  // 14: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
-	104, // 15: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
-	105, // 16: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
-	106, // 17: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
-	20,  // 18: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
-	20,  // 19: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
-	107, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	135, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
-	13,  // 22: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
-	108, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
-	109, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
-	110, // 25: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
-	111, // 26: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
-	112, // 27: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
-	7,   // 28: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
-	113, // 29: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	114, // 30: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	136, // 31: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	134, // 32: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	115, // 33: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	134, // 34: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	137, // 35: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
-	17,  // 36: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
-	16,  // 37: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	116, // 38: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	137, // 39: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	137, // 40: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	138, // 41: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
-	0,   // 42: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
-	19,  // 43: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
-	19,  // 44: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
-	19,  // 45: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
-	22,  // 46: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
-	4,   // 47: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
-	25,  // 48: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	134, // 49: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
-	1,   // 50: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
-	28,  // 51: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
-	29,  // 52: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	117, // 53: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	14,  // 54: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	27,  // 55: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	134, // 56: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	134, // 57: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
-	2,   // 58: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	134, // 59: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	118, // 60: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	119, // 61: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
-	14,  // 62: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	120, // 63: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	121, // 64: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
-	139, // 65: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	122, // 66: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	123, // 67: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	54,  // 68: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	39,  // 69: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	40,  // 70: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	42,  // 71: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	44,  // 72: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	45,  // 73: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	46,  // 74: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	47,  // 75: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	48,  // 76: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	49,  // 77: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	51,  // 78: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	59,  // 79: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	60,  // 80: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	71,  // 81: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	74,  // 82: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	75,  // 83: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	76,  // 84: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	80,  // 85: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	72,  // 86: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	73,  // 87: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	79,  // 88: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	38,  // 89: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	36,  // 90: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	37,  // 91: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	77,  // 92: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	78,  // 93: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	34,  // 94: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	35,  // 95: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	82,  // 96: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	83,  // 97: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	84,  // 98: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	85,  // 99: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	86,  // 100: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	87,  // 101: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	88,  // 102: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	89,  // 103: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	90,  // 104: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	91,  // 105: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	92,  // 106: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	94,  // 107: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	93,  // 108: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	61,  // 109: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	62,  // 110: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	63,  // 111: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	65,  // 112: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	66,  // 113: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	67,  // 114: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	68,  // 115: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	69,  // 116: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	70,  // 117: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	64,  // 118: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	8,   // 119: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
-	9,   // 120: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
-	81,  // 121: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	137, // 122: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	124, // 123: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	140, // 124: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	134, // 125: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	134, // 126: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	43,  // 127: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	41,  // 128: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	134, // 129: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	134, // 130: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 131: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	50,  // 132: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	125, // 133: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	53,  // 134: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	55,  // 135: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	133, // 136: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	58,  // 137: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	132, // 138: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	13,  // 139: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	56,  // 140: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	57,  // 141: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	126, // 142: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	71,  // 143: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	52,  // 144: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	139, // 145: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	127, // 146: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	54,  // 147: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 148: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	31,  // 149: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	141, // 150: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	131, // 151: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	14,  // 152: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	12,  // 153: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	128, // 154: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	129, // 155: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	134, // 156: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	27,  // 157: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	134, // 158: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	132, // 159: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	18,  // 160: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	142, // 161: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	21,  // 162: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	5,   // 163: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	19,  // 164: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	143, // 165: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	96,  // 166: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	138, // 167: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	144, // 168: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	145, // 169: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	25,  // 170: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	26,  // 171: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	30,  // 172: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	23,  // 173: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	18,  // 174: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	142, // 175: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	21,  // 176: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	11,  // 177: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	10,  // 178: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	7,   // 179: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
-	12,  // 180: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	4,   // 181: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	32,  // 182: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	31,  // 183: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	146, // 184: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	139, // 185: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	146, // 186: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	139, // 187: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	188, // [188:188] is the sub-list for method output_type
-	188, // [188:188] is the sub-list for method input_type
-	188, // [188:188] is the sub-list for extension type_name
-	188, // [188:188] is the sub-list for extension extendee
-	0,   // [0:188] is the sub-list for field type_name
+	142, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	104, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
+	105, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
+	106, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
+	31,  // 4: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
+	107, // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
+	108, // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
+	109, // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
+	143, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	144, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	145, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	146, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	32,  // 12: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
+	110, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
+	22,  // 14: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
+	111, // 15: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
+	112, // 16: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
+	113, // 17: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
+	27,  // 18: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
+	27,  // 19: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
+	114, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
+	147, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	20,  // 22: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
+	115, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
+	116, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
+	117, // 25: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
+	118, // 26: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
+	119, // 27: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
+	120, // 28: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
+	121, // 29: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
+	122, // 30: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
+	123, // 31: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	124, // 32: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
+	12,  // 33: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 34: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
+	12,  // 35: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 36: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
+	14,  // 37: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
+	125, // 38: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	126, // 39: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	148, // 40: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	146, // 41: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	127, // 42: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	146, // 43: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	149, // 44: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	24,  // 45: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
+	23,  // 46: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
+	128, // 47: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	149, // 48: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	149, // 49: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	150, // 50: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	0,   // 51: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
+	26,  // 52: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
+	26,  // 53: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
+	26,  // 54: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
+	29,  // 55: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
+	5,   // 56: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
+	32,  // 57: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
+	146, // 58: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	1,   // 59: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
+	35,  // 60: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
+	36,  // 61: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
+	129, // 62: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	21,  // 63: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	34,  // 64: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
+	146, // 65: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	146, // 66: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	2,   // 67: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
+	146, // 68: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	130, // 69: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	131, // 70: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	21,  // 71: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	132, // 72: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	133, // 73: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	151, // 74: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	134, // 75: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	135, // 76: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	61,  // 77: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	46,  // 78: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	47,  // 79: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	49,  // 80: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	51,  // 81: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	52,  // 82: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	53,  // 83: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	54,  // 84: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	55,  // 85: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	56,  // 86: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	58,  // 87: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	66,  // 88: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	67,  // 89: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	78,  // 90: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	81,  // 91: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	82,  // 92: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	83,  // 93: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	87,  // 94: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	79,  // 95: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	80,  // 96: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	86,  // 97: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	45,  // 98: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	43,  // 99: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	44,  // 100: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	84,  // 101: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	85,  // 102: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	41,  // 103: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	42,  // 104: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	89,  // 105: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	90,  // 106: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	91,  // 107: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	92,  // 108: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	93,  // 109: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	94,  // 110: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	95,  // 111: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	96,  // 112: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	97,  // 113: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	98,  // 114: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	99,  // 115: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	101, // 116: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	100, // 117: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	68,  // 118: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	69,  // 119: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	70,  // 120: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	72,  // 121: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	73,  // 122: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	74,  // 123: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	75,  // 124: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	76,  // 125: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	77,  // 126: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	71,  // 127: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	15,  // 128: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
+	16,  // 129: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
+	9,   // 130: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
+	13,  // 131: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
+	88,  // 132: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	149, // 133: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	136, // 134: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	152, // 135: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	146, // 136: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	146, // 137: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	50,  // 138: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	48,  // 139: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	146, // 140: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	146, // 141: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 142: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	57,  // 143: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	137, // 144: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	60,  // 145: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	62,  // 146: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	145, // 147: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	65,  // 148: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	144, // 149: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	20,  // 150: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	63,  // 151: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	64,  // 152: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	138, // 153: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	78,  // 154: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	59,  // 155: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	151, // 156: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	139, // 157: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	61,  // 158: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 159: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	38,  // 160: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	153, // 161: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	143, // 162: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	21,  // 163: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	19,  // 164: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	140, // 165: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	141, // 166: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	146, // 167: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	34,  // 168: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	146, // 169: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	144, // 170: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	25,  // 171: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	154, // 172: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	28,  // 173: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	6,   // 174: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	26,  // 175: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	155, // 176: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	103, // 177: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	150, // 178: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	156, // 179: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	157, // 180: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	32,  // 181: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	33,  // 182: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	37,  // 183: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	30,  // 184: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	25,  // 185: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	154, // 186: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	28,  // 187: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	18,  // 188: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	17,  // 189: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	14,  // 190: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	8,   // 191: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
+	10,  // 192: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
+	11,  // 193: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
+	19,  // 194: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	5,   // 195: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	39,  // 196: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	38,  // 197: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	158, // 198: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	151, // 199: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	158, // 200: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	151, // 201: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	202, // [202:202] is the sub-list for method output_type
+	202, // [202:202] is the sub-list for method input_type
+	202, // [202:202] is the sub-list for extension type_name
+	202, // [202:202] is the sub-list for extension extendee
+	0,   // [0:202] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -9443,7 +10105,12 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 	if File_internal_cluster_state_statepb_state_proto != nil {
 		return
 	}
-	file_internal_cluster_state_statepb_state_proto_msgTypes[27].OneofWrappers = []any{
+	file_internal_cluster_state_statepb_state_proto_msgTypes[6].OneofWrappers = []any{
+		(*TellClone_Announce)(nil),
+		(*TellClone_Role)(nil),
+		(*TellClone_Notified)(nil),
+	}
+	file_internal_cluster_state_statepb_state_proto_msgTypes[33].OneofWrappers = []any{
 		(*Command_Configure)(nil),
 		(*Command_GuardStarted)(nil),
 		(*Command_Evict)(nil),
@@ -9496,14 +10163,16 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		(*Command_WriteDiskGroup)(nil),
 		(*Command_SetPassword)(nil),
 		(*Command_EndSession)(nil),
+		(*Command_SetNodeAttribute)(nil),
+		(*Command_TellClone)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   124,
+			NumEnums:      7,
+			NumMessages:   135,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

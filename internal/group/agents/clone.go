@@ -1,0 +1,194 @@
+package agents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+)
+
+// Cluster is the replicated state, through which the copies of a promotable OCF resource reach each other.
+type Cluster interface {
+	// Read calls read with the state that this node has applied. read must be quick, and keep nothing of it.
+	Read(ctx context.Context, read func(*statepb.State)) error
+	// Submit returns once a command is applied here. It fails at once if the node has no lease.
+	Submit(context.Context, *statepb.Command) error
+}
+
+const (
+	// tellFor is how long a word to the other copies waits for a quorum.
+	tellFor = 5 * time.Second
+	// retellAfter is the pause before the end of a notification is reported again.
+	retellAfter = time.Second
+)
+
+func read[T any](ctx context.Context, h *Host, get func(*statepb.State) T) (none T, err error) {
+	if h.cluster == nil {
+		return none, errors.New("this node is in no cluster")
+	}
+	var got T
+	if err := h.cluster.Read(ctx, func(s *statepb.State) { got = get(s) }); err != nil {
+		return none, err // get may be about to run
+	}
+	return got, nil
+}
+
+// A clone is this node's copy of a promotable OCF resource, from its first call to its last.
+type clone struct {
+	h    *Host
+	key  key
+	stop context.CancelFunc
+	// turn is full while the agent runs. A call holds it for one program, never while it waits for other copies: they
+	// may be waiting for this one.
+	turn chan struct{}
+
+	mu sync.Mutex
+	// call is the newest one, for the attributes of notifications.
+	call agent.Call
+	// record is what the state has; changed is closed when that is no longer so.
+	record  *statepb.Clone
+	changed chan struct{}
+	// cutOff ends the latest notification, if that still runs.
+	cutOff context.CancelFunc
+}
+
+// cloneOf returns nil unless the resource is promotable.
+func (h *Host) cloneOf(c agent.Call) *clone {
+	k := key{c.Group, c.Resource}
+	h.clonesMu.Lock()
+	defer h.clonesMu.Unlock()
+	cl := h.clones[k]
+	switch wanted := c.Definition.GetPromotable() && c.Entry != agent.Close; {
+	case cl == nil && !wanted:
+		return nil
+	case !wanted:
+		cl.stop()
+		delete(h.clones, k)
+		return nil
+	case cl == nil:
+		ctx, stop := context.WithCancel(h.ctx)
+		cl = &clone{h: h, key: k, stop: stop, turn: make(chan struct{}, 1), changed: make(chan struct{}), call: c,
+			cutOff: func() {}}
+		h.clones[k] = cl
+		h.running.Go(func() { cl.listen(ctx) })
+	}
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	cl.call = c
+	return cl
+}
+
+// ClonesChanged must be called after each change of the state. It does not wait.
+func (h *Host) ClonesChanged(s *statepb.State) {
+	h.clonesMu.Lock()
+	defer h.clonesMu.Unlock()
+	for _, c := range h.clones {
+		c.learn(s)
+	}
+}
+
+func (c *clone) learn(s *statepb.State) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now := s.GetClones()[c.key.resource]; !proto.Equal(now, c.record) {
+		close(c.changed)
+		c.record, c.changed = proto.CloneOf(now), make(chan struct{})
+	}
+}
+
+// current returns the record, which nobody changes, and a channel that is closed when there is a newer one.
+func (c *clone) current(ctx context.Context) (*statepb.Clone, <-chan struct{}) {
+	_, _ = read(ctx, c.h, func(s *statepb.State) bool { c.learn(s); return true }) // else the last one must do
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.record, c.changed
+}
+
+// tell the other copies something about this one.
+func (c *clone) tell(ctx context.Context, t *statepb.TellClone) error {
+	ctx, cancel := context.WithTimeout(ctx, tellFor)
+	defer cancel()
+	id, err := read(ctx, c.h, func(s *statepb.State) uint64 {
+		if s.GetProtocol() < state.CloneProtocol {
+			return 0
+		}
+		return state.MemberOf(s, c.h.node).GetRaftId()
+	})
+	if err != nil {
+		return err
+	}
+	if id == 0 {
+		return errors.New("this node is no member, or a member runs an older program")
+	}
+	t.Group, t.Resource, t.Node, t.RaftId = c.key.group, c.key.resource, c.h.node, id
+	return c.h.cluster.Submit(ctx, &statepb.Command{Change: &statepb.Command_TellClone{TellClone: t}})
+}
+
+// awaitOthers waits until the running copies have got the notifications that there are now. It returns the nodes of
+// those that have not when ctx ends.
+func (c *clone) awaitOthers(ctx context.Context) []string {
+	record, changed := c.current(ctx)
+	for upTo := record.GetLastNumber(); ; record, changed = c.current(ctx) {
+		missing := state.Unnotified(record, upTo)
+		if len(missing) == 0 {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return missing
+		}
+	}
+}
+
+// take the turn. After half of its time, an urgent caller ends the notification that has it.
+func (c *clone) take(ctx context.Context, urgent bool) (release func(), err error) {
+	if urgent {
+		defer time.AfterFunc(timeLeft(ctx)/2, func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.cutOff()
+		}).Stop()
+	}
+	select {
+	case c.turn <- struct{}{}:
+		return func() { <-c.turn }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("its agent is still busy with a notification: %w", ctx.Err())
+	}
+}
+
+// listen gives the agent its notifications. Only a restarted daemon repeats one.
+func (c *clone) listen(ctx context.Context) {
+	var given uint64
+	due := func() *statepb.CloneNotification {
+		record, _ := c.current(ctx)
+		return state.Due(record, c.h.node)
+	}
+	for ctx.Err() == nil {
+		record, changed := c.current(ctx)
+		var retry <-chan time.Time
+		switch n := state.Due(record, c.h.node); {
+		case n == nil:
+		case n.Number != given:
+			given = c.notify(ctx, due).GetNumber()
+			continue
+		case c.tell(ctx, &statepb.TellClone{What: &statepb.TellClone_Notified{Notified: given}}) == nil:
+			continue
+		default:
+			retry = time.After(retellAfter)
+		}
+		select {
+		case <-changed:
+		case <-retry:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+)
+
+// notifyFor is how long an agent may take for a notification: what those for databases ask for.
+const notifyFor = 90 * time.Second
+
+// roleAfter each step that has succeeded.
+var roleAfter = map[string]statepb.Copy_Role{
+	state.StepStart: statepb.Copy_ROLE_FOLLOWER, state.StepPromote: statepb.Copy_ROLE_LEADER,
+	state.StepDemote: statepb.Copy_ROLE_FOLLOWER, state.StepStop: statepb.Copy_ROLE_STOPPED,
+}
+
+// step runs start, stop, promote or demote. Of a promotable resource, all copies are notified before and after.
+func (o ocfAgent) step(ctx context.Context, action string, timeout time.Duration, run func(launch) (outcome, error)) (
+	outcome, error,
+) {
+	role, notified := roleAfter[action]
+	var env []string
+	if notified = notified && o.clone != nil; notified {
+		n, err := o.announce(ctx, action)
+		if err != nil {
+			return outcome{status: -1}, err
+		}
+		env = o.notifyEnv(ctx, n)
+		if action == state.StepDemote && !slices.Contains(slices.Concat(n.Leaders, n.Followers), o.h.node) {
+			role = statepb.Copy_ROLE_STOPPED // agents also demote what does not run
+		}
+	}
+	told := false
+	out, err := o.inTurn(ctx, true, func() (outcome, error) {
+		if notified {
+			timeout = timeLeft(ctx)
+		}
+		l, err := o.prepare(action, timeout, 0)
+		if err != nil {
+			return outcome{status: -1}, err
+		}
+		l.env = append(l.env, env...)
+		out, err := run(l)
+		// If this fails, the next monitor tells it.
+		told = notified && err == nil && out.status == ocfSuccess && o.tellRole(ctx, role) == nil
+		return out, err
+	})
+	if told {
+		o.awaitCopies(ctx, "after "+action)
+	}
+	return out, err
+}
+
+// inTurn runs a program of the agent while no notification does.
+func (o ocfAgent) inTurn(ctx context.Context, urgent bool, run func() (outcome, error)) (outcome, error) {
+	if o.clone != nil {
+		release, err := o.clone.take(ctx, urgent)
+		if err != nil {
+			return outcome{status: -1}, err
+		}
+		defer release()
+	}
+	return run()
+}
+
+// announce a step, and wait for the copies. A node without a quorum must still be able to stop. Then only its own
+// agent is notified, since some do the work of a demotion there.
+func (o ocfAgent) announce(ctx context.Context, action string) (*statepb.CloneNotification, error) {
+	briefly, cancel := half(ctx)
+	defer cancel()
+	err := o.clone.tell(briefly, &statepb.TellClone{What: &statepb.TellClone_Announce{Announce: action}})
+	record, _ := o.clone.current(ctx)
+	switch n := record.GetCopies()[o.h.node].GetAnnounced(); {
+	case err == nil:
+		o.awaitCopies(ctx, "before "+action)
+		return cmp.Or(n, state.Step(record, action, o.h.node)), nil
+	case action == state.StepStart || action == state.StepPromote:
+		return nil, fmt.Errorf("the other copies can't be notified of the %s: %w", action, err)
+	}
+	n := state.Step(record, action, o.h.node)
+	o.clone.notify(briefly, func() *statepb.CloneNotification { return n })
+	return n, nil
+}
+
+// awaitCopies leaves half of the call's time for the rest. As in Pacemaker, a notification can't prevent a step.
+func (o ocfAgent) awaitCopies(ctx context.Context, when string) {
+	ctx, cancel := context.WithTimeout(ctx, min(timeLeft(ctx)/2, notifyFor+tellFor))
+	defer cancel()
+	if missing := o.clone.awaitOthers(ctx); missing != nil {
+		o.note("notify", fmt.Sprintf("the notification %s has not ended on %s", when, strings.Join(missing, ", ")))
+	}
+}
+
+func (o ocfAgent) tellRole(ctx context.Context, role statepb.Copy_Role) error {
+	return o.clone.tell(ctx, &statepb.TellClone{What: &statepb.TellClone_Role{Role: role}})
+}
+
+// look runs a monitor, and corrects what the other copies know of this one.
+func (o ocfAgent) look(ctx context.Context, l launch) (outcome, error) {
+	return o.inTurn(ctx, false, func() (outcome, error) {
+		out, err := o.run(ctx, l)
+		role, sure := map[int]statepb.Copy_Role{
+			ocfSuccess: statepb.Copy_ROLE_FOLLOWER, ocfDegraded: statepb.Copy_ROLE_FOLLOWER,
+			ocfPromoted: statepb.Copy_ROLE_LEADER, ocfDegradedPromoted: statepb.Copy_ROLE_LEADER,
+			ocfNotRunning: statepb.Copy_ROLE_STOPPED,
+		}[out.status]
+		if o.clone == nil || err != nil || !sure {
+			return out, err
+		}
+		record, _ := o.clone.current(ctx)
+		if own := record.GetCopies()[o.h.node]; own.GetRole() != role || own.GetAnnounced() != nil {
+			briefly, cancel := half(ctx)
+			defer cancel()
+			_ = o.tellRole(briefly, role) // the next monitor tries again
+		}
+		return out, nil
+	})
+}
+
+// notify runs the agent for the notification that is due once it has the turn, and returns that.
+func (c *clone) notify(ctx context.Context, due func() *statepb.CloneNotification) *statepb.CloneNotification {
+	release, err := c.take(ctx, false)
+	if err != nil {
+		return nil
+	}
+	defer release()
+	n := due()
+	if n == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, notifyFor)
+	defer cancel()
+	c.mu.Lock()
+	o := c.h.ocfAgentFor(c.call, c)
+	c.cutOff = cancel
+	c.mu.Unlock()
+
+	kind := map[bool]string{false: "pre", true: "post"}[n.Post]
+	what := fmt.Sprintf("notify %s-%s of %s", kind, n.Operation, n.Node)
+	l, err := o.prepare("notify", timeLeft(ctx), 0)
+	out := outcome{status: -1}
+	if err == nil {
+		l.env = append(append(l.env, o.notifyEnv(ctx, n)...),
+			notifyVariable+"type="+kind, notifyVariable+"operation="+n.Operation)
+		out, err = o.run(ctx, l)
+	}
+	switch {
+	case err != nil:
+		o.note(what, err.Error())
+	case out.status == ocfUnimplemented:
+	case out.status != ocfSuccess:
+		o.note(what, o.saying("notify", out))
+	case out.output != "":
+		o.note(what, out.output)
+	}
+	return n
+}
+
+const notifyVariable = "OCF_RESKEY_CRM_meta_notify_"
+
+// notifyEnv has Pacemaker's lists of copies. They tell how it was before the step, also in the notification after it.
+func (o ocfAgent) notifyEnv(ctx context.Context, n *statepb.CloneNotification) (env []string) {
+	nodes, _ := read(ctx, o.h, func(s *statepb.State) []string {
+		return slices.Clone(s.GetGroups()[o.group].GetSystemList())
+	})
+	set := func(name string, words []string) {
+		if len(words) == 0 {
+			words = []string{" "} // agents test for exactly that
+		}
+		env = append(env, notifyVariable+name+"="+strings.Join(words, " "))
+	}
+	active := slices.Concat(n.Leaders, n.Followers)
+	lists := map[string][]string{
+		"active": active, "promoted": n.Leaders, "master": n.Leaders, "unpromoted": n.Followers, "slave": n.Followers,
+		"inactive":      slices.DeleteFunc(slices.Clone(nodes), func(x string) bool { return slices.Contains(active, x) }),
+		state.StepStart: nil, state.StepStop: nil, state.StepPromote: nil, state.StepDemote: nil,
+	}
+	lists[n.Operation] = []string{n.Node}
+	for _, name := range sortedKeys(lists) {
+		var resources, hosts []string
+		for i, node := range nodes {
+			if slices.Contains(lists[name], node) {
+				resources, hosts = append(resources, fmt.Sprintf("%s:%d", o.resource, i)), append(hosts, node)
+			}
+		}
+		if set(name+"_resource", resources); name != "inactive" {
+			set(name+"_uname", hosts)
+		}
+	}
+	set("available_uname", nodes)
+	set("all_uname", nodes)
+	return env
+}

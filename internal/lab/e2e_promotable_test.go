@@ -1,0 +1,217 @@
+package lab
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A copySite runs a copy of a database on each node, in the groups copies and leader.
+type copySite struct {
+	*reader
+	// dir has a directory for each node, which the database's user can reach.
+	dir string
+	// client is a command line that lacks only a query. %[1]s is the node's directory.
+	client string
+}
+
+func newCopySite(t *testing.T, nodes int, user string) *copySite {
+	t.Parallel()
+	c := &copySite{reader: newReader(t, Options{Nodes: nodes, Arbiters: 3 - nodes})}
+	if nodes == 2 {
+		c.must(c.AddPoints(c.ctx))
+	}
+	var err error
+	c.dir, err = os.MkdirTemp("", "copies")
+	c.must(err)
+	t.Cleanup(func() {
+		for _, node := range c.Nodes() {
+			if t.Failed() {
+				out, _ := c.Output(c.ctx, node, "sh", "-c", "tail -n 40 /var/lib/holdfast/log/* "+c.dir+"/*/log")
+				t.Logf("logs of %s:\n%s", node, out)
+			}
+			_, _ = c.Kill(node)
+		}
+		os.RemoveAll(c.dir)
+	})
+	c.shell("n1", fmt.Sprintf("cd %s; mkdir %s; chown -R %s .", c.dir, strings.Join(c.Nodes(), " "), user))
+	return c
+}
+
+// apply the groups. In local, which has the attributes that differ, DIR is the node's directory.
+func (c *copySite) apply(kind, attributes, local, more string) {
+	types := ""
+	if agent, ok := strings.CutPrefix(kind, "ocf-"); ok {
+		types = c.shell("n1", "holdfast type import-ocf heartbeat:"+agent+" 2>/dev/null") + "---\n"
+	}
+	var all []string
+	for _, node := range c.Nodes() {
+		all = append(all, node+": {"+strings.ReplaceAll(local, "DIR", filepath.Join(c.dir, node))+"}")
+	}
+	c.applyText("n1", types+fmt.Sprintf(`
+kind: Group
+name: copies
+parallel: true
+systemList: [%[1]s]
+autoStartList: [%[1]s]
+resources:
+- {name: db, type: %s, attributes: {%s}, nodeAttributes: {%s}, limits: {monitorInterval: 2s}}
+---
+kind: Group
+name: leader
+systemList: [%[1]s]
+autoStartList: [%[1]s]
+dependsOn: [{group: copies}]
+resources:
+- {name: role, type: Leader, attributes: {Resource: db}, limits: {offlineMonitorInterval: 2s}}
+%[5]s`, strings.Join(c.Nodes(), ", "), kind, attributes, strings.Join(all, ", "), more))
+}
+
+func (c *copySite) command(node, query string) string {
+	return "cd /; " + fmt.Sprintf(c.client, filepath.Join(c.dir, node)) + " " + query
+}
+
+func (c *copySite) ask(node, query string) string {
+	return strings.TrimSpace(c.shell(node, c.command(node, query)))
+}
+
+// answers waits until the copies on these nodes give an answer.
+func (c *copySite) answers(query, want string, nodes ...string) {
+	c.t.Helper()
+	for _, node := range nodes {
+		for {
+			out, err := c.Output(c.ctx, node, "sh", "-c", c.command(node, query))
+			if strings.Join(strings.Fields(string(out)), " ") == want {
+				break
+			}
+			if pause(c.ctx, 200*time.Millisecond) != nil {
+				c.t.Fatalf("%s answers %s with %q, not %q: %v", node, query, out, want, err)
+			}
+		}
+	}
+}
+
+// makePostgreSQL makes one database, and copies it to all nodes. It returns the directory of the programs.
+func (c *copySite) makePostgreSQL(settings string) string {
+	bins, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
+	if len(bins) == 0 {
+		c.t.Fatal("PostgreSQL is not installed")
+	}
+	bin := bins[len(bins)-1]
+	as := "setpriv --reuid=postgres --regid=postgres --clear-groups " + bin
+	c.client = as + "/psql -XAtq -h %s -c"
+	c.shell("n1", fmt.Sprintf(`cd %s; %s/initdb -N -A trust --wal-segsize=1 data
+		printf 'host all all all trust\nhost replication all all trust\n' >>data/pg_hba.conf
+		sed -i /^unix_socket_directories/d data/postgresql.conf
+		printf "listen_addresses='*'\nwal_keep_size=64MB\nfsync=off\nshared_buffers=8MB\n%s\n" >>data/postgresql.conf
+		for node in n?; do cp -a data $node/; done`, c.dir, as, settings))
+	return bin
+}
+
+const allRows = `"SELECT n FROM t ORDER BY n"`
+
+// The bundled type keeps each commit over a switch and the loss of its leader, which then follows.
+func TestPromotePostgreSQL(t *testing.T) {
+	c := newCopySite(t, 3, "postgres")
+	c.makePostgreSQL("synchronous_standby_names='ANY 1 (*)'")
+	c.apply("PostgreSQL", "LeaderHosts: n1 n2 n3, Rewind: true", "DataDir: DIR/data, SocketDir: DIR", "")
+	first := c.site.await("leader", "")
+	c.ask(first, `"CREATE TABLE t (n int); INSERT INTO t VALUES (1)"`)
+	second, third := c.others(first)[0], c.others(first)[1]
+	c.cli(first, "group", "switch", "leader", "--to", second)
+	c.ask(second, `"INSERT INTO t VALUES (2)"`)
+
+	// Only the third node gets the next commit, so that one must lead next.
+	c.cli(second, "group", "offline", "copies", "--node", first)
+	c.ask(second, `"INSERT INTO t VALUES (3)"`)
+	_, err := c.Kill(second)
+	c.must(err)
+	c.awaitCLI(third, "of the 2 copies that MinCandidates asks for", "group", "show", "leader")
+	c.cli(third, "group", "online", "copies", "--node", first)
+	if now := c.site.await("leader", second); now != third {
+		t.Fatalf("UNSAFE: %s leads, and only %s has all commits", now, third)
+	}
+	c.ask(third, `"INSERT INTO t VALUES (4)"`)
+
+	c.must(c.Start(second))
+	c.answers(allRows, "1 2 3 4", c.Nodes()...)
+	c.answers(`"SELECT pg_is_in_recovery()"`, "t", first, second)
+}
+
+// The agent pgsql promotes only the copy that its leader has marked as synchronous.
+func TestPromoteOCFPgsql(t *testing.T) {
+	c := newCopySite(t, 2, "postgres")
+	bin := c.makePostgreSQL("wal_retrieve_retry_interval=200ms")
+	c.apply("ocf-pgsql", fmt.Sprintf("pgctl: %[1]s/pg_ctl, psql: %[1]s/psql, rep_mode: sync, node_list: n1 n2, "+
+		"master_ip: 10.77.1.150, restore_command: /bin/false, xlog_check_count: 1", bin),
+		"pgdata: DIR/data, config: DIR/data/postgresql.conf, tmpdir: DIR/tmp, socketdir: DIR, logfile: DIR/log, "+
+			"start_opt: -k DIR",
+		"- {name: address, type: IP, attributes: {Address: 10.77.1.150/24, Device: eth0}, requires: [role]}\n")
+	first := c.site.await("leader", "")
+	second := c.other(first)
+	c.awaitCLI(first, "HS:sync", "node", "attribute", "list", "db-status")
+	c.ask(first, `"CREATE TABLE t (n int); INSERT INTO t VALUES (1)"`)
+	_, err := c.Kill(first)
+	c.must(err)
+	c.site.await("leader", first)
+	c.ask(second, `"INSERT INTO t VALUES (2)"`)
+	c.answers(allRows, "1 2", second)
+
+	// The old leader refuses to start, as its agent does under Pacemaker, and the note about it outlives a restart.
+	c.must(c.Start(first))
+	c.awaitCLI(second, "My data may be inconsistent", "resource", "show", "db")
+	if got := c.cli(second, "crm_attribute", "-N", first, "-n", "db-data-status", "-q"); got != "DISCONNECT\n" {
+		t.Errorf("UNSAFE: the data of the old leader counts as %q", got)
+	}
+}
+
+// replicates goes through a switch, the loss of the leader and its return. add is a query with a place for a number.
+func (c *copySite) replicates(first, add, all string) {
+	c.ask(first, fmt.Sprintf(add, 1))
+	c.answers(all, "1", c.Nodes()...)
+	second := c.others(first)[1]
+	c.cli(first, "group", "switch", "leader", "--to", second)
+	c.ask(second, fmt.Sprintf(add, 2))
+	c.answers(all, "1 2", c.Nodes()...)
+	c.awaitCLI(first, "* Promoted: [ "+second+" ]", "crm_mon", "-1")
+
+	_, err := c.Kill(second)
+	c.must(err)
+	c.ask(c.site.await("leader", second), fmt.Sprintf(add, 3))
+	c.answers(all, "1 2 3", c.others(second)...)
+	c.must(c.Start(second))
+	c.answers(all, "1 2 3", second)
+	c.cli(first, "group", "offline", "leader")
+	c.cli(first, "group", "offline", "copies")
+}
+
+func TestPromoteOCFRedis(t *testing.T) {
+	c := newCopySite(t, 3, "redis")
+	c.client = "redis-cli -e -s %s/redis.sock"
+	c.shell("n1", "cd "+c.dir+`; for node in n?; do
+		printf "dir $PWD/$node\nlogfile $PWD/$node/log\nprotected-mode no\nrepl-diskless-sync-delay 0\n" >$node/conf
+		done`)
+	c.apply("ocf-redis", "", "config: DIR/conf, rundir: DIR", "")
+	c.replicates(c.site.await("leader", ""), "RPUSH rows %d", "LRANGE rows 0 -1")
+}
+
+func TestPromoteOCFMySQL(t *testing.T) {
+	c := newCopySite(t, 3, "mysql")
+	c.client = "mariadb --no-defaults -N -S %s/socket shop -e"
+	c.shell("n1", "cd "+c.dir+`; small="--innodb-log-file-size=4M --innodb-buffer-pool-size=8M"
+		printf "%s;\n" "FLUSH PRIVILEGES" "CREATE DATABASE shop" "CREATE TABLE shop.t (n int PRIMARY KEY)" \
+			"CREATE USER copy, copy@localhost" "GRANT ALL ON *.* TO copy, copy@localhost" >setup.sql
+		mariadb-install-db --no-defaults --user=mysql --skip-test-db --datadir=$PWD/data --extra-file=$PWD/setup.sql \
+			$small >/dev/null
+		for i in 1 2 3; do
+			cp -a data n$i/
+			printf "[mysqld]\nserver-id=$i\nlog-bin=changes\nsync-binlog=1\nskip-name-resolve\n" >n$i/conf
+			printf "%s\n" $small | cut -c3- >>n$i/conf
+		done`)
+	c.apply("ocf-mysql", "binary: /usr/sbin/mariadbd, replication_user: copy, replication_passwd: ''",
+		"config: DIR/conf, datadir: DIR/data, log: DIR/log, pid: DIR/pid, socket: DIR/socket", "")
+	c.replicates(c.site.await("leader", ""), `"INSERT INTO t VALUES (%d)"`, allRows)
+}
