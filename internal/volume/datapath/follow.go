@@ -169,8 +169,12 @@ func (f *Followed) Common() bool { return true }
 // Submit implements [block.Device].
 func (f *Followed) Submit(r *block.Request) { f.Meter.Submit(f.loop, f.Volume, r) }
 
-// Revoke the volume from this node: what is asked fails.
-func (f *Followed) Revoke() { f.Fail(block.ErrFenced) }
+// Revoke the volume from this node: what is asked fails. The way ends, too. It would repeat a write that has no answer
+// when the master lets this node in again, on top of what others have written since.
+func (f *Followed) Revoke() {
+	f.Fail(block.ErrFenced)
+	f.leave()
+}
 
 // Close the volume; done is called when nothing of it is on its way.
 func (f *Followed) Close(done func()) {

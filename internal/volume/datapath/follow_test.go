@@ -88,6 +88,21 @@ func TestRefusedMasterRests(t *testing.T) {
 	}
 }
 
+// A way repeats what has no answer for as long as it is open. So it must not outlive the node's lease: F5.
+func TestRevokeClosesTheWay(t *testing.T) {
+	loop := volsim.NewLoop(time.Hour)
+	m := &master{loop: loop}
+	f, err := Follow(loop, asked(1), m.open)
+	if err != nil {
+		t.Fatal(err)
+	}
+	loop.RunFor(time.Second)
+	f.Revoke()
+	if loop.RunFor(time.Second); m.opened != 1 || m.closed != 1 {
+		t.Errorf("%d ways were opened, and %d closed", m.opened, m.closed)
+	}
+}
+
 func TestFollowRefuses(t *testing.T) {
 	loop := volsim.NewLoop(time.Hour)
 	m := &master{loop: loop}
