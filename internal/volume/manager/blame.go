@@ -32,6 +32,8 @@ type suspicion struct {
 	hurtUsers, perhaps bool
 	// failures counts all, strikes those in which the disk itself has answered with an error.
 	failures, strikes int
+	// shared has, for each strike that may be another disk's, all disks that may have caused it.
+	shared [][]*disk
 	// last failure.
 	at  time.Duration
 	why string
@@ -52,6 +54,34 @@ func (g *group) suspect(id []byte, why string) *disk {
 	}
 	g.stirred++
 	return d
+}
+
+// suspectAll disks of a plex that has failed, when iod does not know which one it was.
+func (g *group) suspectAll(p *recordpb.Plex, why string) (all []*disk) {
+	var ids [][]byte
+	for _, r := range g.Config().Disks {
+		if layout.PlexUses(p, r.Id) {
+			all, ids = append(all, g.disk(r.Id)), append(ids, r.Id)
+		}
+	}
+	for i, d := range all {
+		fresh := !d.failed
+		g.suspect(ids[i], why)
+		if fresh && len(all) > 1 && mediumError(why) {
+			d.shared = append(d.shared, all)
+		}
+	}
+	return all
+}
+
+// acquit the other disks of what one that was away may have caused.
+func (g *group) acquit(away *disk) {
+	for _, r := range g.Config().Disks {
+		d := g.disk(r.Id)
+		before := len(d.shared)
+		d.shared = slices.DeleteFunc(d.shared, func(all []*disk) bool { return slices.Contains(all, away) })
+		d.strikes -= before - len(d.shared)
+	}
 }
 
 // wayError: the way to a disk has failed, which says nothing about the disk. iod reports errors as text.

@@ -77,6 +77,7 @@ func (g *group) miss(d *disk) {
 	}
 	d.path, d.hangsAt, d.opened, d.unopened = "", "", 0, 0
 	d.suspicion = suspicion{failed: d.failed}
+	g.acquit(d)
 }
 
 // noticeFailures of the session on disks that are believed to be here.

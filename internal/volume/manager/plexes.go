@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
-	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -136,10 +135,13 @@ func (g *group) reply(ctx context.Context, state *iodpb.StateResponse, all []rep
 // plexFailed takes a plex out of service. Whose fault that is comes later: V11. live is its mirror as iod serves it.
 func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 	if _, p := findPlex(g.Config(), k.Mirror, k.Plex); inUse(p.GetState()) {
-		for _, d := range g.Config().Disks {
-			if bytes.Equal(d.Id, k.Disk) || len(k.Disk) == 0 && layout.PlexUses(p, d.Id) {
-				g.suspect(d.Id, k.Error).perhaps = len(k.Disk) == 0 && len(diskNames(g.Config(), p)) > 1
+		if len(k.Disk) == 0 {
+			all := g.suspectAll(p, k.Error)
+			for _, d := range all {
+				d.perhaps = len(all) > 1
 			}
+		} else if diskByID(g.Config(), k.Disk) != nil {
+			g.suspect(k.Disk, k.Error).perhaps = false
 		}
 	}
 	return reply{k.Mirror, "a plex has failed: " + k.Error, func(next *recordpb.Group) {
@@ -171,9 +173,9 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 func (g *group) mapFailed(k *iodpb.MapFailed) reply {
 	_, p := findPlex(g.Config(), k.Mirror, k.Plex)
 	here := p.GetState() == plexActive && !wayError(k.Error)
-	for _, d := range g.Config().Disks {
-		if p != nil && layout.PlexUses(p, d.Id) {
-			here = g.suspect(d.Id, k.Error).confirmed && here
+	if p != nil {
+		for _, d := range g.suspectAll(p, k.Error) {
+			here = here && d.confirmed
 		}
 	}
 	return reply{k.Mirror, "a map can't be written: " + k.Error, func(next *recordpb.Group) {
