@@ -19,7 +19,6 @@ type copySite struct {
 }
 
 func newCopySite(t *testing.T, nodes int, user string) *copySite {
-	t.Parallel()
 	c := &copySite{reader: newReader(t, Options{Nodes: nodes, Arbiters: 3 - nodes})}
 	if nodes == 2 {
 		c.must(c.AddPoints(c.ctx))
@@ -68,6 +67,9 @@ dependsOn: [{group: copies}]
 resources:
 - {name: role, type: Leader, attributes: {Resource: db}, limits: {offlineMonitorInterval: 2s}}
 %[5]s`, strings.Join(c.Nodes(), ", "), kind, attributes, strings.Join(all, ", "), more))
+	if c.t.Failed() {
+		c.t.FailNow()
+	}
 }
 
 func (c *copySite) command(node, query string) string {
@@ -114,7 +116,7 @@ func (c *copySite) makePostgreSQL(settings string) string {
 const allRows = `"SELECT n FROM t ORDER BY n"`
 
 // The bundled type keeps each commit over a switch and the loss of its leader, which then follows.
-func TestPromotePostgreSQL(t *testing.T) {
+func TestLeaderGroup(t *testing.T) {
 	c := newCopySite(t, 3, "postgres")
 	c.makePostgreSQL("synchronous_standby_names='ANY 1 (*)'")
 	c.apply("PostgreSQL", "LeaderHosts: n1 n2 n3, Rewind: true", "DataDir: DIR/data, SocketDir: DIR", "")
@@ -142,7 +144,7 @@ func TestPromotePostgreSQL(t *testing.T) {
 }
 
 // The agent pgsql promotes only the copy that its leader has marked as synchronous.
-func TestPromoteOCFPgsql(t *testing.T) {
+func TestPgsqlAgent(t *testing.T) {
 	c := newCopySite(t, 2, "postgres")
 	bin := c.makePostgreSQL("wal_retrieve_retry_interval=200ms")
 	c.apply("ocf-pgsql", fmt.Sprintf("pgctl: %[1]s/pg_ctl, psql: %[1]s/psql, rep_mode: sync, node_list: n1 n2, "+
@@ -188,7 +190,7 @@ func (c *copySite) replicates(first, add, all string) {
 	c.cli(first, "group", "offline", "copies")
 }
 
-func TestPromoteOCFRedis(t *testing.T) {
+func TestRedisAgent(t *testing.T) {
 	c := newCopySite(t, 3, "redis")
 	c.client = "redis-cli -e -s %s/redis.sock"
 	c.shell("n1", "cd "+c.dir+`; for node in n?; do
@@ -198,7 +200,7 @@ func TestPromoteOCFRedis(t *testing.T) {
 	c.replicates(c.site.await("leader", ""), "RPUSH rows %d", "LRANGE rows 0 -1")
 }
 
-func TestPromoteOCFMySQL(t *testing.T) {
+func TestMySQLAgent(t *testing.T) {
 	c := newCopySite(t, 3, "mysql")
 	c.client = "mariadb --no-defaults -N -S %s/socket shop -e"
 	c.shell("n1", "cd "+c.dir+`; small="--innodb-log-file-size=4M --innodb-buffer-pool-size=8M"

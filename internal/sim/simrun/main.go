@@ -221,7 +221,9 @@ func many() int {
 					err = w.out.Decode(&l)
 				}
 				if err != nil {
-					l = line{Seed: s, Rule: "N6", Failure: "the process ended: " + err.Error(), Report: fmt.Sprintf("replay: simrun -seed %d\n", s)}
+					_ = w.in.Close()
+					l = line{Seed: s, Rule: "N6", Failure: fmt.Sprintf("the process ended: %v (%v)", err, w.cmd.Wait()),
+						Report: fmt.Sprintf("replay: simrun -seed %d\n", s)}
 				}
 				results <- l
 				if err != nil {
