@@ -149,6 +149,10 @@ func (r *Runtime) Notify(now time.Duration, n Notice) {
 // Stopped tells that guard has stopped everything, and why. What ran is monitored and reported as offline with that
 // reason, and is not started again by the orders that were current.
 func (r *Runtime) Stopped(now time.Duration, reason string) {
+	for _, k := range r.unstopped {
+		r.stale[k] = true
+	}
+	r.unstopped = nil
 	for _, name := range slices.Sorted(maps.Keys(r.groups)) {
 		g := r.groups[name]
 		g.voidOnline = max(g.voidOnline, g.Intent)

@@ -105,6 +105,7 @@ func (x *resource) propagates() bool {
 // refresh works out what is wanted of it. What can't have all that it requires goes offline: a fault takes along
 // everything above it.
 func (x *resource) refresh() {
+	x.stale = x.stale || x.unfounded()
 	x.want, x.pulledBy = x.orderedWant(), ""
 	if x.want != v1.Want_WANT_ONLINE {
 		return
@@ -130,6 +131,14 @@ func (x *resource) refresh() {
 			return
 		}
 	}
+}
+
+// unfounded: it is up, and the disk group that it requires is not imported. Only a lease that has ended leaves that,
+// which an engine that was restarted since does not know otherwise (A11).
+func (x *resource) unfounded() bool {
+	return x.settled() && x.state == online && slices.ContainsFunc(x.needs, func(n *resource) bool {
+		return n.config.GetType() == "DiskGroup" && n.settled() && n.state == offline && n.expect == offline
+	})
 }
 
 // pull: it can't be online without by.

@@ -22,6 +22,8 @@ type Runtime struct {
 	voided map[string]uint64
 	// stale are resources of the last incarnation that may have outlived a stop by guard.
 	stale map[key]bool
+	// unstopped are those that ran when their incarnation ended: a node may hear of its eviction before guard has acted.
+	unstopped []key
 	// protected says what guard has been told; a group that is not in it has not been mentioned yet.
 	protected map[string]bool
 
@@ -84,6 +86,8 @@ func (r *Runtime) Desire(now time.Duration, wallMs int64, d Desired) {
 			for _, x := range r.groups[name].resources {
 				if x.stale {
 					r.stale[x.key()] = true
+				} else if x.active() {
+					r.unstopped = append(r.unstopped, x.key())
 				}
 			}
 			r.forgetGroup(r.groups[name])
@@ -95,6 +99,9 @@ func (r *Runtime) Desire(now time.Duration, wallMs int64, d Desired) {
 		for _, name := range slices.Sorted(maps.Keys(r.groups)) {
 			r.markAll(r.groups[name])
 		}
+	}
+	if len(d.Groups) > 0 {
+		r.unstopped = nil // they are met again
 	}
 	present := make(map[string]bool, len(d.Groups))
 	for i := range d.Groups {

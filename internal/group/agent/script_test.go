@@ -34,6 +34,7 @@ import (
 //	      [await=NODE] [send=NODE] [receive=NODE] [sent=NODE]      its part in the move of what goes on running
 //	lease held|lost
 //	incarnation N
+//	evicted
 //	start RESOURCE, die RESOURCE [what=TEXT]   it runs, or stops running, by itself (what: and a notice tells)
 //	clear, probe GROUP [RESOURCE]; flush GROUP [force]; stopped REASON
 //	clearadminwait GROUP [RESOURCE] [fault]
@@ -126,6 +127,9 @@ func (w *world) do(t *testing.T, d *datadriven.TestData) {
 		w.desired.Incarnation = n
 		w.committed = map[string]map[string]*v1.ResourceStatus{}
 		w.desire()
+	case "evicted": // until the next incarnation
+		w.r.Desire(w.now, w.wall(), Desired{})
+		w.act()
 	case "restart":
 		w.r, w.pending, w.wake = New("n1"), nil, 0
 		for _, th := range w.things {
