@@ -259,7 +259,7 @@ func TestMountNoticesAnError(t *testing.T) {
 		"MountOpt": "errors=remount-ro"}
 	r.do("Mount", agent.Online, a)
 	defer r.do("Mount", agent.Clean, a)
-	r.wantState("Mount", a, isOnline)
+	r.monitor("Mount", a)
 	trigger := filepath.Join("/sys/fs/ext4", filepath.Base(dev), "trigger_fs_error")
 	if err := os.WriteFile(trigger, []byte("a test"), 0); err != nil {
 		t.Fatal(err)
