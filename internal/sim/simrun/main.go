@@ -106,7 +106,8 @@ type line struct {
 
 // work runs the seeds that stand on standard input.
 func work() {
-	debug.SetGCPercent(800) // a run has little that lives on, and all its speed goes into what does not
+	debug.SetGCPercent(800)       // a run has little that lives on, and all its speed goes into what does not
+	debug.SetMemoryLimit(3 << 29) // runs that move volumes keep 600 MiB, and nine times that would end the machine
 	if *profile != "" {
 		f, err := os.Create(*profile)
 		if err == nil {
