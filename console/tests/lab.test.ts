@@ -101,6 +101,14 @@ step("the other actions of a group", async () => {
   await close();
 });
 
+step("a migration", async () => {
+  await go(page, "group/guest");
+  await act("Migrate", { preview: /migrate guest/ });
+  await close();
+  await runs(page, "guest", "n2");
+  await go(page, "group/shop");
+});
+
 step("a fault shows, and is cleared", async () => {
   await lab("exec", "n1", "--", "rm", "/run/shop-data");
   await runs(page, "shop", "n2");

@@ -65,6 +65,8 @@ func (s *nodeAttributeServer) Set(ctx context.Context, req *connect.Request[v1.S
 			return done, nil
 		}
 		ctx = context.WithValue(ctx, auditKey{}, nil)
+	} else if a.GetUntilReboot() && a.GetNode() != "" && !state.MayRun(l.State, a.GetNode()) {
+		return nil, fail(CodeConflict, "start it first", "%s is down, so the attribute would end at once", a.GetNode())
 	}
 	c := &statepb.SetNodeAttribute{Node: a.GetNode(), Name: a.GetName(), Value: a.GetValue(),
 		UntilReboot: a.GetUntilReboot()}

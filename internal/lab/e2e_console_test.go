@@ -42,6 +42,12 @@ autoStart: false
 systemList: [n1, n2]
 resources:
 - {name: extra-flag, type: FileOnOff, attributes: {PathName: /run/extra}}
+---
+kind: Group
+name: guest
+systemList: [n1, n2]
+autoStartList: [n1]
+resources: [{name: guest-machine, type: ocf-Dummy}]
 `
 
 // TestConsole lets a browser go through console/tests/lab.test.ts.
@@ -64,7 +70,8 @@ func TestConsole(t *testing.T) {
 		return path
 	}
 	cluster, _, _ := strings.Cut(s.cli("n1", "export"), "---\n")
-	s.cli("n1", "apply", "-f", file("groups.yaml", cluster+"console: {requireReason: true}\n---"+consoleGroups))
+	s.cli("n1", "apply", "-f", file("groups.yaml", cluster+"console: {requireReason: true}\n---\n"+
+		s.cli("n1", "type", "import-ocf", "heartbeat:Dummy")+"---"+consoleGroups))
 	s.cli("n1", "user", "add", "alice", "--role", "operator", "--group", "shop")
 	s.cli("n1", "user", "password", "alice", "--password-file", file("password", "\ufeff"+password+"\r\n"))
 	s.consoleVolumes(file)

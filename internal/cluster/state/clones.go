@@ -6,17 +6,20 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 // Promotable OCF agents expect a notification before and after each step of any copy. These pass through the log, so
-// that a copy sees the node attributes that were set before. They decide nothing: the planner alone says who leads.
+// that a copy sees the node attributes that were set before. The planner alone says who leads.
 //
 //	N1  a copy gets its notifications in the order of the log
-//	N2  a step that was announced and taken has both notifications. A role that is lost has the second one
-//	N3  a role that was found and not announced has none, and neither has a frozen group: agents would take
-//	    replication apart that works
+//	N2  a step that was announced and taken has both notifications. A role that is lost has the second one,
+//	    once its node is proven to have stopped
+//	N3  a role that was found and not announced has none, and neither has a group that is left alone: agents would
+//	    take replication apart that works
 //	N4  a copy that starts gets what happens after its announcement, once it runs. Nobody waits for it until then
+//	N5  the same holds for a copy whose node is detached, until that node is back
 
 // The steps of a copy.
 const (
@@ -80,7 +83,7 @@ func Step(k *pb.Clone, operation, node string) *pb.CloneNotification {
 func (a *applier) notify(k *pb.Clone, step *pb.CloneNotification) {
 	k.LastNumber++
 	step.Number = k.LastNumber
-	if a.s.Groups[k.Group].GetFrozen() || a.s.GroupStatus[k.Group].GetFreeze() != nil {
+	if a.leftAlone(k.Group) {
 		return
 	}
 	n := proto.CloneOf(step)
@@ -93,6 +96,20 @@ func (a *applier) notify(k *pb.Clone, step *pb.CloneNotification) {
 		k.Notifications = append(k.Notifications, n)
 		k.Notifications = k.Notifications[max(0, len(k.Notifications)-mostNotifications):]
 	}
+}
+
+// leftAlone: a group is frozen, and so is each leader group on top of it. Then people decide who replicates from whom.
+func (a *applier) leftAlone(group string) bool {
+	frozen := func(g *v1.Group) bool { return g.GetFrozen() || a.s.GroupStatus[g.GetName()].GetFreeze() != nil }
+	if !frozen(a.s.Groups[group]) {
+		return false
+	}
+	for g := range values(a.s.Groups) {
+		if hasResource(a.s.Groups[group], LeaderOf(g).GetAttributes()["Resource"]) && !frozen(g) {
+			return false
+		}
+	}
+	return true
 }
 
 // setRole goes through the steps between the recorded role of a copy and its role now.
@@ -121,7 +138,8 @@ func (a *applier) setRole(resource string, k *pb.Clone, node string, role pb.Cop
 	}
 	if put(&k.Copies, node, &pb.Copy{Role: role}); role == pb.Copy_ROLE_STOPPED {
 		dropCopy(k, node)
-		delete(a.s.NodeAttributes[node].GetUntilReboot(), ScoreAttribute(resource)) // as the stop of a crashed one would
+		// Agents remove it when they stop, which a crashed copy has not done.
+		delete(a.s.NodeAttributes[node].GetUntilReboot(), ScoreAttribute(resource))
 	}
 	for _, step := range steps {
 		step.Post = true
@@ -144,17 +162,24 @@ func dropCopy(k *pb.Clone, node string) {
 	deliver(k, node, k.LastNumber)
 }
 
-// loseCopies of a node that has failed.
-func (a *applier) loseCopies(node string) {
-	for _, resource := range SortedKeys(a.s.Clones) {
-		a.setRole(resource, a.s.Clones[resource], node, pb.Copy_ROLE_STOPPED)
+// missCopies of a node that has left the view. They may still run, so they keep their roles and their notifications.
+func (a *applier) missCopies(node string) {
+	for k := range values(a.s.Clones) {
+		if own := k.Copies[node]; own != nil {
+			own.Away = true
+		}
 	}
 }
 
-// forgetCopies of a node that has left. If it was detached, they still run.
-func (a *applier) forgetCopies(node string) {
-	for k := range values(a.s.Clones) {
-		dropCopy(k, node)
+// loseCopies of a node that is known to run nothing but the groups that it was detached with.
+func (a *applier) loseCopies(node string, detached []string) {
+	for _, resource := range SortedKeys(a.s.Clones) {
+		if k := a.s.Clones[resource]; !contains(detached, k.Group) {
+			a.setRole(resource, k, node, pb.Copy_ROLE_STOPPED)
+		}
+	}
+	if attributes := a.s.NodeAttributes[node]; attributes != nil && len(detached) == 0 {
+		attributes.UntilReboot = nil
 	}
 }
 
@@ -182,10 +207,10 @@ func Due(k *pb.Clone, node string) *pb.CloneNotification {
 	return nil
 }
 
-// Unnotified are the nodes whose copies run and still have to get a notification up to a number.
+// Unnotified are the members whose copies run and still have to get a notification up to a number.
 func Unnotified(k *pb.Clone, upTo uint64) []string {
 	return slices.DeleteFunc(SortedKeys(k.GetCopies()), func(node string) bool {
 		due := Due(k, node)
-		return due == nil || due.Number > upTo
+		return due == nil || due.Number > upTo || k.Copies[node].GetAway()
 	})
 }

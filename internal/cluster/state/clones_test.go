@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -84,13 +85,56 @@ func TestCloneNotifications(t *testing.T) {
 	refused(t, s, say(s, "n2", "dance"), CodeInvalid)
 }
 
-func TestFrozenCopiesAreNotNotified(t *testing.T) {
+// Frozen copies are notified as long as the cluster may promote one of them.
+func TestFrozenCopies(t *testing.T) {
+	s := three(t)
+	s.Groups["lead"] = &v1.Group{Name: "lead", Resources: []*v1.Resource{
+		{Name: "role", Type: LeaderType, Attributes: map[string]string{"Resource": "file"}}}}
+	Refit(s)
+	must(t, s, say(s, "n1", leader))
+	must(t, s, say(s, "n2", follower))
+	s.Groups["web"].Frozen = true
+	must(t, s, say(s, "n1", follower))
+	hears(t, s, "n2", "post-demote n1 [n1] [n2]")
+	s.Groups["lead"].Frozen = true
+	must(t, s, say(s, "n1", stopped))
+	hears(t, s, "n2", "")
+}
+
+// A leader that may still run has not been demoted: N2.
+func TestCopyIsLostWithTheProof(t *testing.T) {
 	s := three(t)
 	must(t, s, say(s, "n1", leader))
 	must(t, s, say(s, "n2", follower))
-	must(t, s, &pb.Command{Change: &pb.Command_SetFrozen{SetFrozen: &pb.SetFrozen{Group: "web", Frozen: true}}})
-	must(t, s, say(s, "n1", stopped))
+	id := MemberOf(s, "n1").GetRaftId()
+	must(t, s, evict(s, time.Hour, "n1", statement(s, "n2", "n1", 0), statement(s, "n3", "n1", 0)))
 	hears(t, s, "n2", "")
+	must(t, s, &pb.Command{Change: &pb.Command_Proven{
+		Proven: &pb.Proven{Node: "n1", RaftId: id, Proof: pb.Proof_PROOF_TIME}}})
+	hears(t, s, "n2", "post-demote n1 [n1] [n2]; post-stop n1 [] [n1 n2]")
+}
+
+// A detached copy keeps its role and its score, and later hears what it has missed: N5.
+func TestDetachedCopy(t *testing.T) {
+	s := three(t)
+	report(t, s, "n3", v1.ResourceState_RESOURCE_STATE_ONLINE, 1)
+	must(t, s, say(s, "n2", follower))
+	must(t, s, say(s, "n3", follower))
+	must(t, s, note("n3", ScoreAttribute("file"), "100", true))
+	s.NodeStatus["n3"].Phase, s.NodeStatus["n3"].Detach = pb.NodePhase_NODE_PHASE_LEAVING, true
+	must(t, s, &pb.Command{Change: &pb.Command_Leave{Leave: &pb.Leave{BaseEpoch: s.View.Epoch, Node: "n3"}}})
+	must(t, s, say(s, "n2", StepPromote))
+	must(t, s, say(s, "n2", leader))
+	hears(t, s, "n2", "pre-promote n2 [] [n2 n3]; post-promote n2 [] [n2 n3]")
+	k := s.Clones["file"]
+	if len(Unnotified(k, k.LastNumber)) > 0 || len(s.NodeAttributes["n3"].UntilReboot) != 1 {
+		t.Errorf("the promotion waits for n3, or its score is gone: %v %v", k, s.NodeAttributes)
+	}
+	must(t, s, &pb.Command{Change: &pb.Command_Join{
+		Join: &pb.Join{Node: "n3", RaftId: s.NextRaftId, EndedRaftId: 3, GuardIncarnation: 2, Detached: true}}})
+	must(t, s, &pb.Command{Change: &pb.Command_Promote{
+		Promote: &pb.Promote{BaseEpoch: s.View.Epoch, Node: "n3", RaftId: s.Learners["n3"].GetRaftId()}}})
+	hears(t, s, "n3", "pre-promote n2 [] [n2 n3]; post-promote n2 [] [n2 n3]")
 }
 
 // Whatever copies say in whatever order, those that run can work off all that waits, each in the log's order (N1).

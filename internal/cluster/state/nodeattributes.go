@@ -22,6 +22,11 @@ var attributeName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.:#-]{0,254}$`)
 // ScoreAttribute names the node attribute in which an agent says how fit its copy is to lead.
 func ScoreAttribute(resource string) string { return "master-" + resource }
 
+// MayRun: a node is a member, or was detached. Only then it has attributes that end with a reboot.
+func MayRun(s *pb.State, node string) bool {
+	return MemberOf(s, node) != nil || len(DetachedOn(s, node)) > 0
+}
+
 func (a *applier) setNodeAttribute(c *pb.SetNodeAttribute) *Refused {
 	node, name, value := c.GetNode(), c.GetName(), c.GetValue()
 	switch by := a.c.GetProposer(); {
@@ -35,7 +40,7 @@ func (a *applier) setNodeAttribute(c *pb.SetNodeAttribute) *Refused {
 		return refuse(CodeInvalid, "the value of a node attribute is one line of at most %d bytes", maxAttributeValue)
 	case c.GetUntilReboot() && node == "":
 		return refuse(CodeInvalid, "an attribute of the whole cluster can't end with a reboot")
-	case c.GetUntilReboot() && MemberOf(a.s, node) == nil:
+	case c.GetUntilReboot() && !MayRun(a.s, node):
 		a.same = true // it would end before the node is back
 		return nil
 	}
@@ -67,12 +72,6 @@ func put[V any](m *map[string]V, key string, value V) {
 		*m = map[string]V{}
 	}
 	(*m)[key] = value
-}
-
-func (a *applier) forgetUntilReboot(node string) {
-	if all := a.s.NodeAttributes[node]; all != nil {
-		all.UntilReboot = nil
-	}
 }
 
 // fitNodeAttributes forgets those of nodes that are not configured any more.

@@ -84,8 +84,7 @@ func (a *applier) guardStarted(c *pb.GuardStarted) *Refused {
 	}
 	if c.GetRebooted() {
 		a.forgetGroups(c.GetNode())
-		a.loseCopies(c.GetNode())
-		a.forgetUntilReboot(c.GetNode())
+		a.loseCopies(c.GetNode(), nil)
 		a.endMaintenances(c.GetNode(), "the node was started again")
 		a.endActions(c.GetNode())
 		a.status(c.GetNode()).Reset_ = ""
@@ -207,7 +206,6 @@ func (a *applier) evict(c *pb.Evict) *Refused {
 			a.endNodeStops(v.Node, v1.OperationState_OPERATION_STATE_FAILED,
 				v.Node+" was lost before it was detached: its groups stop there and fail over")
 		}
-		a.loseCopies(v.Node)
 		a.over(v.Node)
 		a.endNodeStops(v.Node, v1.OperationState_OPERATION_STATE_DONE, v.Node+" was lost while it was being stopped")
 		id := memberIn(old, v.Node).GetRaftId()
@@ -228,8 +226,7 @@ func (a *applier) over(node string) {
 	st.DynamicLoad, st.LoadUntilMs = nil, 0
 	a.endMaintenances(node, "the node has left the cluster")
 	a.endActions(node)
-	a.forgetCopies(node)
-	a.forgetUntilReboot(node)
+	a.missCopies(node)
 }
 
 // Over says whether an incarnation of node has ended by state s. One that s does
@@ -288,6 +285,7 @@ func (a *applier) leave(c *pb.Leave) *Refused {
 		for _, gs := range a.s.GroupStatus {
 			delete(gs.Nodes, c.GetNode())
 		}
+		a.loseCopies(c.GetNode(), nil)
 	}
 	a.endNodeStops(c.GetNode(), v1.OperationState_OPERATION_STATE_DONE, c.GetNode()+" has left the cluster")
 	a.nodeTrigger("sysoffline", c.GetNode(), "EXITED")

@@ -105,7 +105,7 @@ func (x *resource) propagates() bool {
 // refresh works out what is wanted of it. What can't have all that it requires goes offline: a fault takes along
 // everything above it.
 func (x *resource) refresh() {
-	x.stale = x.stale || x.unfounded()
+	x.stale = x.stale || x.deadMount()
 	x.want, x.pulledBy = x.orderedWant(), ""
 	if x.want != v1.Want_WANT_ONLINE {
 		return
@@ -133,12 +133,14 @@ func (x *resource) refresh() {
 	}
 }
 
-// unfounded: it is up, and the disk group that it requires is not imported. Only a lease that has ended leaves that,
+// deadMount: it is a mounted volume of a disk group that is not imported. Only a lease that has ended leaves that,
 // which an engine that was restarted since does not know otherwise (A11).
-func (x *resource) unfounded() bool {
-	return x.settled() && x.state == online && slices.ContainsFunc(x.needs, func(n *resource) bool {
-		return n.config.GetType() == "DiskGroup" && n.settled() && n.state == offline && n.expect == offline
-	})
+func (x *resource) deadMount() bool {
+	gone := func(n *resource) bool {
+		return n.settled() && n.state == offline && n.expect == offline &&
+			strings.HasPrefix(x.attributes["BlockDevice"], "/dev/holdfast/"+n.attributes["DiskGroup"]+"/")
+	}
+	return x.config.GetType() == "Mount" && x.settled() && x.state == online && slices.ContainsFunc(x.needs, gone)
 }
 
 // pull: it can't be online without by.

@@ -22,7 +22,7 @@ type Runtime struct {
 	voided map[string]uint64
 	// stale are resources of the last incarnation that may have outlived a stop by guard.
 	stale map[key]bool
-	// unstopped are those that ran when their incarnation ended: a node may hear of its eviction before guard has acted.
+	// unstopped ran when their incarnation ended: a node may hear of its eviction before guard has acted.
 	unstopped []key
 	// protected says what guard has been told; a group that is not in it has not been mentioned yet.
 	protected map[string]bool

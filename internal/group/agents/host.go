@@ -114,8 +114,8 @@ type Host struct {
 	// dirs keeps Release from removing a control group that something is about to enter.
 	dirs sync.RWMutex
 
-	clonesMu sync.Mutex
-	clones   map[key]*clone
+	copiesMu sync.Mutex
+	copies   map[key]*localCopy
 
 	mu    sync.Mutex
 	pool  *pool
@@ -143,7 +143,7 @@ func NewHost(o Options) (*Host, error) {
 		pool: newPool(cpus()), calls: map[uint64]context.CancelFunc{}, stuck: map[key]bool{}, adapted: map[key]adapted{}, ocfRoot: ocfRoot, kindOf: kindOf, giveUpAfter: stuckTime,
 	}
 	h.toolDir, h.apiSocket = cmp.Or(o.ToolDir, filepath.Join(h.runDir, "tools")), o.APISocket
-	h.guard, h.cluster, h.clones = o.Guard, o.Cluster, map[key]*clone{}
+	h.guard, h.cluster, h.copies = o.Guard, o.Cluster, map[key]*localCopy{}
 	own, _ := os.Executable() // without it, agents report that they find no tools
 	h.program = cmp.Or(o.Program, own)
 	err := os.MkdirAll(h.recordsDir(), 0o700)

@@ -31,8 +31,10 @@ var mountKind = kind{
 			{Name: "BlockDevice", Kind: text, Required: required, Description: "What is mounted: /dev/vg/data, UUID=…, LABEL=…, server:/export, a directory with FSType bind, any name with FSType tmpfs."},
 			{Name: "FSType", Kind: text, Required: required, Description: "Type of the file system: ext4, xfs, btrfs, nfs, tmpfs, bind …"},
 			{Name: "MountOpt", Kind: text, Description: "Options, separated by commas, as mount(8) has them: noatime,ro."},
-			{Name: "Fsck", Kind: text, Default: "on_failure", Words: []string{"never", "on_failure", "always"}, Description: "When fsck.FSTYPE is run: before a second attempt if it can't be mounted, before every attempt, or never. " +
-				"With always, ext4 is checked in full only after it has had errors, or when its own interval is over."},
+			{Name: "Fsck", Kind: text, Default: "on_failure", Words: []string{"never", "on_failure", "always"},
+				Description: "When fsck.FSTYPE is run: before a second attempt if it can't be mounted, before every " +
+					"attempt, or never. With always, ext4 is checked in full only after it has had errors, or when " +
+					"its own interval is over."},
 			{Name: "FsckOpt", Kind: text, Default: "-y", Description: "Arguments of fsck.FSTYPE. They must hold -y, -n, -p or -a, so that nobody is asked."},
 			{Name: "CreateMountPoint", Kind: flag, Default: "false", Description: "Whether the directory is made if it does not exist."},
 			{Name: "KillUsers", Kind: flag, Default: "true", Description: "Whether processes that keep it from being unmounted are ended. They are in any case when it is forced down."},

@@ -231,7 +231,8 @@ func TestMountDevice(t *testing.T) {
 	for _, fsck := range []string{"on_failure", "always"} {
 		a["Fsck"] = fsck
 		r.do("Mount", agent.Online, a)
-		if res := r.wantState("Mount", a, isOnline); strings.Contains(res.Message, "has had errors") == (fsck == "always") {
+		res := r.wantState("Mount", a, isOnline)
+		if strings.Contains(res.Message, "has had errors") == (fsck == "always") {
 			t.Errorf("with Fsck %s: %+v", fsck, res)
 		}
 		r.do("Mount", agent.Offline, a)

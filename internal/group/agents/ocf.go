@@ -65,13 +65,13 @@ func ocfVerdict(status int) v1.Verdict {
 type ocfAgent struct {
 	adapter
 	program string
-	// clone is nil unless the resource is promotable.
-	clone *clone
+	// local is nil unless the resource is promotable.
+	local *localCopy
 }
 
-func (h *Host) ocfAgentFor(c agent.Call, cl *clone) ocfAgent {
+func (h *Host) ocfAgentFor(c agent.Call, cl *localCopy) ocfAgent {
 	def := c.Definition.GetOcf()
-	return ocfAgent{program: filepath.Join(h.ocfRoot, "resource.d", def.GetProvider(), def.GetAgent()), clone: cl,
+	return ocfAgent{program: filepath.Join(h.ocfRoot, "resource.d", def.GetProvider(), def.GetAgent()), local: cl,
 		adapter: adapter{place: place{h: h, group: c.Group, resource: c.Resource}, call: c}}
 }
 
@@ -80,7 +80,7 @@ func runOCF(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	if !plainFile(def.GetProvider()) || !plainFile(def.GetAgent()) {
 		return failed(fmt.Errorf("type %s: provider %q and agent %q are no plain names", c.Type, def.GetProvider(), def.GetAgent()))
 	}
-	o := h.ocfAgentFor(c, h.cloneOf(c))
+	o := h.ocfAgentFor(c, h.localCopyOf(c))
 	switch c.Entry {
 	case agent.Monitor:
 		return o.monitor(ctx)
@@ -280,7 +280,7 @@ func (o ocfAgent) monitor(ctx context.Context) agent.Result {
 	def := o.call.Definition.GetOcf()
 	companion := filepath.Join(o.h.ocfRoot, "notify.d", def.GetProvider(), def.GetAgent()) // below resource.d it would be taken for an agent
 	accompanied := o.accompany(companion, o.parameters(), []string{"OCF_ROOT=" + o.h.ocfRoot})
-	out, err := o.look(ctx, l)
+	out, err := o.runMonitor(ctx, l)
 	if err != nil {
 		return failed(err)
 	}

@@ -12,8 +12,10 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// notifyFor is how long an agent may take for a notification: what those for databases ask for.
-const notifyFor = 90 * time.Second
+// notifyFor is how long an agent may take for a notification. Those for databases ask for 90 s.
+func (o ocfAgent) notifyFor() time.Duration {
+	return max(90*time.Second, o.call.Definition.GetLimits().GetActionTimeout().AsDuration())
+}
 
 // roleAfter each step that has succeeded.
 var roleAfter = map[string]statepb.Copy_Role{
@@ -27,7 +29,7 @@ func (o ocfAgent) step(ctx context.Context, action string, timeout time.Duration
 ) {
 	role, notified := roleAfter[action]
 	var env []string
-	if notified = notified && o.clone != nil; notified {
+	if notified = notified && o.local != nil; notified {
 		n, err := o.announce(ctx, action)
 		if err != nil {
 			return outcome{status: -1}, err
@@ -60,8 +62,8 @@ func (o ocfAgent) step(ctx context.Context, action string, timeout time.Duration
 
 // inTurn runs a program of the agent while no notification does.
 func (o ocfAgent) inTurn(ctx context.Context, urgent bool, run func() (outcome, error)) (outcome, error) {
-	if o.clone != nil {
-		release, err := o.clone.take(ctx, urgent)
+	if o.local != nil {
+		release, err := o.local.take(ctx, urgent)
 		if err != nil {
 			return outcome{status: -1}, err
 		}
@@ -75,8 +77,8 @@ func (o ocfAgent) inTurn(ctx context.Context, urgent bool, run func() (outcome, 
 func (o ocfAgent) announce(ctx context.Context, action string) (*statepb.CloneNotification, error) {
 	briefly, cancel := half(ctx)
 	defer cancel()
-	err := o.clone.tell(briefly, &statepb.TellClone{What: &statepb.TellClone_Announce{Announce: action}})
-	record, _ := o.clone.current(ctx)
+	err := o.local.tell(briefly, &statepb.TellClone{What: &statepb.TellClone_Announce{Announce: action}})
+	record, _ := o.local.current(ctx)
 	switch n := record.GetCopies()[o.h.node].GetAnnounced(); {
 	case err == nil:
 		o.awaitCopies(ctx, "before "+action)
@@ -85,25 +87,25 @@ func (o ocfAgent) announce(ctx context.Context, action string) (*statepb.CloneNo
 		return nil, fmt.Errorf("the other copies can't be notified of the %s: %w", action, err)
 	}
 	n := state.Step(record, action, o.h.node)
-	o.clone.notify(briefly, func() *statepb.CloneNotification { return n })
+	o.local.notify(briefly, func() *statepb.CloneNotification { return n })
 	return n, nil
 }
 
 // awaitCopies leaves half of the call's time for the rest. As in Pacemaker, a notification can't prevent a step.
 func (o ocfAgent) awaitCopies(ctx context.Context, when string) {
-	ctx, cancel := context.WithTimeout(ctx, min(timeLeft(ctx)/2, notifyFor+tellFor))
+	ctx, cancel := context.WithTimeout(ctx, min(timeLeft(ctx)/2, o.notifyFor()+tellFor))
 	defer cancel()
-	if missing := o.clone.awaitOthers(ctx); missing != nil {
+	if missing := o.local.awaitOthers(ctx); missing != nil {
 		o.note("notify", fmt.Sprintf("the notification %s has not ended on %s", when, strings.Join(missing, ", ")))
 	}
 }
 
 func (o ocfAgent) tellRole(ctx context.Context, role statepb.Copy_Role) error {
-	return o.clone.tell(ctx, &statepb.TellClone{What: &statepb.TellClone_Role{Role: role}})
+	return o.local.tell(ctx, &statepb.TellClone{What: &statepb.TellClone_Role{Role: role}})
 }
 
-// look runs a monitor, and corrects what the other copies know of this one.
-func (o ocfAgent) look(ctx context.Context, l launch) (outcome, error) {
+// runMonitor also corrects what the other copies know of this one.
+func (o ocfAgent) runMonitor(ctx context.Context, l launch) (outcome, error) {
 	return o.inTurn(ctx, false, func() (outcome, error) {
 		out, err := o.run(ctx, l)
 		role, sure := map[int]statepb.Copy_Role{
@@ -111,11 +113,11 @@ func (o ocfAgent) look(ctx context.Context, l launch) (outcome, error) {
 			ocfPromoted: statepb.Copy_ROLE_LEADER, ocfDegradedPromoted: statepb.Copy_ROLE_LEADER,
 			ocfNotRunning: statepb.Copy_ROLE_STOPPED,
 		}[out.status]
-		if o.clone == nil || err != nil || !sure {
+		if o.local == nil || err != nil || !sure {
 			return out, err
 		}
-		record, _ := o.clone.current(ctx)
-		if own := record.GetCopies()[o.h.node]; own.GetRole() != role || own.GetAnnounced() != nil {
+		record, _ := o.local.current(ctx)
+		if own := record.GetCopies()[o.h.node]; own.GetRole() != role || own.GetAnnounced() != nil || own.GetAway() {
 			briefly, cancel := half(ctx)
 			defer cancel()
 			_ = o.tellRole(briefly, role) // the next monitor tries again
@@ -125,7 +127,7 @@ func (o ocfAgent) look(ctx context.Context, l launch) (outcome, error) {
 }
 
 // notify runs the agent for the notification that is due once it has the turn, and returns that.
-func (c *clone) notify(ctx context.Context, due func() *statepb.CloneNotification) *statepb.CloneNotification {
+func (c *localCopy) notify(ctx context.Context, due func() *statepb.CloneNotification) *statepb.CloneNotification {
 	release, err := c.take(ctx, false)
 	if err != nil {
 		return nil
@@ -135,10 +137,10 @@ func (c *clone) notify(ctx context.Context, due func() *statepb.CloneNotificatio
 	if n == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, notifyFor)
-	defer cancel()
 	c.mu.Lock()
 	o := c.h.ocfAgentFor(c.call, c)
+	ctx, cancel := context.WithTimeout(ctx, o.notifyFor())
+	defer cancel()
 	c.cutOff = cancel
 	c.mu.Unlock()
 
@@ -179,9 +181,11 @@ func (o ocfAgent) notifyEnv(ctx context.Context, n *statepb.CloneNotification) (
 	active := slices.Concat(n.Leaders, n.Followers)
 	lists := map[string][]string{
 		"active": active, "promoted": n.Leaders, "master": n.Leaders, "unpromoted": n.Followers, "slave": n.Followers,
-		"inactive":      slices.DeleteFunc(slices.Clone(nodes), func(x string) bool { return slices.Contains(active, x) }),
 		state.StepStart: nil, state.StepStop: nil, state.StepPromote: nil, state.StepDemote: nil,
 	}
+	lists["inactive"] = slices.DeleteFunc(slices.Clone(nodes), func(x string) bool {
+		return slices.Contains(active, x)
+	})
 	lists[n.Operation] = []string{n.Node}
 	for _, name := range sortedKeys(lists) {
 		var resources, hosts []string

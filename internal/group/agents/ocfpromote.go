@@ -52,7 +52,7 @@ func (h *Host) installTools() (dir string, err error) {
 
 // promotableEnv tells an agent that it may be promoted, and where it finds the cluster.
 func (o ocfAgent) promotableEnv() ([]string, error) {
-	if o.clone == nil {
+	if o.local == nil {
 		return nil, nil
 	}
 	bin, err := o.h.installTools()
@@ -97,7 +97,7 @@ func (o ocfAgent) role(ctx context.Context) agent.Result {
 	if err != nil {
 		return failed(err)
 	}
-	out, err := o.look(ctx, l)
+	out, err := o.runMonitor(ctx, l)
 	if err != nil {
 		return failed(err)
 	}
@@ -131,7 +131,7 @@ func (o ocfAgent) changeRole(ctx context.Context, action string) agent.Result {
 
 // stepDown demotes a leader that is about to be stopped, as agents expect. Whether that worked, their stop will tell.
 func (o ocfAgent) stepDown(ctx context.Context) {
-	if o.clone == nil {
+	if o.local == nil {
 		return
 	}
 	ctx, cancel := half(ctx)

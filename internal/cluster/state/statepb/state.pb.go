@@ -1067,7 +1067,9 @@ type Copy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Role  Copy_Role              `protobuf:"varint,1,opt,name=role,proto3,enum=holdfast.state.v1.Copy_Role" json:"role,omitempty"`
 	// The step that it has announced and not ended.
-	Announced     *CloneNotification `protobuf:"bytes,2,opt,name=announced,proto3" json:"announced,omitempty"`
+	Announced *CloneNotification `protobuf:"bytes,2,opt,name=announced,proto3" json:"announced,omitempty"`
+	// Its node has left the view, and has not reported on it since.
+	Away          bool `protobuf:"varint,3,opt,name=away,proto3" json:"away,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1114,6 +1116,13 @@ func (x *Copy) GetAnnounced() *CloneNotification {
 		return x.Announced
 	}
 	return nil
+}
+
+func (x *Copy) GetAway() bool {
+	if x != nil {
+		return x.Away
+	}
+	return false
 }
 
 // CloneNotification says that a copy is about to take a step, or has taken it.
@@ -8993,10 +9002,11 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"lastNumber\x1aR\n" +
 	"\vCopiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
-	"\x05value\x18\x02 \x01(\v2\x17.holdfast.state.v1.CopyR\x05value:\x028\x01\"\xba\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x17.holdfast.state.v1.CopyR\x05value:\x028\x01\"\xce\x01\n" +
 	"\x04Copy\x120\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x1c.holdfast.state.v1.Copy.RoleR\x04role\x12B\n" +
-	"\tannounced\x18\x02 \x01(\v2$.holdfast.state.v1.CloneNotificationR\tannounced\"<\n" +
+	"\tannounced\x18\x02 \x01(\v2$.holdfast.state.v1.CloneNotificationR\tannounced\x12\x12\n" +
+	"\x04away\x18\x03 \x01(\bR\x04away\"<\n" +
 	"\x04Role\x12\x10\n" +
 	"\fROLE_STOPPED\x10\x00\x12\x11\n" +
 	"\rROLE_FOLLOWER\x10\x01\x12\x0f\n" +

@@ -40,8 +40,8 @@ func read[T any](ctx context.Context, h *Host, get func(*statepb.State) T) (none
 	return got, nil
 }
 
-// A clone is this node's copy of a promotable OCF resource, from its first call to its last.
-type clone struct {
+// A localCopy is this node's copy of a promotable OCF resource, from its first call to its last.
+type localCopy struct {
 	h    *Host
 	key  key
 	stop context.CancelFunc
@@ -59,24 +59,24 @@ type clone struct {
 	cutOff context.CancelFunc
 }
 
-// cloneOf returns nil unless the resource is promotable.
-func (h *Host) cloneOf(c agent.Call) *clone {
+// localCopyOf returns nil unless the resource is promotable.
+func (h *Host) localCopyOf(c agent.Call) *localCopy {
 	k := key{c.Group, c.Resource}
-	h.clonesMu.Lock()
-	defer h.clonesMu.Unlock()
-	cl := h.clones[k]
+	h.copiesMu.Lock()
+	defer h.copiesMu.Unlock()
+	cl := h.copies[k]
 	switch wanted := c.Definition.GetPromotable() && c.Entry != agent.Close; {
 	case cl == nil && !wanted:
 		return nil
 	case !wanted:
 		cl.stop()
-		delete(h.clones, k)
+		delete(h.copies, k)
 		return nil
 	case cl == nil:
 		ctx, stop := context.WithCancel(h.ctx)
-		cl = &clone{h: h, key: k, stop: stop, turn: make(chan struct{}, 1), changed: make(chan struct{}), call: c,
+		cl = &localCopy{h: h, key: k, stop: stop, turn: make(chan struct{}, 1), changed: make(chan struct{}), call: c,
 			cutOff: func() {}}
-		h.clones[k] = cl
+		h.copies[k] = cl
 		h.running.Go(func() { cl.listen(ctx) })
 	}
 	cl.mu.Lock()
@@ -87,14 +87,14 @@ func (h *Host) cloneOf(c agent.Call) *clone {
 
 // ClonesChanged must be called after each change of the state. It does not wait.
 func (h *Host) ClonesChanged(s *statepb.State) {
-	h.clonesMu.Lock()
-	defer h.clonesMu.Unlock()
-	for _, c := range h.clones {
+	h.copiesMu.Lock()
+	defer h.copiesMu.Unlock()
+	for _, c := range h.copies {
 		c.learn(s)
 	}
 }
 
-func (c *clone) learn(s *statepb.State) {
+func (c *localCopy) learn(s *statepb.State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now := s.GetClones()[c.key.resource]; !proto.Equal(now, c.record) {
@@ -104,7 +104,7 @@ func (c *clone) learn(s *statepb.State) {
 }
 
 // current returns the record, which nobody changes, and a channel that is closed when there is a newer one.
-func (c *clone) current(ctx context.Context) (*statepb.Clone, <-chan struct{}) {
+func (c *localCopy) current(ctx context.Context) (*statepb.Clone, <-chan struct{}) {
 	_, _ = read(ctx, c.h, func(s *statepb.State) bool { c.learn(s); return true }) // else the last one must do
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,7 +112,7 @@ func (c *clone) current(ctx context.Context) (*statepb.Clone, <-chan struct{}) {
 }
 
 // tell the other copies something about this one.
-func (c *clone) tell(ctx context.Context, t *statepb.TellClone) error {
+func (c *localCopy) tell(ctx context.Context, t *statepb.TellClone) error {
 	ctx, cancel := context.WithTimeout(ctx, tellFor)
 	defer cancel()
 	id, err := read(ctx, c.h, func(s *statepb.State) uint64 {
@@ -133,7 +133,7 @@ func (c *clone) tell(ctx context.Context, t *statepb.TellClone) error {
 
 // awaitOthers waits until the running copies have got the notifications that there are now. It returns the nodes of
 // those that have not when ctx ends.
-func (c *clone) awaitOthers(ctx context.Context) []string {
+func (c *localCopy) awaitOthers(ctx context.Context) []string {
 	record, changed := c.current(ctx)
 	for upTo := record.GetLastNumber(); ; record, changed = c.current(ctx) {
 		missing := state.Unnotified(record, upTo)
@@ -149,7 +149,7 @@ func (c *clone) awaitOthers(ctx context.Context) []string {
 }
 
 // take the turn. After half of its time, an urgent caller ends the notification that has it.
-func (c *clone) take(ctx context.Context, urgent bool) (release func(), err error) {
+func (c *localCopy) take(ctx context.Context, urgent bool) (release func(), err error) {
 	if urgent {
 		defer time.AfterFunc(timeLeft(ctx)/2, func() {
 			c.mu.Lock()
@@ -166,7 +166,7 @@ func (c *clone) take(ctx context.Context, urgent bool) (release func(), err erro
 }
 
 // listen gives the agent its notifications. Only a restarted daemon repeats one.
-func (c *clone) listen(ctx context.Context) {
+func (c *localCopy) listen(ctx context.Context) {
 	var given uint64
 	due := func() *statepb.CloneNotification {
 		record, _ := c.current(ctx)
