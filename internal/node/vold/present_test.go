@@ -235,6 +235,14 @@ func TestMapFailed(t *testing.T) {
 		t.Errorf("nobody is told: %v", v)
 	}
 	h.io("v", "read -P 1 0 8M", "write -P 2 0 8M")
+
+	// Nothing writes the map of a stopped volume, so its next start must not read it.
+	do(h, h.volumes.Stop, &v1.StopVolumeRequest{Volume: "v"})
+	do(h, h.volumes.SetPlex, &v1.SetPlexRequest{Volume: "v", Online: true})
+	do(h, h.volumes.Start, &v1.StartVolumeRequest{Volume: "v"})
+	if mapped() {
+		t.Error("the old map counts again")
+	}
 	do(h, h.volumes.SetPlex, &v1.SetPlexRequest{Volume: "v", Online: true})
 	if !mapped() {
 		t.Error("the map was not tried again")

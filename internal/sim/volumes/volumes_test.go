@@ -83,7 +83,7 @@ func TestSeeds(t *testing.T) {
 	cover := map[string]int{}
 	seeds := []uint64{ // that have found something
 		196, 254, 273, 300, 487, 814, 1337, 480415141336, 1063811303091, 222775240829, 260667776739,
-		937042091237, 416895155272, 416895155879,
+		937042091237, 416895155272, 416895155879, 299517828329,
 	}
 	for seed := range uint64(25) {
 		seeds = append(seeds, seed+1)

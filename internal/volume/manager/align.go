@@ -48,12 +48,17 @@ func (g *group) align(ctx context.Context) error {
 	return errors.Join(faults...)
 }
 
+// runs: the volume is to be served, and nothing is known to prevent that.
+func (g *group) runs(v *recordpb.Volume) bool {
+	return !v.Stopped && startable(v) && g.idle[string(v.Id)] == ""
+}
+
 // unserved: iod has no volume of the group, or lacks one that is not known to be idle.
 func (g *group) unserved(state *iodpb.StateResponse) bool {
 	some := false
 	for _, v := range g.Config().Volumes {
 		served := volumeState(state, v.Id) != nil
-		if !served && !v.Stopped && startable(v) && g.idle[string(v.Id)] == "" {
+		if !served && g.runs(v) {
 			return true
 		}
 		some = some || served

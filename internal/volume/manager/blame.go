@@ -137,7 +137,7 @@ func (g *group) wanted(d *recordpb.Disk) bool {
 		return p.State == plexStale && layout.PlexUses(p, d.Id) && g.gone(c, p) == ""
 	}
 	for v, part := range partsOf(c) {
-		if !v.Stopped && startable(v) && g.idle[string(v.Id)] == "" && slices.ContainsFunc(part.Plexes, waits) {
+		if g.runs(v) && slices.ContainsFunc(part.Plexes, waits) {
 			return true
 		}
 	}

@@ -128,6 +128,9 @@ func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 	iod := g.m.iod
 	err := iod.prepare(ctx, c.tables, layout.NewMoments(c.old, c.next)...)
 	if g.noteSpoiler(err); err == nil {
+		err = g.mapsWritten(ctx, c)
+	}
+	if err == nil {
 		err = g.commit(ctx, c.next, why)
 	}
 	if err != nil {

@@ -420,7 +420,7 @@ func (s volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.S
 						continue
 					}
 					found = true
-					if err := setPlex(part, p, q.Online); err != nil {
+					if err := setPlex(part, p, q.Online, g.runs(v)); err != nil {
 						return nil, err
 					}
 					// The last complete copy stays that while its disk is away, or the volume would need force.
@@ -438,10 +438,10 @@ func (s volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.S
 	return &v1.SetPlexResponse{Volume: info}, err
 }
 
-func setPlex(part *recordpb.Volume, p *recordpb.Plex, online bool) error {
+func setPlex(part *recordpb.Volume, p *recordpb.Plex, online, running bool) error {
 	switch {
 	case online && inUse(p.State):
-		p.MapFailed = false // it is tried again
+		p.MapFailed = p.MapFailed && !running // it is tried again: now, or after the volume's start
 	case online:
 		comesBack(p)
 	case p.State == plexActive && !otherActive(part, p):

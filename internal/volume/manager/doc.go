@@ -18,6 +18,7 @@
 //	     nothing waits for a decision.
 //	V10  A copy gains by proof only. It returns while iod serves its mirror without it, after its disk has taken a
 //	     write, and becomes ACTIVE when iod reports it complete. An ACTIVE copy that lacks data is RETURNING.
+//	     A map that could not be written counts again only after a running mirror has written all of it.
 //	V11  Blame comes last. A plex that fails becomes STALE. Its disk is failing when it has answered with errors
 //	     three times, and was there all the time.
 //	V12  The end of the lease ends all shared groups here, and all use of other nodes' volumes.

@@ -57,7 +57,7 @@ func (g *group) planRelayout(c *recordpb.Group, v *recordpb.Volume, q *v1.Relayo
 		return nil, err
 	}
 	switch name := c.Name + "/" + v.Name; {
-	case v.Stopped || !startable(v) || g.idle[string(v.Id)] != "":
+	case !g.runs(v):
 		return nil, refused("volume %s is not served: holdfast volume start %s", v.Name, name)
 	case scrubOf(c, v.Name) != nil:
 		return nil, refused("volume %s is being scrubbed: wait, or holdfast task abort scrub:%s", v.Name, name)

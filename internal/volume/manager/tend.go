@@ -15,8 +15,6 @@ const (
 	// it grows slowly and only up to tendUrgent: a node shares its disks some seconds after it has joined.
 	tendFirst  = 250 * time.Millisecond
 	tendUrgent = 2 * time.Second
-	// retryMapsEvery is how often a copy that serves without its map tries to write it again.
-	retryMapsEvery = 10 * time.Second
 )
 
 // keepTending does the work of a group that may wait for disks, and that no I/O waits for.
@@ -93,29 +91,4 @@ func (g *group) recoverDisks(ctx context.Context) error {
 		more, err = g.comeBack(ctx, proven)
 	}
 	return err
-}
-
-// restoreMaps of copies that serve without. iod refuses that as long as it can't write them.
-func (g *group) restoreMaps(ctx context.Context) error {
-	c := g.Config()
-	due := func(p *recordpb.Plex) bool {
-		return p.MapFailed && diskOf(c, p, func(d *recordpb.Disk) bool { return !g.sound(d) }) == nil
-	}
-	if g.m.Now() < g.retryMaps {
-		return nil
-	}
-	var faults []error
-	for _, part := range partsOf(c) {
-		if i := slices.IndexFunc(part.Plexes, due); i >= 0 {
-			g.retryMaps = g.m.Now() + retryMapsEvery
-			why := cause{"vold", "the map of " + part.Name + " can be written again"}
-			faults = append(faults, g.edit(ctx, why, false, func(next *recordpb.Group) error {
-				if _, p := findPlex(next, part.Id, part.Plexes[i].Number); p != nil {
-					p.MapFailed = false
-				}
-				return nil
-			}))
-		}
-	}
-	return errors.Join(faults...)
 }

@@ -1,0 +1,66 @@
+package manager
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// retryMapsEvery is how often a copy that serves without its map tries to write it again.
+const retryMapsEvery = 10 * time.Second
+
+// restoreMaps of copies that serve without. iod refuses that as long as it can't write them.
+func (g *group) restoreMaps(ctx context.Context) error {
+	c := g.Config()
+	due := func(p *recordpb.Plex) bool {
+		return p.MapFailed && diskOf(c, p, func(d *recordpb.Disk) bool { return !g.sound(d) }) == nil
+	}
+	if g.m.Now() < g.retryMaps {
+		return nil
+	}
+	var faults []error
+	for v, part := range partsOf(c) {
+		if i := slices.IndexFunc(part.Plexes, due); i >= 0 && g.runs(v) {
+			g.retryMaps = g.m.Now() + retryMapsEvery
+			why := cause{"vold", "the map of " + part.Name + " can be written again"}
+			faults = append(faults, g.edit(ctx, why, false, func(next *recordpb.Group) error {
+				if _, p := findPlex(next, part.Id, part.Plexes[i].Number); p != nil {
+					p.MapFailed = false
+				}
+				return nil
+			}))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// mapsWritten refuses a prepared draft that gives a copy in use its map back, unless iod served the volume meanwhile.
+// Only a mirror that runs writes the map anew. One that starts would read the old map and trust it: V10.
+func (g *group) mapsWritten(ctx context.Context, c *draft) error {
+	for v, part := range partsOf(c.old) {
+		restored := func(p *recordpb.Plex) bool {
+			if !p.MapFailed || !inUse(p.State) {
+				return false
+			}
+			_, next := findPlex(c.next, part.Id, p.Number)
+			return inUse(next.GetState()) && !next.MapFailed
+		}
+		if !slices.ContainsFunc(part.Plexes, restored) {
+			continue
+		}
+		state, err := g.m.iod.state(ctx)
+		if err != nil {
+			return err
+		}
+		prepared := slices.ContainsFunc(c.tables, func(t *tablepb.Table) bool { return bytes.Equal(t.Volume, v.Id) })
+		if !prepared || volumeState(state, v.Id) == nil {
+			return stale("the map of %s can be written only while the volume is served: try again", part.Name)
+		}
+	}
+	return nil
+}
