@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"regexp"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -139,6 +140,20 @@ func TestBuiltFilesAreCurrent(t *testing.T) {
 	}
 	if len(have) != len(want) {
 		t.Errorf("dist has %d files, a build has %d: run make console", len(have), len(want))
+	}
+}
+
+// A build gives its files new names, so a commit can lack one. This test needs no Node.js.
+func TestBuiltFilesAreComplete(t *testing.T) {
+	have := contents(t, os.DirFS("dist"))
+	named := regexp.MustCompile(`"/(assets/[^"]+)"`).FindAllSubmatch(have["index.html"], -1)
+	if len(named) == 0 {
+		t.Fatal("index.html names no file")
+	}
+	for _, m := range named {
+		if have[string(m[1])] == nil {
+			t.Errorf("index.html needs dist/%s: run make console", m[1])
+		}
 	}
 }
 
