@@ -103,7 +103,7 @@ step("the other actions of a group", async () => {
 
 step("a migration", async () => {
   await go(page, "group/guest");
-  await act("Migrate", { preview: /migrate guest/ });
+  await act("Migrate", { preview: /move guest from n1 to n2/ });
   await close();
   await runs(page, "guest", "n2");
   await go(page, "group/shop");

@@ -34,7 +34,7 @@
 //	    node writes alone, what it had not flushed may go with that node, or with the only disk.
 //	V2  a write of an import reaches a disk that a later import of another host has used
 //	V3  a former master acknowledges a write that it was asked for after another one had begun to serve
-//	V4  after everything is healed a copy stays away or differs, or a user has no answer
+//	V4  after everything is healed a copy stays away or differs, or a user gets only errors or no answer
 //	V5  a volume is shown as healthy, and its copies differ
 //	V6  a disk is blamed that has never answered with an error
 //	V7  an agent's call fails before its deadline, for a cause that can pass

@@ -102,7 +102,7 @@ type user struct {
 // begin to use the volume.
 func (f *follow) begin() {
 	h := &f.d.w.history
-	f.begun = h.tick()
+	f.begun, f.worked = h.tick(), f.d.w.m.Now()
 	for range users {
 		u := &user{f: f}
 		u.Owner = u
@@ -165,8 +165,13 @@ func (u *user) Completed(*block.Request) {
 	if f.over {
 		return
 	}
-	u.busy, u.done = false, w.m.Now()
-	if !w.shared && h.session != f && u.Err == nil && w.m.Lease(f.d.i) {
+	if u.busy = false; u.Err == nil {
+		u.done, f.worked = w.m.Now(), w.m.Now()
+	} else {
+		f.failed = w.m.Now()
+	}
+	// The lease may end just before the first answer. What is not flushed then can be lost like any other such write.
+	if !w.shared && h.session != f && u.Err == nil && (w.m.Lease(f.d.i) || h.session == nil && !f.answered) {
 		if h.session != nil {
 			h.end(f.begun)
 		}
@@ -350,7 +355,7 @@ func (h *history) proceeds() string {
 		some = true
 		for i, u := range x.iod.follow.users {
 			if u.done < h.w.healed || u.busy && h.w.m.Now()-u.since > time.Second {
-				return fmt.Sprintf("user %d on %s has had no answer to a %s since %v", i, x.name, u.Op, u.since)
+				return fmt.Sprintf("user %d on %s has had no good answer to a %s since %v", i, x.name, u.Op, u.since)
 			}
 		}
 	}
