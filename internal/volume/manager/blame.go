@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -54,6 +55,28 @@ func (g *group) suspect(id []byte, why string) *disk {
 	}
 	g.stirred++
 	return d
+}
+
+// A waitingFailure of a plex or its map is one that iod reports until it is answered. That can take long while another
+// disk is away, and it counts only once.
+type waitingFailure struct {
+	mirror string
+	plex   uint32
+	life   uint64 // of iod
+}
+
+// suspectPlex suspects the disks of a plex that has failed in service.
+func (g *group) suspectPlex(k *iodpb.PlexFailed) {
+	if _, p := findPlex(g.Config(), k.Mirror, k.Plex); inUse(p.GetState()) {
+		if len(k.Disk) == 0 {
+			all := g.suspectAll(p, k.Error)
+			for _, d := range all {
+				d.perhaps = len(all) > 1
+			}
+		} else if diskByID(g.Config(), k.Disk) != nil {
+			g.suspect(k.Disk, k.Error).perhaps = false
+		}
+	}
 }
 
 // suspectAll disks of a plex that has failed, when iod does not know which one it was.

@@ -34,6 +34,8 @@ type group struct {
 	disks map[string]*disk
 	// refused devices by path: they are here, and must not be used.
 	refused map[string]error
+	// unanswered failures at the last look.
+	unanswered map[waitingFailure]bool
 	// idle volumes by identity: why iod can't serve them, though it should.
 	idle map[string]string
 	// behind: iod may serve a former table, so free space may still be in use (V2).

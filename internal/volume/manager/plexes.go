@@ -74,6 +74,13 @@ func (g *group) answer(ctx context.Context, state *iodpb.StateResponse) error {
 	}
 	config := g.Config()
 	var failures, gains []reply
+	known := g.unanswered
+	g.unanswered = map[waitingFailure]bool{}
+	fresh := func(mirror []byte, plex uint32) bool {
+		f := waitingFailure{string(mirror), plex, g.m.iod.life}
+		g.unanswered[f] = true
+		return !known[f]
+	}
 	for _, e := range events {
 		v := volumeByID(config, e.Volume)
 		if v == nil || volumeState(state, v.Id) == nil {
@@ -81,9 +88,16 @@ func (g *group) answer(ctx context.Context, state *iodpb.StateResponse) error {
 		}
 		switch k := e.Kind.(type) {
 		case *iodpb.Event_PlexFailed:
+			if fresh(k.PlexFailed.Mirror, k.PlexFailed.Plex) {
+				g.suspectPlex(k.PlexFailed)
+			}
 			failures = append(failures,
 				g.plexFailed(k.PlexFailed, mirrorState(volumeState(state, v.Id), k.PlexFailed.Mirror)))
 		case *iodpb.Event_MapFailed:
+			_, p := findPlex(config, k.MapFailed.Mirror, k.MapFailed.Plex)
+			if fresh(k.MapFailed.Mirror, k.MapFailed.Plex) && p != nil {
+				g.suspectAll(p, k.MapFailed.Error)
+			}
 			failures = append(failures, g.mapFailed(k.MapFailed))
 		case *iodpb.Event_PlexReady:
 			gains = append(gains, plexReady(k.PlexReady, config.Name+"/"+v.Name))
@@ -91,6 +105,7 @@ func (g *group) answer(ctx context.Context, state *iodpb.StateResponse) error {
 	}
 	spoilers := len(g.spoilers)
 	for _, k := range g.spoilers {
+		g.suspectPlex(k)
 		failures = append(failures, g.plexFailed(k, nil))
 	}
 	err = g.reply(ctx, state, failures)
@@ -134,16 +149,6 @@ func (g *group) reply(ctx context.Context, state *iodpb.StateResponse, all []rep
 
 // plexFailed takes a plex out of service. Whose fault that is comes later: V11. live is its mirror as iod serves it.
 func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
-	if _, p := findPlex(g.Config(), k.Mirror, k.Plex); inUse(p.GetState()) {
-		if len(k.Disk) == 0 {
-			all := g.suspectAll(p, k.Error)
-			for _, d := range all {
-				d.perhaps = len(all) > 1
-			}
-		} else if diskByID(g.Config(), k.Disk) != nil {
-			g.suspect(k.Disk, k.Error).perhaps = false
-		}
-	}
 	return reply{k.Mirror, "a plex has failed: " + k.Error, func(next *recordpb.Group) {
 		part, p := findPlex(next, k.Mirror, k.Plex)
 		if p == nil {
@@ -172,12 +177,8 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 // copy goes on without. Else writes wait until they are back, and iod tries again by itself.
 func (g *group) mapFailed(k *iodpb.MapFailed) reply {
 	_, p := findPlex(g.Config(), k.Mirror, k.Plex)
-	here := p.GetState() == plexActive && !wayError(k.Error)
-	if p != nil {
-		for _, d := range g.suspectAll(p, k.Error) {
-			here = here && d.confirmed
-		}
-	}
+	here := p.GetState() == plexActive && !wayError(k.Error) &&
+		diskOf(g.Config(), p, func(d *recordpb.Disk) bool { return !g.disk(d.Id).confirmed }) == nil
 	return reply{k.Mirror, "a map can't be written: " + k.Error, func(next *recordpb.Group) {
 		if _, p := findPlex(next, k.Mirror, k.Plex); here {
 			p.MapFailed, g.retryMaps = true, g.m.Now()+retryMapsEvery
