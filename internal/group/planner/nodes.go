@@ -171,7 +171,8 @@ func (w *work) underWay() bool {
 		return true
 	}
 	return slices.ContainsFunc(w.spots, func(sp *spot) bool {
-		return sp.member && sp.want() == wantOffline && len(sp.stuck) == 0 && (!sp.confirmed() || len(sp.moving) > 0)
+		ends := sp.want() == wantOffline || sp.takes(sent)
+		return sp.member && ends && len(sp.stuck) == 0 && (!sp.confirmed() || len(sp.moving) > 0)
 	})
 }
 
