@@ -95,6 +95,7 @@ type user struct {
 	call    int64
 	written []*written
 	busy    bool
+	lapsed  bool // its write was on its way when the only copy lost its power
 	done    time.Duration
 	since   time.Duration
 }
@@ -134,7 +135,7 @@ func (u *user) ask() {
 	u.Offset, u.Length, u.Flags, u.Data = int64(u.first)*blockSize, int64(u.n)*blockSize, 0, nil
 	u.written = nil
 	h := &w.history
-	u.call, u.busy, u.since = h.tick(), true, w.m.Now()
+	u.call, u.busy, u.lapsed, u.since = h.tick(), true, false, w.m.Now()
 	switch p := w.luck.IntN(20); {
 	case p < 9:
 		u.Op, u.Data = block.Read, make([]byte, u.Length)
@@ -201,7 +202,9 @@ func (u *user) Completed(*block.Request) {
 				x.flushed = end
 			}
 		}
-		h.add(u, end)
+		if h.add(u, end); u.lapsed && h.session == f {
+			h.forget()
+		}
 	case !w.m.Lease(f.d.i): // guard is about to end whoever has read
 	default:
 		w.m.Count("ok.read")
@@ -280,9 +283,18 @@ func (h *history) locked(u *user) bool {
 // gone with it, which the next flush tells.
 func (h *history) lapse() {
 	if f := h.session; f != nil {
-		h.end(h.tick())
-		h.session, f.written = f, slices.DeleteFunc(f.written, func(x *written) bool { return x.end > 0 })
+		for _, u := range f.users {
+			u.lapsed = u.busy
+		}
+		h.forget()
 	}
+}
+
+// forget what the node that writes alone has not flushed.
+func (h *history) forget() {
+	f := h.session
+	h.end(h.tick())
+	h.session, f.written = f, slices.DeleteFunc(f.written, func(x *written) bool { return x.end > 0 })
 }
 
 // end of a node's time to write alone, at some time since then.

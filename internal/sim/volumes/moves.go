@@ -87,10 +87,11 @@ func (h *host) givenUp() bool {
 	})
 }
 
-// indispensable: a part of the volume has no complete copy on the other machines that are up.
+// indispensable: a part of the volume has no complete copy on the other machines that are up. One that has restarted
+// since the last write has lost its cache, too, although the records may not say so yet.
 func (h *host) indispensable() bool {
 	elsewhere := func(p *recordpb.Plex) bool {
-		lacks := func(x *host) bool { return x.holds(p) && (x == h || !h.w.m.Up(x.i)) }
+		lacks := func(x *host) bool { return x.holds(p) && (x == h || !h.w.m.Up(x.i) || x.lostPower > h.w.wrote) }
 		return p.State == recordpb.PlexState_PLEX_STATE_ACTIVE && !slices.ContainsFunc(h.w.hosts, lacks)
 	}
 	return slices.ContainsFunc(h.w.parts(), func(part *recordpb.Volume) bool {

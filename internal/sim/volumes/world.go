@@ -78,6 +78,8 @@ type host struct {
 	behind *pb.State
 	// unleased is for how long the machine has run without a lease.
 	unleased time.Duration
+
+	lostPower time.Duration
 }
 
 func newWorld(m *sim.Machines, o Options) *world {
@@ -253,7 +255,7 @@ func (w *world) Power(node int, on bool) {
 		w.m.On(node, 0, h.watchLease)
 		return
 	}
-	if w.lostPower = w.m.Now(); w.server != h && h.indispensable() {
+	if w.lostPower, h.lostPower = w.m.Now(), w.m.Now(); w.server != h && h.indispensable() {
 		w.history.lapse()
 	}
 	h.killVold()
