@@ -25,6 +25,9 @@ import (
 // peerPatience with another node when its disks are looked at.
 const peerPatience = 2 * time.Second
 
+// replayLasts is how long a restarted clusterd may show older records, while it reads its log again.
+const replayLasts = 10 * time.Second
+
 // cluster is what the manager has of the cluster that the machine belongs to, if it does. It implements
 // [session.Cluster].
 type cluster struct {
@@ -34,6 +37,10 @@ type cluster struct {
 	// news counts views, records, and groups that come or go here. memberships counts the views that clusterd
 	// expects an answer to.
 	news, memberships uint64
+	// versions is the sum of those of the last records. After it has fallen, records may lack something until
+	// replayEnds.
+	versions   uint64
+	replayEnds time.Duration
 	// listed disks of other nodes, by NODE:PATH.
 	listed map[string][16]byte
 
@@ -209,14 +216,19 @@ func (c *cluster) Records(ctx context.Context) (map[ondisk.ID]*session.Record, e
 	if err != nil {
 		return nil, passing{refused("clusterd does not answer: %v; holdfast status says more", err)}
 	}
-	list := map[ondisk.ID]*session.Record{}
+	list, versions := map[ondisk.ID]*session.Record{}, uint64(0)
 	for _, one := range r.Records {
 		id, err := ondisk.ParseID(one.Group)
 		if err != nil {
 			return nil, err
 		}
 		list[id] = &session.Record{Version: one.Version, Pages: one.Pages}
+		versions += one.Version
 	}
+	if versions < c.versions {
+		c.replayEnds = c.m.Now() + replayLasts
+	}
+	c.versions = versions
 	return list, nil
 }
 

@@ -198,7 +198,11 @@ func (c *cluster) findShared(ctx context.Context, name string) (*session.SharedG
 		}
 	}
 	if in == nil {
-		return nil, nil, notFound("the cluster has no volume %s; holdfast volume cluster show has all", name)
+		err := notFound("the cluster has no volume %s; holdfast volume cluster show has all", name)
+		if c.m.Now() < c.replayEnds {
+			err = passing{err}
+		}
+		return nil, nil, err
 	}
 	return in, found, nil
 }
