@@ -40,8 +40,8 @@ type suspicion struct {
 	why string
 }
 
-// suspect a disk. All that fails on it before it is tried again counts once.
-func (g *group) suspect(id []byte, why string) *disk {
+// suspect a disk: it is looked for and tried. All that fails on it before that counts once, and only if strike.
+func (g *group) suspect(id []byte, why string, strike bool) *disk {
 	d := g.disk(id)
 	if d.failed {
 		return d
@@ -50,7 +50,7 @@ func (g *group) suspect(id []byte, why string) *disk {
 		d.suspicion = suspicion{}
 	}
 	d.failed, d.confirmed, d.at, d.why = true, false, g.m.Now(), why
-	if d.failures++; mediumError(why) {
+	if d.failures++; strike && mediumError(why) {
 		d.strikes++
 	}
 	g.stirred++
@@ -58,7 +58,7 @@ func (g *group) suspect(id []byte, why string) *disk {
 }
 
 // A waitingFailure of a plex or its map is one that iod reports until it is answered. That can take long while another
-// disk is away, and it counts only once.
+// disk is away, so only its first report is a strike.
 type waitingFailure struct {
 	mirror string
 	plex   uint32
@@ -66,21 +66,21 @@ type waitingFailure struct {
 }
 
 // suspectPlex suspects the disks of a plex that has failed in service.
-func (g *group) suspectPlex(k *iodpb.PlexFailed) {
+func (g *group) suspectPlex(k *iodpb.PlexFailed, strike bool) {
 	if _, p := findPlex(g.Config(), k.Mirror, k.Plex); inUse(p.GetState()) {
 		if len(k.Disk) == 0 {
-			all := g.suspectAll(p, k.Error)
+			all := g.suspectAll(p, k.Error, strike)
 			for _, d := range all {
 				d.perhaps = len(all) > 1
 			}
 		} else if diskByID(g.Config(), k.Disk) != nil {
-			g.suspect(k.Disk, k.Error).perhaps = false
+			g.suspect(k.Disk, k.Error, strike).perhaps = false
 		}
 	}
 }
 
 // suspectAll disks of a plex that has failed, when iod does not know which one it was.
-func (g *group) suspectAll(p *recordpb.Plex, why string) (all []*disk) {
+func (g *group) suspectAll(p *recordpb.Plex, why string, strike bool) (all []*disk) {
 	var ids [][]byte
 	for _, r := range g.Config().Disks {
 		if layout.PlexUses(p, r.Id) {
@@ -89,8 +89,8 @@ func (g *group) suspectAll(p *recordpb.Plex, why string) (all []*disk) {
 	}
 	for i, d := range all {
 		fresh := !d.failed
-		g.suspect(ids[i], why)
-		if fresh && len(all) > 1 && mediumError(why) {
+		g.suspect(ids[i], why, strike)
+		if fresh && strike && len(all) > 1 && mediumError(why) {
 			d.shared = append(d.shared, all)
 		}
 	}
@@ -145,7 +145,7 @@ func (g *group) try(ctx context.Context) (proven map[string]bool) {
 		case s.Late:
 		case s.Err != nil:
 			d.failed, d.perhaps = false, false
-			g.suspect(r.Id, s.Err.Error())
+			g.suspect(r.Id, s.Err.Error(), true)
 		default:
 			d.failed, proven[string(r.Id)] = false, true
 		}

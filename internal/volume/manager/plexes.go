@@ -43,7 +43,7 @@ func (g *group) heard(volume string, e *iodpb.Event) {
 	case *iodpb.Event_Replica:
 		g.heardOfReplica(k.Replica)
 	case *iodpb.Event_DiskFailed:
-		d := g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error)
+		d := g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error, true)
 		d.hurtUsers = mediumError(k.DiskFailed.Error) && g.m.Now() >= d.excused
 	default:
 		g.misaligned++
@@ -88,24 +88,18 @@ func (g *group) answer(ctx context.Context, state *iodpb.StateResponse) error {
 		}
 		switch k := e.Kind.(type) {
 		case *iodpb.Event_PlexFailed:
-			if fresh(k.PlexFailed.Mirror, k.PlexFailed.Plex) {
-				g.suspectPlex(k.PlexFailed)
-			}
+			g.suspectPlex(k.PlexFailed, fresh(k.PlexFailed.Mirror, k.PlexFailed.Plex))
 			failures = append(failures,
 				g.plexFailed(k.PlexFailed, mirrorState(volumeState(state, v.Id), k.PlexFailed.Mirror)))
 		case *iodpb.Event_MapFailed:
-			_, p := findPlex(config, k.MapFailed.Mirror, k.MapFailed.Plex)
-			if fresh(k.MapFailed.Mirror, k.MapFailed.Plex) && p != nil {
-				g.suspectAll(p, k.MapFailed.Error)
-			}
-			failures = append(failures, g.mapFailed(k.MapFailed))
+			failures = append(failures, g.mapFailed(k.MapFailed, fresh(k.MapFailed.Mirror, k.MapFailed.Plex)))
 		case *iodpb.Event_PlexReady:
 			gains = append(gains, plexReady(k.PlexReady, config.Name+"/"+v.Name))
 		}
 	}
 	spoilers := len(g.spoilers)
 	for _, k := range g.spoilers {
-		g.suspectPlex(k)
+		g.suspectPlex(k, true)
 		failures = append(failures, g.plexFailed(k, nil))
 	}
 	err = g.reply(ctx, state, failures)
@@ -175,10 +169,14 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 
 // mapFailed: the map of the only complete copy can't be written, and writes wait for it. If a scan finds its disks the
 // copy goes on without. Else writes wait until they are back, and iod tries again by itself.
-func (g *group) mapFailed(k *iodpb.MapFailed) reply {
+func (g *group) mapFailed(k *iodpb.MapFailed, strike bool) reply {
 	_, p := findPlex(g.Config(), k.Mirror, k.Plex)
-	here := p.GetState() == plexActive && !wayError(k.Error) &&
-		diskOf(g.Config(), p, func(d *recordpb.Disk) bool { return !g.disk(d.Id).confirmed }) == nil
+	here := p.GetState() == plexActive && !wayError(k.Error)
+	if p != nil {
+		for _, d := range g.suspectAll(p, k.Error, strike) {
+			here = here && d.confirmed
+		}
+	}
 	return reply{k.Mirror, "a map can't be written: " + k.Error, func(next *recordpb.Group) {
 		if _, p := findPlex(next, k.Mirror, k.Plex); here {
 			p.MapFailed, g.retryMaps = true, g.m.Now()+retryMapsEvery
