@@ -43,11 +43,11 @@ func (g *group) tend(ctx context.Context) error {
 		g.resumeTransfer(cause{"vold", "a transfer of disks was interrupted"}, false))
 }
 
-// troubled: a disk is missing or has failed, or a copy waits for one.
+// troubled: a disk is missing or has failed, or a copy waits for one. A failure that waits in iod counts, too: iod
+// announces it once, although its cause may change.
 func (g *group) troubled() bool {
-	return len(g.idle) > 0 || len(g.Failed()) > 0 || slices.ContainsFunc(g.Config().Disks, func(d *recordpb.Disk) bool {
-		return !d.Removed && (!g.sound(d) || g.disk(d.Id).failed || g.wanted(d))
-	})
+	bad := func(d *recordpb.Disk) bool { return !d.Removed && (!g.sound(d) || g.disk(d.Id).failed || g.wanted(d)) }
+	return len(g.idle) > 0 || len(g.Failed()) > 0 || len(g.unanswered) > 0 || slices.ContainsFunc(g.Config().Disks, bad)
 }
 
 // recoverDisks finds out what has become of the group's disks, and uses those again that work.
