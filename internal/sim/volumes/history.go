@@ -103,7 +103,7 @@ type user struct {
 // begin to use the volume.
 func (f *follow) begin() {
 	h := &f.d.w.history
-	f.begun, f.worked = h.tick(), f.d.w.m.Now()
+	f.begun = h.tick()
 	for range users {
 		u := &user{f: f}
 		u.Owner = u
@@ -167,9 +167,7 @@ func (u *user) Completed(*block.Request) {
 		return
 	}
 	if u.busy = false; u.Err == nil {
-		u.done, f.worked = w.m.Now(), w.m.Now()
-	} else {
-		f.failed = w.m.Now()
+		u.done = w.m.Now()
 	}
 	// The lease may end just before the first answer. What is not flushed then can be lost like any other such write.
 	if !w.shared && h.session != f && u.Err == nil && (w.m.Lease(f.d.i) || h.session == nil && !f.answered) {

@@ -242,9 +242,7 @@ type follow struct {
 
 	begun    int64 // in the history
 	answered bool
-	// worked: it began then, or last answered without an error. failed: it last answered with one.
-	worked, failed time.Duration
-	users          []*user
-	written        []*written // where nodes do not share the volume
-	over           bool
+	users    []*user
+	written  []*written // where nodes do not share the volume
+	over     bool
 }

@@ -36,24 +36,13 @@ func (v *vold) asAgent(q proto.Message, rules ...string) bool {
 func (v *vold) agent() {
 	for v.Sleep(context.Background(), 300*time.Millisecond) {
 		switch g := v.w.newest(); {
-		case !v.view.GetLease(), v.iod == nil:
-		case v.iod.follow != nil:
-			v.restartService(v.iod.follow)
+		case !v.view.GetLease(), v.iod == nil, v.iod.follow != nil:
 		case g == nil && v.i == 0:
 			_, _ = v.command(&v1.ImportDiskGroupRequest{Group: groupName, Shared: true}) // until there is a record
 		case g == nil, v.view.Records < v.w.founded:
 		case v.w.shared || !slices.ContainsFunc(v.view.Members, v.otherUser):
 			v.asAgent(&v1.AttachVolumeRequest{Volume: volumeName, Here: true, Shared: v.w.shared}, "leaves no room")
 		}
-	}
-}
-
-// restartService as the cluster does with one that gets only errors. A device fails for good when a master can't take
-// the writes that the last one had acknowledged, so the service must not go on with it.
-func (v *vold) restartService(f *follow) {
-	if v.w.healed > 0 && f.failed-max(f.worked, v.w.healed) > 2*time.Second {
-		v.w.m.Count("restarted")
-		_, _ = v.command(&v1.DetachVolumeRequest{Volume: volumeName, Here: true, Force: true}) // or next time
 	}
 }
 

@@ -37,9 +37,11 @@ type Volume struct {
 	waiting, last      *block.Request
 	cut                []*trip // ended without an answer
 	kept               journal
-	behind             bool // the master may lack what is kept
-	repeated           int  // entries of kept that have been sent to a master that is behind
-	early              int  // trips that others wait for
+	behind             bool  // the master may lack what is kept
+	repeated           int   // entries of kept that have been sent to a master that is behind
+	unrepeated         error // why that master could not write one of them
+	stalled            bool  // the next request or way starts the repetition again
+	early              int   // trips that others wait for
 	flushing           bool
 	unflushed, over    error
 	closed             func()
@@ -81,15 +83,20 @@ func (v *Volume) Fail(err error) {
 		v.over = err
 	}
 	v.way, v.next, v.kept = nil, nil, journal{}
+	v.refuse(v.over)
+}
+
+// refuse the requests that wait.
+func (v *Volume) refuse(err error) {
 	for _, t := range v.cut {
-		v.loop.Complete(t.of, v.over)
+		v.loop.Complete(t.of, err)
 		v.release(t)
 	}
 	v.cut = nil
 	for r := v.waiting; r != nil; {
 		next := r.Next
 		r.Next = nil
-		v.loop.Complete(r, v.over)
+		v.loop.Complete(r, err)
 		r = next
 	}
 	v.waiting, v.last = nil, nil
@@ -116,7 +123,7 @@ func (v *Volume) Submit(r *block.Request) {
 	} else {
 		v.last.Next = r
 	}
-	v.last = r
+	v.last, v.stalled = r, false
 	v.proceed()
 }
 
@@ -132,7 +139,7 @@ func (v *Volume) proceed() {
 	if v.way == nil && v.next != nil && len(v.flying) == 0 {
 		v.way, v.next = v.next, nil
 		if v.behind = v.behind || v.master != v.nextMaster; v.behind {
-			v.repeated = 0
+			v.repeated, v.unrepeated, v.stalled = 0, nil, false
 			v.kept.newest()
 		}
 		v.master = v.nextMaster
@@ -162,10 +169,18 @@ func (v *Volume) proceed() {
 	}
 }
 
-// repeat to a master that is behind what the last one had acknowledged; true: that is done.
+// repeat to a master that is behind what the last one had acknowledged; true: that is done. While the master's disks
+// can't take it, every request fails: none may see the volume without these writes.
 func (v *Volume) repeat() bool {
 	if !v.behind {
 		return true
+	}
+	if v.unrepeated != nil && v.early == 0 {
+		v.refuse(v.unrepeated)
+		v.repeated, v.unrepeated, v.stalled = 0, nil, true
+	}
+	if v.unrepeated != nil || v.stalled {
+		return false
 	}
 	for v.repeated < len(v.kept.entries) && len(v.flying) < mostRepeated {
 		e := v.kept.entries[v.repeated]
@@ -283,8 +298,12 @@ func (t *trip) Completed(*block.Request) {
 		if t.Op == block.Write {
 			v.loop.Free(t.Data)
 		}
-		if err != nil && !over {
-			v.Fail(err) // what was acknowledged is lost: nobody may go on as if nothing had been
+		switch {
+		case err == nil, over:
+		case !v.Standby && (errors.Is(err, block.ErrIO) || errors.Is(err, block.ErrNoSpace)):
+			v.unrepeated = err
+		default:
+			v.Fail(err) // another node may write there now, and a later try would undo its writes
 		}
 	}
 	v.release(t)

@@ -209,25 +209,52 @@ func submit(t *testing.T, d block.Device, r *block.Request, done func(*block.Req
 	d.Submit(r)
 }
 
-// TestNothingCanBeKept: what a master had acknowledged can't be repeated to the next one. Nobody goes on as if nothing had been.
-func TestNothingCanBeKept(t *testing.T) {
-	loop := volsim.NewLoop(time.Hour)
-	disk := volsim.NewDisk(loop, rand.New(rand.NewPCG(1, 1)), "disk", 1<<20, 512)
-	v := NewVolume(loop, disk.Info(), func() {})
-	v.Go(disk, 1)
-	first := write('a')
-	v.Submit(&first.Request)
-	loop.RunFor(time.Second)
-	disk.Fault = func(*block.Request) error { return block.ErrIO }
-	v.Go(disk, 2)
-	loop.RunFor(time.Second)
-	disk.Fault = nil
-	read := &told{Request: block.Request{Op: block.Read, Length: 512, Data: make([]byte, 512)}}
-	read.Owner = read
-	v.Submit(&read.Request)
-	loop.RunFor(time.Second)
-	if first.Err != nil || !errors.Is(read.Err, block.ErrIO) {
-		t.Errorf("the write: %v; a read after it could not be repeated: %v", first.Err, read.Err)
+// TestRepeatedWritesFail: no request succeeds before the next master has what the last one had acknowledged. A disk
+// that works again ends the errors. A node that has lost its right to write never tries again.
+func TestRepeatedWritesFail(t *testing.T) {
+	for _, x := range []struct {
+		fault, afterwards error
+		standby           bool
+	}{
+		{fault: block.ErrIO},
+		{fault: block.ErrNoSpace},
+		{fault: block.ErrReadOnly, afterwards: block.ErrReadOnly},
+		{fault: block.ErrIO, afterwards: block.ErrIO, standby: true},
+	} {
+		loop := volsim.NewLoop(time.Hour)
+		disk := volsim.NewDisk(loop, rand.New(rand.NewPCG(1, 1)), "disk", 1<<20, 512)
+		v := NewVolume(loop, disk.Info(), func() {})
+		read := func() *told {
+			r := &told{Request: block.Request{Op: block.Read, Length: 512, Data: make([]byte, 512)}}
+			r.Owner = r
+			v.Submit(&r.Request)
+			loop.RunFor(time.Second)
+			return r
+		}
+		v.Go(disk, 1)
+		v.Submit(&write('a').Request)
+		loop.RunFor(time.Second)
+
+		clear(disk.Bytes()) // the power went with the master
+		tries := 0
+		disk.Fault = func(r *block.Request) error {
+			if r.Op != block.Write {
+				return nil
+			}
+			tries++
+			return x.fault
+		}
+		v.Standby = x.standby
+		v.Go(disk, 2)
+		loop.RunFor(time.Second)
+		if r := read(); !errors.Is(r.Err, x.fault) || tries > 2 {
+			t.Errorf("%v: a read ends with %v, after %d tries to repeat the write", x.fault, r.Err, tries)
+		}
+
+		disk.Fault = nil
+		if r := read(); !errors.Is(r.Err, x.afterwards) || r.Err == nil && r.Data[0] != 'a' {
+			t.Errorf("%v has passed: a read gets %q, %v", x.fault, r.Data[0], r.Err)
+		}
 	}
 }
 
