@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -313,97 +312,4 @@ func (t *trip) Completed(*block.Request) {
 		return
 	}
 	v.proceed()
-}
-
-// journal is what a master has acknowledged since the last flush, in that order.
-type journal struct {
-	entries []entry
-	// end is the number of entries that there ever were.
-	end  uint64
-	size int
-	room []byte // for the next entries
-}
-
-type entry struct {
-	flags          block.Flags
-	number         uint64
-	offset, length int64
-	data           []byte // nil: zeroes
-}
-
-const (
-	largestPiece = 256 << 10 // of a write that may have to be repeated
-	journalRoom  = 1 << 20
-	entryCost    = 4 << 10 // counted beside the data, as many small pieces take long to repeat
-)
-
-func (j *journal) add(r *block.Request) {
-	add := func(e entry) {
-		e.number = j.end
-		j.entries = append(j.entries, e)
-		j.end++
-		j.size += entryCost + len(e.data)
-	}
-	if r.Op == block.Zero {
-		if r.Flags&block.Hint == 0 { // a hint that is lost does no harm
-			add(entry{offset: r.Offset, length: r.Length, flags: r.Flags & block.Unmap})
-		}
-		return
-	}
-	for at := 0; at < len(r.Data); at += largestPiece {
-		part := r.Data[at:min(len(r.Data), at+largestPiece)]
-		if len(j.room) < len(part) {
-			j.room = make([]byte, journalRoom)
-		}
-		n := copy(j.room, part)
-		add(entry{offset: r.Offset + int64(at), length: int64(n), data: j.room[:n:n]})
-		j.room = j.room[n:]
-	}
-}
-
-// forget what was there when there had been so many entries.
-func (j *journal) forget(covers uint64) {
-	n := 0
-	for ; n < len(j.entries) && j.entries[n].number < covers; n++ {
-		j.size -= entryCost + len(j.entries[n].data)
-	}
-	j.entries = slices.Delete(j.entries, 0, n)
-}
-
-// newest leaves of each block only what was written there last. A node that dies while it repeats then leaves nothing older than
-// what may have been durable.
-func (j *journal) newest() {
-	type span struct{ from, to int64 }
-	var all []entry
-	var newer []span // what is written later, in order and apart
-	for _, e := range slices.Backward(j.entries) {
-		at, cover := e.offset, span{e.offset, e.offset + e.length}
-		first, _ := slices.BinarySearchFunc(newer, e.offset, func(s span, at int64) int { return cmp.Compare(s.to, at) })
-		last := first
-		for ; last < len(newer) && newer[last].from <= e.offset+e.length; last++ {
-			all = append(all, e.cut(at, newer[last].from)...)
-			at = newer[last].to
-			cover = span{min(cover.from, newer[last].from), max(cover.to, at)}
-		}
-		all = append(all, e.cut(at, e.offset+e.length)...)
-		newer = slices.Replace(newer, first, last, cover)
-	}
-	slices.Reverse(all)
-	j.entries, j.size = all, 0
-	for _, e := range all {
-		j.size += entryCost + len(e.data)
-	}
-}
-
-// cut is the part of an entry that lies in a range, if any.
-func (e entry) cut(from, to int64) []entry {
-	from, to = max(from, e.offset), min(to, e.offset+e.length)
-	if from >= to {
-		return nil
-	}
-	part := entry{number: e.number, offset: from, length: to - from}
-	if e.data != nil {
-		part.data = e.data[from-e.offset : to-e.offset]
-	}
-	return []entry{part}
 }

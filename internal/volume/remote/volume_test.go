@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
@@ -254,52 +253,6 @@ func TestRepeatedWritesFail(t *testing.T) {
 		disk.Fault = nil
 		if r := read(); !errors.Is(r.Err, x.afterwards) || r.Err == nil && r.Data[0] != 'a' {
 			t.Errorf("%v has passed: a read gets %q, %v", x.fault, r.Data[0], r.Err)
-		}
-	}
-}
-
-// TestNewest: whatever part of the journal is repeated, in any order, each block has what was written there last, or what it had.
-func TestNewest(t *testing.T) {
-	const blocks = 64
-	for seed := range uint64(200) {
-		rnd := rand.New(rand.NewPCG(seed, 1))
-		var j journal
-		last := [blocks]byte{}
-		for n := range 40 {
-			from := rnd.IntN(blocks)
-			length := 1 + rnd.IntN(min(20, blocks-from))
-			r := &block.Request{Op: block.Zero, Offset: int64(from), Length: int64(length)}
-			value := byte(0)
-			if n%5 > 0 {
-				value = byte(n + 1)
-				r.Op, r.Data = block.Write, bytes.Repeat([]byte{value}, length)
-			}
-			j.add(r)
-			for i := range length {
-				last[from+i] = value
-			}
-		}
-		written := [blocks]int{}
-		j.newest()
-		for _, e := range j.entries {
-			for i := range e.length {
-				value := byte(0)
-				if e.data != nil {
-					value = e.data[i]
-				}
-				if at := e.offset + i; value != last[at] {
-					t.Fatalf("seed %d: block %d gets %d, %d was written last", seed, at, value, last[at])
-				}
-				written[e.offset+i]++
-			}
-		}
-		for at, n := range written {
-			if n > 1 || n == 0 && last[at] != 0 {
-				t.Fatalf("seed %d: block %d is written %d times", seed, at, n)
-			}
-		}
-		if j.forget(j.end); len(j.entries) != 0 || j.size != 0 {
-			t.Fatalf("seed %d: %d entries of %d bytes are left", seed, len(j.entries), j.size)
 		}
 	}
 }
