@@ -59,6 +59,7 @@ func Run(ctx context.Context, o Options) error {
 	// Garbage is rare, and collecting it must not need memory from the machine whose dirty pages we write.
 	memory := budgetOf(available())
 	debug.SetMemoryLimit(int64(memory.heap))
+	debug.SetGCPercent(40) // each page that garbage has touched stays locked
 	if o.Loop.Memory == 0 {
 		o.Loop.Memory = memory.requests
 	}
