@@ -11,4 +11,5 @@
 //	P5  No end waits for a disk: what has not stopped after its time fails.
 //	P6  What the node's lease allowed ends with it, though nobody asks for that.
 //	P7  Whoever waits for a disk that is opened or closed holds up nobody who wants another one.
+//	P8  A disk of another node that a volume uses and that has to be opened anew is reported until it is.
 package datapath

@@ -107,6 +107,7 @@ func (p *Path) open(id target.ID, asked *iodpb.Disk, done func(Disk, error)) {
 				p.Note("a disk is back, as another device", "disk", id, "path", disk.Path(), "before", old.Path())
 			}
 			p.replace(id, disk)
+			p.watchGone()
 			done(disk, nil)
 		})
 	})

@@ -51,6 +51,7 @@ type Path struct {
 	shared   []target.ID
 	turns    map[target.ID]*turn // of disks that are being opened or closed
 	volumes  map[target.ID]*Volume
+	watch    block.Timer // see reportGone
 	layers   *snapshot.Set
 	Replicas *replica.Host
 }
@@ -59,7 +60,7 @@ type Path struct {
 func New(c Config) *Path {
 	p := &Path{Config: c, Disks: map[target.ID]Disk{}, turns: map[target.ID]*turn{}, volumes: map[target.ID]*Volume{}}
 	p.layers = snapshot.NewSet(snapshot.Config{Loop: c.Loop, Memory: c.Memory, Changed: p.snapshotsChanged})
-	p.Replicas = p.newReplicas()
+	p.Replicas, p.watch.Fire = p.newReplicas(), p.reportGone
 	return p
 }
 

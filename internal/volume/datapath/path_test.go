@@ -23,10 +23,11 @@ type opened struct {
 	common  bool
 	revoked bool
 	closed  bool
+	gone    bool
 }
 
 func (o *opened) Path() string             { return "/dev/" + o.Name }
-func (o *opened) Gone() bool               { return false }
+func (o *opened) Gone() bool               { return o.gone }
 func (o *opened) Common() bool             { return o.common }
 func (o *opened) Counters() block.Counters { return block.Counters{} }
 func (o *opened) Revoke()                  { o.revoked = true }

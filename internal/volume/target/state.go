@@ -108,7 +108,7 @@ type PlexSlow struct {
 	Over   bool
 }
 
-// DiskFailed: requests of users have failed because of this disk.
+// DiskFailed: requests of users have failed because of this disk, or would.
 type DiskFailed struct {
 	Disk ID
 	Err  error
