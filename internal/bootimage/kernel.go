@@ -50,7 +50,7 @@ func Fetch(ctx context.Context, cache, general string) (*Kernel, error) {
 	if err != nil {
 		return nil, err
 	}
-	box, err := unpack(ctx, cache, busyboxPackage)
+	box, err := withNewLists(ctx, func() (string, error) { return unpack(ctx, cache, busyboxPackage) })
 	if err != nil {
 		return nil, err
 	}
@@ -65,23 +65,28 @@ func Fetch(ctx context.Context, cache, general string) (*Kernel, error) {
 	return k, nil
 }
 
-// unpackKernel unpacks the newest kernel. Mirrors drop old kernels, so root gets new package lists if that fails.
+// unpackKernel unpacks the newest kernel.
 func unpackKernel(ctx context.Context, cache, general string) (string, error) {
-	try := func() (string, error) {
+	return withNewLists(ctx, func() (string, error) {
 		name, err := newestKernel(ctx, general)
 		if err != nil {
 			return "", err
 		}
 		return unpack(ctx, cache, name)
-	}
+	})
+}
+
+// withNewLists repeats a failed download with new package lists, which only root can get: mirrors drop old versions.
+func withNewLists(ctx context.Context, try func() (string, error)) (string, error) {
 	root, err := try()
 	if err == nil || os.Geteuid() != 0 {
 		return root, err
 	}
-	if _, failed := run(ctx, "", "apt-get", "update", "-q", retries); failed != nil {
+	_, failed := run(ctx, "", "apt-get", "update", "-q", retries) // another process may just have done it
+	if root, err = try(); err != nil {
 		return "", errors.Join(err, failed)
 	}
-	return try()
+	return root, nil
 }
 
 // kernelIn a directory into which its packages were unpacked.

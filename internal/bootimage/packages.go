@@ -14,6 +14,10 @@ func Unpack(ctx context.Context, cache string, packages []string) (root string, 
 	if _, err := os.Stat(root); err == nil {
 		return root, nil
 	}
+	return withNewLists(ctx, func() (string, error) { return unpackWithNeeds(ctx, root, packages) })
+}
+
+func unpackWithNeeds(ctx context.Context, root string, packages []string) (string, error) {
 	plan, err := run(ctx, "", "apt-get",
 		append([]string{"install", "--simulate", "--no-install-recommends"}, packages...)...)
 	if err != nil {
