@@ -15,6 +15,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -226,6 +227,11 @@ func usualScheduling() error {
 		changed, err := usualThreads()
 		if err != nil || !changed {
 			return err
+		}
+		// A thread inherits the priority before the kernel lists it. This call changes nothing, but every thread has
+		// to carry it out, so it returns only after those that were starting another one have done so.
+		if err := syscall.Setresgid(-1, -1, -1); err != nil {
+			return fmt.Errorf("waiting for new threads: %w", err)
 		}
 	}
 	return errors.New("threads keep coming with guard's priority")
