@@ -50,7 +50,7 @@ func Fetch(ctx context.Context, cache, general string) (*Kernel, error) {
 	if err != nil {
 		return nil, err
 	}
-	box, err := withNewLists(ctx, func() (string, error) { return unpack(ctx, cache, busyboxPackage) })
+	box, err := unpack(ctx, cache, busyboxPackage)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func unpackKernel(ctx context.Context, cache, general string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return unpack(ctx, cache, name)
+		return unpackAll(ctx, filepath.Join(cache, name), nil, name)
 	})
 }
 
@@ -131,7 +131,7 @@ func newestKernel(ctx context.Context, general string) (string, error) {
 
 // unpack a package into the cache, once.
 func unpack(ctx context.Context, cache, name string) (string, error) {
-	return unpackAll(ctx, filepath.Join(cache, name), nil, name)
+	return withNewLists(ctx, func() (string, error) { return unpackAll(ctx, filepath.Join(cache, name), nil, name) })
 }
 
 // unpackAll packages into one directory, once. apt are further options of apt-get.
