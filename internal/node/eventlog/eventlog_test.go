@@ -254,6 +254,7 @@ func TestFullDisk(t *testing.T) {
 		for n := uint64(21); n <= 20+2*maxPending; n += 1000 {
 			l.Offer(events(n, n+999))
 		}
+		synctest.Wait() // else a batch that is on its way finds room
 		full.Store(false)
 		time.Sleep(retryEvery + time.Second)
 		synctest.Wait()
