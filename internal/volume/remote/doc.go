@@ -19,8 +19,8 @@
 //	F5  A volume is used by the nodes that its master names, each through one connection. The requests of one that is no longer named have
 //	    ended before any other request begins.
 //	F6  What a master had acknowledged and not flushed is repeated to the next one, in its order, before anything else. Where several
-//	    nodes write, each write is durable before it is acknowledged, and nothing has to be repeated. While the disks refuse
-//	    the repeated writes, all requests fail, and each tries them again.
+//	    nodes write, each write is durable before it is acknowledged, and nothing has to be repeated. While the
+//	    disks refuse the repeated writes, all requests fail, and each tries them again.
 //	F7  A request fails for the volume's own reasons only: for want of a master it waits.
 //	F8  What a master has read is answered only if its node's lease lasts after the reading. Another one acknowledges writes only when
 //	    that lease has ended: a master that was paused, and wakes, answers nothing old.

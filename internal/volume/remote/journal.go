@@ -82,15 +82,16 @@ func (j *journal) forget(covers uint64) {
 	}
 }
 
-// newest leaves of each block only what was written there last. A node that dies while it repeats then leaves nothing older than
-// what may have been durable.
+// newest leaves of each block only what was written there last. A node that dies while it repeats then leaves
+// nothing older than what may have been durable.
 func (j *journal) newest() {
 	type span struct{ from, to int64 }
+	endsAt := func(s span, at int64) int { return cmp.Compare(s.to, at) }
 	var all []entry
 	var newer []span // what is written later, in order and apart
 	for _, e := range slices.Backward(j.entries) {
 		at, cover := e.offset, span{e.offset, e.offset + e.length}
-		first, _ := slices.BinarySearchFunc(newer, e.offset, func(s span, at int64) int { return cmp.Compare(s.to, at) })
+		first, _ := slices.BinarySearchFunc(newer, e.offset, endsAt)
 		last := first
 		for ; last < len(newer) && newer[last].from <= e.offset+e.length; last++ {
 			all = append(all, e.cut(at, newer[last].from)...)

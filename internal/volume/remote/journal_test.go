@@ -8,7 +8,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// TestNewest: whatever part of the journal is repeated, in any order, each block has what was written there last, or what it had.
+// TestNewest: whatever part of the journal is repeated, in any order, each block has what was written there
+// last, or what it had.
 func TestNewest(t *testing.T) {
 	const blocks = 64
 	for seed := range uint64(200) {
