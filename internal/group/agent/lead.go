@@ -145,6 +145,16 @@ func (r *Runtime) lookAtRole(x *resource, now time.Duration) {
 	}
 }
 
+// lookAtCopy has the copy of a Leader monitored: it leads or follows again, which its last monitor has denied.
+func (r *Runtime) lookAtCopy(x *resource, now time.Duration) {
+	if x != x.g.leader {
+		return
+	}
+	if led := r.led(x); led != nil {
+		r.look(led, now)
+	}
+}
+
 // lead completes a call of a Leader.
 func (r *Runtime) lead(x *resource, c *Call) {
 	x.ballot = 0

@@ -44,7 +44,11 @@ func (r *Runtime) Done(now time.Duration, wallMs int64, d Done) {
 	case u.entry == Monitor:
 		delete(r.looking, x)
 		r.timed(x, now, now-u.since, d.TimedOut)
+		wasIdle := x.bid.GetIdle()
 		x.takeBid(now, d.Result)
+		if wasIdle && x.bid != nil && !x.bid.GetIdle() {
+			r.lookAtCopy(x, now)
+		}
 		r.monitored(x, now, d.Result)
 		x.recheckWithin(now, d.Recheck)
 	case u.entry == Open:
