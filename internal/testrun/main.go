@@ -98,7 +98,7 @@ func main() {
 		os.Exit(2)
 	case *only != "":
 	case *all:
-		fmt.Println("All steps take about 35 minutes on two cores.")
+		fmt.Println("All steps take about 40 minutes on two cores.")
 	default:
 		fmt.Println("All steps take about 20 minutes on two cores. make lint is the quick part.")
 	}
@@ -117,6 +117,7 @@ func steps(simTime time.Duration) []step {
 	return []step{
 		{name: "needs", run: func(ctx context.Context) error { return install(ctx, programs) }},
 		{name: "npm", run: consolePackages},
+		{name: "postgresql", run: provideNewestPostgres},
 		{name: "images", when: withAll, run: together(
 			tool("build", "./..."),
 			tool("run", "./internal/vmtest", "-fetch"),

@@ -34,10 +34,8 @@ func provideNode(ctx context.Context) error {
 	switch {
 	case found(dir + "/bin/node"):
 	case found("micromamba"):
-		cmd := exec.CommandContext(ctx, "micromamba", "create", "-q", "-y", "-p", dir, "-c", "conda-forge",
-			"nodejs>=22.12")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("micromamba can't install Node.js: %w\n%s", err, out)
+		if err := fromCondaForge(ctx, dir, "nodejs>=22.12"); err != nil {
+			return err
 		}
 	default:
 		if err := install(ctx, []need{{"node", "nodejs"}, {"npm", "npm"}}); err != nil {
