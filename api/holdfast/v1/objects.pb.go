@@ -3022,7 +3022,8 @@ type Bid struct {
 	ConfirmedStep uint64 `protobuf:"varint,11,opt,name=confirmed_step,json=confirmedStep,proto3" json:"confirmed_step,omitempty"`
 	// Of the leader: why it may have acknowledged commits that those nodes lack; empty: it has not.
 	Unprotected string `protobuf:"bytes,12,opt,name=unprotected,proto3" json:"unprotected,omitempty"`
-	// Of the leader: which of the database's settings a person should change; empty: none.
+	// Of the leader: which of the database's settings a person should change. Of a follower: what it lacks beside data,
+	// so that only a failover may promote it. Empty: nothing.
 	Hazard string `protobuf:"bytes,13,opt,name=hazard,proto3" json:"hazard,omitempty"`
 	// The node has no database yet.
 	Empty bool `protobuf:"varint,14,opt,name=empty,proto3" json:"empty,omitempty"`

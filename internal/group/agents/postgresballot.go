@@ -22,8 +22,8 @@ const ballotInterval = 200 * time.Millisecond
 // describeStandby completes the bid of a standby, and says how soon it has to be asked again; 0: as usual.
 func (p postgres) describeStandby(ctx context.Context, s standing, bid *v1.Bid) (recheck time.Duration) {
 	bid.Idle, bid.CatchesUp = !s.streaming, true
-	unready, _ := p.unreadySlots(ctx) // they only decide between copies with the same data
-	bid.Score = -int64(len(unready))
+	missing, _ := p.missingSlots(ctx) // in a failover, they only decide between copies with the same data
+	bid.Score, bid.Hazard = -int64(len(missing)), slotHazard(missing)
 	if p.duties.Ballot == 0 {
 		return 0
 	}

@@ -107,17 +107,6 @@ func lsnOrZero(s string) uint64 {
 	return n
 }
 
-// amount of data, for people.
-func amount(bytes uint64) string {
-	switch {
-	case bytes < 10<<10:
-		return fmt.Sprintf("%d bytes", bytes)
-	case bytes < 10<<20:
-		return fmt.Sprintf("%d KiB", bytes>>10)
-	}
-	return fmt.Sprintf("%d MiB", bytes>>20)
-}
-
 // asUser runs a tool as the owner of the data. That user may plant links there, so root changes no file by its path.
 func (p postgres) asUser(ctx context.Context, name string, args ...string) error {
 	tool, err := installed(name)
@@ -232,6 +221,8 @@ type pgMemory struct {
 	noRewind string
 	// noSlot: the primary has no room for its slot.
 	noSlot bool
+	// failoverSlots are the logical slots that the primary had last, and that are to survive it.
+	failoverSlots []string
 	// endUnstick ends the last run of unstick.
 	endUnstick func()
 }

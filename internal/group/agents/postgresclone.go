@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/human"
 )
 
 // A clone makes a copy anew from the primary. The old data stays where it is until the new is whole. Then the two
@@ -278,7 +279,7 @@ func (p postgres) withProgress(ctx context.Context, what, name string, args ...s
 			said, _ := root.ReadFile(file)
 			if all := progressLine.FindAllSubmatch(said[max(0, len(said)-tailSize):], -1); len(all) > 0 {
 				m := all[len(all)-1]
-				p.progress("%s: %s%% of %s", what, m[2], amount(uint64(number(string(m[1])))<<10))
+				p.progress("%s: %s%% of %s", what, m[2], human.Size(int64(number(string(m[1])))<<10))
 			}
 		}
 	})

@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -352,7 +353,8 @@ func TestPostgreSQLSlots(t *testing.T) {
 }
 
 func TestPostgreSQLFailoverSlots(t *testing.T) {
-	copies := newPGCopies(t, 2, "wal_level = logical")
+	programs := cmp.Or(os.Getenv("HOLDFAST_TEST_POSTGRES"), os.Getenv("HOLDFAST_TEST_NEWEST_POSTGRES"))
+	copies := newPGCopies(t, 2, "wal_level = logical", "BinDir", programs)
 	if copies == nil {
 		return
 	}
@@ -374,14 +376,32 @@ func TestPostgreSQLFailoverSlots(t *testing.T) {
 	a.shows("SHOW synchronized_standby_slots", "holdfast_n2")
 	synced(a, b)
 	a.sql("INSERT INTO t VALUES ('unread')")
+	a.sql("CREATE TABLE later ()")
+	const positions = "SELECT restart_lsn || ' ' || catalog_xmin FROM pg_replication_slots WHERE failover"
+	b.shows(positions, a.sql(positions))
+
+	// There and back, while the consumer sleeps.
 	a.switchTo(b)
-	if got := b.sql("SELECT data FROM pg_logical_slot_get_changes('theirs', NULL, NULL)"); !strings.Contains(got,
+	b.writeLog(1)
+	a.shows(slotNames+" WHERE slot_type = 'logical' HAVING bool_and(synced)", "theirs")
+	if bid := a.must(agent.Role).Bid; bid.GetHazard() != "" {
+		t.Fatalf("it has the slot, and bids %v", bid)
+	}
+	b.switchTo(a)
+	if got := a.sql("SELECT data FROM pg_logical_slot_peek_changes('theirs', NULL, NULL)"); !strings.Contains(got,
 		"unread") {
 		t.Fatal(got)
 	}
-	synced(b, a)
-	a.must(agent.Offline)
-	b.shows("SHOW synchronized_standby_slots", "")
+
+	// A new copy can't have the slot before its consumer wakes up, and says so.
+	b.must(agent.Action)
+	b.says("it lacks the logical slot theirs")
+	if bid := b.must(agent.Role).Bid; bid.GetHazard() == "" || bid.GetScore() >= 0 {
+		t.Fatalf("it lacks the slot, and bids %v", bid)
+	}
+	synced(a, b)
+	b.must(agent.Offline)
+	a.shows("SHOW synchronized_standby_slots", "")
 }
 
 func TestPostgreSQLRewind(t *testing.T) {
@@ -406,7 +426,7 @@ func TestPostgreSQLRewind(t *testing.T) {
 	a.monitorUntil("faults", func(r agent.Result) bool { return r.State == isFaulted })
 	a.restart()
 	a.has("1")
-	_, kept, _ := strings.Cut(a.warned("resource.data-discarded", "bytes of log"), "is kept in ")
+	_, kept, _ := strings.Cut(a.warned("resource.data-discarded", "B of log"), "is kept in ")
 	runAs(t, "postgres", "grep", "-rq", "lost-row", kept)
 
 	// pg_rewind dies halfway.

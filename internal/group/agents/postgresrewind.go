@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-ha/holdfast/internal/human"
 )
 
 // A copy has diverged if it has log that the primary's timeline lacks. pg_rewind discards that, so the agent first
@@ -324,7 +326,7 @@ func (p postgres) keepDiverged(ctx context.Context, primary primaryServer, end u
 		_ = p.asUser(ctx, "rm", "-rf", d) // the next time tries again
 	}
 	return fmt.Sprintf("; that discards %s%s of log, from %s on timeline %d, which is kept in %s", about,
-		amount(end-fork), formatLSN(fork), last.timeline, dir), nil
+		human.Size(int64(end-fork)), formatLSN(fork), last.timeline, dir), nil
 }
 
 // copyInto makes a directory beside the data, with lasting copies of files.

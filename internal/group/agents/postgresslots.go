@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-ha/holdfast/internal/human"
 )
 
 // Each copy has a physical replication slot for each other copy, so whichever is promoted has kept the log for the
@@ -105,6 +107,13 @@ const slotsQuery = `SELECT slot_name, active, slot_type = 'logical',
 
 func (p postgres) slots(ctx context.Context) ([]slot, error) {
 	rows, err := p.query(ctx, slotsQuery)
+	if err != nil {
+		return nil, err
+	}
+	return parseSlots(rows)
+}
+
+func parseSlots(rows [][]string) ([]slot, error) {
 	var slots []slot
 	for _, f := range rows {
 		if len(f) != 9 {
@@ -117,7 +126,7 @@ func (p postgres) slots(ctx context.Context) ([]slot, error) {
 		}
 		slots = append(slots, s)
 	}
-	return slots, err
+	return slots, nil
 }
 
 // onSlot is a statement that calls a function for a slot, if that is there and fulfils a condition.
@@ -144,7 +153,7 @@ func (p postgres) keepSlots(ctx context.Context, slots []slot, following bool) e
 		case s.kept > p.slotLimit():
 			if !following {
 				p.warn("resource.slot", "slot %s keeps %s of log, more than SlotLimitMB, and is reset: its copy may "+
-					"have to be made anew", s.name, amount(s.kept))
+					"have to be made anew", s.name, human.Size(int64(s.kept)))
 			}
 			statements = append(statements, onSlot(s.name, "pg_terminate_backend(active_pid), pg_sleep(0.05)",
 				"active"))
@@ -159,24 +168,25 @@ func (p postgres) keepSlots(ctx context.Context, slots []slot, following bool) e
 				"WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = %[1]s)", literal(name)))
 		}
 	}
-	if len(statements) == 0 {
-		return nil
-	}
-	if _, err := p.query(ctx, statements...); err != nil {
+	if err := p.runAll(ctx, statements); err != nil {
 		return fmt.Errorf("it keeps no log for the other copies: %w", err)
 	}
 	return nil
 }
 
-// primarySlots are the positions of the primary's slots, by name; nil if it does not tell them.
-func (p postgres) primarySlots(ctx context.Context, endpoint string) map[string]uint64 {
-	positions := map[string]uint64{}
-	rows, err := p.askPrimary(ctx, endpoint, "SELECT slot_name, restart_lsn FROM pg_replication_slots")
+// primarySlots are the primary's slots, by name; nil if it does not tell them.
+func (p postgres) primarySlots(ctx context.Context, endpoint string) map[string]slot {
+	byName := map[string]slot{}
+	rows, err := p.askPrimary(ctx, endpoint, slotsQuery)
 	if err == nil {
-		for _, f := range rows {
-			positions[f[0]] = lsnOrZero(f[len(f)-1])
+		slots, err := parseSlots(rows)
+		if err != nil {
+			return nil
 		}
-		return positions
+		for _, s := range slots {
+			byName[s.name] = s
+		}
+		return byName
 	}
 	if !cannotConnect(err) || p.version() < 15 {
 		return nil
@@ -187,10 +197,10 @@ func (p postgres) primarySlots(ctx context.Context, endpoint string) map[string]
 			return nil
 		}
 		if len(rows) == 1 && len(rows[0]) == 3 {
-			positions[name] = lsnOrZero(rows[0][1])
+			byName[name] = slot{name: name, restart: lsnOrZero(rows[0][1])}
 		}
 	}
-	return positions
+	return byName
 }
 
 // followSlots moves the slots of a standby along with those of its primary. If that does not tell them, they keep as
@@ -199,27 +209,29 @@ func (p postgres) followSlots(ctx context.Context, slots []slot, endpoint string
 	if !p.usesSlots() {
 		return nil
 	}
-	positions := p.primarySlots(ctx, endpoint)
-	if positions == nil {
+	onPrimary := p.primarySlots(ctx, endpoint)
+	if onPrimary == nil {
 		return nil
 	}
-	var statements []string
+	p.memory().failoverSlots = failoverSlots(slices.Collect(maps.Values(onPrimary)))
+	statements := p.yieldFailoverSlots(slots, onPrimary)
 	for _, s := range slots {
-		_, onPrimary := positions[s.name]
-		switch {
-		case s.managed():
-			// The primary has no slot for itself. After a rewind, it replays from a checkpoint that both have.
-			target := "(pg_control_checkpoint()).redo_lsn"
-			if positions[s.name] > 0 {
-				target = fmt.Sprintf("least('%s', pg_last_wal_replay_lsn())", formatLSN(positions[s.name]))
-			}
-			statements = append(statements, onSlot(s.name, "pg_replication_slot_advance(slot_name, "+target+")",
-				"NOT active AND restart_lsn < "+target))
-		case s.failover && !s.synced && onPrimary:
-			// The original has moved to the new primary, and this one is in the way of its copy.
-			statements = append(statements, dropSlot(s.name))
+		if !s.managed() {
+			continue
 		}
+		// The primary has no slot for itself. After a rewind, it replays from a checkpoint that both have.
+		target := "(pg_control_checkpoint()).redo_lsn"
+		if restart := onPrimary[s.name].restart; restart > 0 {
+			target = fmt.Sprintf("least('%s', pg_last_wal_replay_lsn())", formatLSN(restart))
+		}
+		statements = append(statements, onSlot(s.name, "pg_replication_slot_advance(slot_name, "+target+")",
+			"NOT active AND restart_lsn < "+target))
 	}
+	return p.runAll(ctx, statements)
+}
+
+// runAll runs statements whose answers do not matter.
+func (p postgres) runAll(ctx context.Context, statements []string) error {
 	if len(statements) == 0 {
 		return nil
 	}
@@ -237,28 +249,6 @@ func (p postgres) claimSlot(ctx context.Context, primary primaryServer) (full bo
 	return err != nil && strings.Contains(err.Error(), "max_replication_slots")
 }
 
-// holdBackConsumers keeps the consumers of failover slots behind the standbys, or they would have seen commits that a
-// failover loses. They wait for each slot that is named, so a primary names only those in use. A standby names all, for
-// the first seconds after its promotion.
-func (p postgres) holdBackConsumers(slots []slot, all bool) error {
-	const setting = "synchronized_standby_slots"
-	if p.version() < 17 || !p.usesSlots() {
-		return nil
-	}
-	old, _, err := p.inAutoConf(setting)
-	if err != nil || old == "" && !slices.ContainsFunc(slots, func(s slot) bool { return s.failover }) {
-		return err
-	}
-	named := strings.FieldsFunc(old, func(r rune) bool { return strings.ContainsRune(`'", `, r) })
-	var names []string
-	for _, s := range slots {
-		if s.managed() && (s.active || all) || !s.logical && s.active && slices.Contains(named, s.name) {
-			names = append(names, s.name)
-		}
-	}
-	return p.configure(setting, strings.Join(names, ","))
-}
-
 // abandonedLog is how much a slot of the user may keep without a consumer before that is reported.
 const abandonedLog = 1 << 30
 
@@ -270,11 +260,11 @@ func (p postgres) abandonedSlots(slots []slot) error {
 	clear(m.warned)
 	var errs []error
 	for _, s := range slots {
-		if s.managed() || s.active || s.synced || s.kept <= limit {
+		if s.managed() || s.placeholder() || s.active || s.synced || s.kept <= limit {
 			continue
 		}
 		err := fmt.Errorf("nobody reads slot %[1]s, which keeps %[2]s of log: start its consumer, or run "+
-			"SELECT pg_drop_replication_slot('%[1]s')", s.name, amount(s.kept))
+			"SELECT pg_drop_replication_slot('%[1]s')", s.name, human.Size(int64(s.kept)))
 		if !before[s.name] {
 			p.warn("resource.slot", "%v", err)
 		}
@@ -284,36 +274,15 @@ func (p postgres) abandonedSlots(slots []slot) error {
 	return errors.Join(errs...)
 }
 
-// unreadySlots are the primary's logical slots that this standby can't keep yet, since their consumers are behind what
-// it still has. A promotion drops them.
-func (p postgres) unreadySlots(ctx context.Context) (names []string, err error) {
-	if p.version() < 17 {
-		return nil, nil
-	}
-	rows, err := p.query(ctx, "SELECT slot_name FROM pg_replication_slots WHERE synced AND temporary ORDER BY 1")
-	for _, f := range rows {
-		names = append(names, f[0])
-	}
-	return names, err
-}
-
-func (p postgres) reportUnreadySlots(ctx context.Context) error {
-	names, err := p.unreadySlots(ctx)
-	if len(names) == 0 {
-		return err
-	}
-	return fmt.Errorf("a promotion of this copy would lose the logical slot %s: let its consumer catch up",
-		strings.Join(names, ", "))
-}
-
 // tendPrimary does the regular work on a primary. promoted: just now, so no standby has found it yet.
 func (p postgres) tendPrimary(ctx context.Context, promoted bool) error {
 	slots, err := p.slots(ctx)
 	if err != nil {
 		return err
 	}
-	return errors.Join(p.keepSlots(ctx, slots, false), p.holdBackConsumers(slots, promoted), p.serveRewinds(ctx),
-		p.abandonedSlots(slots))
+	p.memory().failoverSlots = failoverSlots(slots)
+	return errors.Join(p.keepSlots(ctx, slots, false), p.runAll(ctx, p.dropPlaceholders(slots, nil)),
+		p.holdBackConsumers(slots, promoted), p.serveRewinds(ctx), p.abandonedSlots(slots))
 }
 
 // tendStandby does the regular work on a standby. sender is the endpoint that it receives the log from, if any.
@@ -324,7 +293,7 @@ func (p postgres) tendStandby(ctx context.Context, sender string) error {
 	}
 	errs := []error{p.keepSlots(ctx, slots, sender != ""), p.holdBackConsumers(slots, true), p.abandonedSlots(slots)}
 	if sender != "" {
-		errs = append(errs, p.followSlots(ctx, slots, sender), p.archiveRest(ctx), p.reportUnreadySlots(ctx))
+		errs = append(errs, p.followSlots(ctx, slots, sender), p.archiveRest(ctx), p.reportMissingSlots(ctx))
 	}
 	return errors.Join(errs...)
 }

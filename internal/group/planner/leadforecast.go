@@ -76,6 +76,9 @@ func (w *work) leadership(h *spot) *v1.Leadership {
 	} else if out.Lossless {
 		out.Failover += " and no commit is lost"
 	}
+	if hazard := bids[to.node].GetHazard(); hazard != "" {
+		out.Failover += ", but " + hazard
+	}
 	return out
 }
 
@@ -100,6 +103,9 @@ func (w *work) expectedBid(node string, demoted bool) *v1.Bid {
 	}
 	lead, b := w.book.GetLead(), proto.CloneOf(last)
 	seen := follower(lead.GetFollowers(), node)
+	if node == lead.GetNode() {
+		b.Hazard = "" // that was about its settings as the leader
+	}
 	switch {
 	case lead == nil:
 		b.Position = 0

@@ -59,6 +59,10 @@ func (w *work) beginLead(h *spot) {
 		w.event(v1.Severity_SEVERITY_WARNING, "leader.loss", h.node,
 			fmt.Sprintf("%s on %s is promoted, and may lack %s", w.election.Promotes, h.node, lead.Loss))
 	}
+	if hazard := won.GetHazard(); hazard != "" {
+		w.event(v1.Severity_SEVERITY_WARNING, "leader.loss", h.node,
+			fmt.Sprintf("%s on %s is promoted before it is ready: %s", w.election.Promotes, h.node, hazard))
+	}
 }
 
 // replication is the mode of a leader with this bid, and whether the configuration has chosen it.
@@ -266,6 +270,9 @@ func (w *work) leftBehind(node string) string {
 	seen, own := follower(lead.GetFollowers(), node), w.lastBid(node)
 	if seen.GetState() == v1.Follower_STATE_STALLED {
 		return fmt.Sprintf("%s on %s has stopped confirming what %s sends", w.election.Promotes, node, h.node)
+	}
+	if hazard := own.GetHazard(); hazard != "" {
+		return fmt.Sprintf("%s on %s is not ready to lead: %s", w.election.Promotes, node, hazard)
 	}
 	lag := lead.GetPosition() - min(lead.GetPosition(), max(own.GetPosition(), seen.GetPosition()))
 	if !receives(seen) && own.GetIdle() && lag > state.LossLimit {

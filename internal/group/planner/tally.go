@@ -101,7 +101,7 @@ func (t *tally) doubt() string {
 	case t.lossless():
 		return t.tooFew(t.election.MinCandidates)
 	case len(t.lead.GetHolders()) > 0 && !ownRule:
-		return fmt.Sprintf("may lack commits that only %s and %s have", last, list(t.unheardHolders()))
+		return t.lacksHolders()
 	case state.Synchronous(t.lead.GetReplication()) && !ownRule:
 		return fmt.Sprintf("may lack commits, since %s had no synchronous follower", last)
 	case t.lead.GetEnded() && gap > 0:
@@ -112,6 +112,27 @@ func (t *tally) doubt() string {
 		return t.tooFew(t.election.MinCandidates)
 	}
 	return t.tooFew(t.voters - 1) // what two nodes have stored is on one of any that lack only one node
+}
+
+// lacksHolders names the nodes that may have more commits, and apart from them those that have lost some.
+func (t *tally) lacksHolders() string {
+	silent := []string{t.lead.GetNode()}
+	var wentBack []string
+	for _, node := range t.unheardHolders() {
+		if t.heard(node) {
+			wentBack = append(wentBack, node)
+		} else {
+			silent = append(silent, node)
+		}
+	}
+	why := fmt.Sprintf("may lack commits that only %s have", list(silent))
+	if len(silent) == 1 {
+		why = fmt.Sprintf("may lack commits that only %s has", silent[0])
+	}
+	if len(wentBack) > 0 {
+		why += fmt.Sprintf(", since the data on %s is older than it was", list(wentBack))
+	}
+	return why
 }
 
 func (t *tally) tooFew(needed int) string {
