@@ -181,6 +181,9 @@ func countUsers(volumes []*v1.VolumeInfo) {
 					users = openers()[blockdev.Number(device)]
 				}
 				e.Clients = int32(len(users))
+				if e.Clients == 0 && blockdev.IsMounted(device) {
+					e.Clients = 1
+				}
 			}
 		}
 	}

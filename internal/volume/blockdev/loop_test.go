@@ -205,3 +205,27 @@ func TestLinks(t *testing.T) {
 		t.Error("a file was replaced by a link")
 	}
 }
+
+func TestMountsThatTheTableLacks(t *testing.T) {
+	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
+		l := loopOn(t, 320<<20, LoopOptions{BlockSize: 512})
+		if out, err := exec.Command("mkfs."+kind, "-q", l.Device).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		if IsMounted(l.Device) {
+			t.Errorf("%s counts as mounted before it is", kind)
+		}
+		dir := t.TempDir()
+		if err := unix.Mount(l.Device, dir, kind, 0, ""); err != nil {
+			t.Fatal(err)
+		}
+		open, err := os.Open(dir)
+		if err := errors.Join(err, unix.Unmount(dir, unix.MNT_DETACH)); err != nil {
+			t.Fatal(err)
+		}
+		if !IsMounted(l.Device) {
+			t.Errorf("UNSAFE: %s lives on, and does not count as mounted", kind)
+		}
+		open.Close()
+	}
+}

@@ -22,7 +22,7 @@ type UseError struct {
 
 func (e *UseError) Error() string {
 	if len(e.Users) == 0 {
-		return fmt.Sprintf("%s is in use, maybe in another mount namespace", e.Device)
+		return fmt.Sprintf("%s is in use, maybe by btrfs or in another mount namespace", e.Device)
 	}
 	return fmt.Sprintf("%s is in use: %s", e.Device, strings.Join(e.Users, ", "))
 }
@@ -67,6 +67,23 @@ func Holders(device string) []string {
 		users = append(users, "swap")
 	}
 	return users
+}
+
+// IsMounted says whether the kernel has a file system on a device, also where [Holders] sees none: the table of mounts
+// lacks other namespaces, and gives btrfs a number of its own. An exclusive open would tell, too, but could make a
+// user's mount fail.
+func IsMounted(device string) bool {
+	rdev := Number(device)
+	known, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(rdev), unix.Minor(rdev)))
+	if err != nil {
+		return false
+	}
+	for _, pattern := range []string{"/sys/fs/ext4/", "/sys/fs/xfs/", "/sys/fs/btrfs/*/devices/"} {
+		if found, _ := filepath.Glob(pattern + filepath.Base(known)); len(found) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // Openers are the processes and loop devices that have block devices open, by number of the device. All processes are
