@@ -288,6 +288,11 @@ func freeNumber(v *recordpb.Volume) uint32 {
 
 // RemoveMirror returns the volume without the plexes that have a number. The last one in service stays.
 func RemoveMirror(g *recordpb.Group, name string, number uint32) (*recordpb.Volume, error) {
+	return removeMirror(g, name, number, true)
+}
+
+// removeMirror may leave a volume without a complete copy, unless needsRest.
+func removeMirror(g *recordpb.Group, name string, number uint32, needsRest bool) (*recordpb.Volume, error) {
 	v, err := withPlexes(g, name)
 	if err != nil {
 		return nil, err
@@ -303,7 +308,7 @@ func RemoveMirror(g *recordpb.Group, name string, number uint32) (*recordpb.Volu
 			continue
 		}
 		found = true
-		if !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
+		if needsRest && !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
 			return p.Number != number && p.State == recordpb.PlexState_PLEX_STATE_ACTIVE
 		}) {
 			return nil, fmt.Errorf("%w: plex %d is the last complete copy of %s", ErrInvalid, number, part.Name)

@@ -11,7 +11,7 @@ import (
 func Dissociate(
 	g *recordpb.Group, s *recordpb.Volume, newID func() []byte,
 ) (v, source *recordpb.Volume, err error) {
-	if source, err = RemoveMirror(g, SourceOf(g, s).Name, s.Snapshot.Plex); err != nil {
+	if source, err = removeMirror(g, SourceOf(g, s).Name, s.Snapshot.Plex, false); err != nil {
 		return nil, nil, err
 	}
 	alone := lentPart(g, s)

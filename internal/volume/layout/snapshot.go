@@ -112,11 +112,14 @@ func Withheld(g *recordpb.Group, v *recordpb.Volume) string {
 	case phase == BreakingOff:
 		return "it is being broken off"
 	case phase == Reattaching:
-		return "it is being reattached"
+		return "it is being reattached; if that can't go on, holdfast snapshot dissociate frees it"
 	case phase == Deleted:
 		return "it is deleted, and goes with the last of its own snapshots"
 	case Rewriting(v):
 		return "it is being restored; holdfast task watch shows how far that is"
+	case Restoring(g, v) && v.Snapshot.Kind != SpaceOptimised:
+		return "its source is being restored from it; holdfast task watch shows how far that is. If that can't go " +
+			"on, holdfast snapshot dissociate frees it"
 	case Restoring(g, v):
 		return "its source is being restored from it; holdfast task watch shows how far that is"
 	}

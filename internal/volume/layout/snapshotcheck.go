@@ -73,8 +73,8 @@ func changeSnapshots(old, next *recordpb.Group) error {
 		case v.Snapshot != nil && v.Snapshot.Moment == was.Snapshot.GetMoment() && v.Length != was.Length:
 			c.errorf("snapshot %s keeps its size: holdfast snapshot dissociate makes a volume of it", v.Name)
 		case v.Snapshot.GetKind() == BrokenOff && !keepsPlexes(old, next, v):
-			c.errorf("plex %d is broken off as snapshot %s: holdfast snapshot reattach %s/%[2]s first, or delete it",
-				v.Snapshot.Plex, v.Name, next.Name)
+			c.errorf("plex %d is broken off as snapshot %s: holdfast snapshot reattach %s/%[2]s first, or delete it. "+
+				"To keep its data, run holdfast snapshot dissociate %[3]s/%[2]s", v.Snapshot.Plex, v.Name, next.Name)
 		}
 	}
 	return errors.Join(c.faults...)

@@ -172,28 +172,9 @@ func (s groupService) importOptions(
 		o.Choose, err = sideOf(found, q.Side)
 	}
 	if q.Restore != 0 && err == nil {
-		o.Restore, err = s.saved(found.Group, q.Restore)
-		if err == nil && !q.Force {
-			err = restorable(o.Restore)
-		}
+		o.Restore, err = s.rollBack(found, q.Restore, q.Force)
 	}
 	return o, err
-}
-
-// saved configuration of a group, as this machine has kept it.
-func (s groupService) saved(group ondisk.ID, generation uint64) (*recordpb.Group, error) {
-	var have []string
-	for _, c := range s.Tools.Saved(group) {
-		if c.Generation == generation {
-			return c, nil
-		}
-		have = append(have, fmt.Sprint(c.Generation))
-	}
-	if len(have) == 0 {
-		return nil, notFound("this machine has saved no configuration of the group; another one that had it may have")
-	}
-	return nil, notFound("generation %d is not among those that this machine has saved: %s",
-		generation, strings.Join(have, ", "))
 }
 
 func (s groupService) Deport(ctx context.Context, q *v1.DeportDiskGroupRequest) (*v1.DeportDiskGroupResponse, error) {

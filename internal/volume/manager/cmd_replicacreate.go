@@ -26,6 +26,8 @@ type campaign struct {
 	config  *replicapb.Config
 	wishes  []*v1.NewSecondary
 	mirrors uint32
+	// epoch is the Primary's present one.
+	epoch uint64
 	// mismatches are all that is in the way.
 	mismatches, actions, notes []string
 }
@@ -72,15 +74,18 @@ func (c *campaign) admit(q *v1.NewSecondary) {
 		m.Seed = &replicapb.Position{}
 		c.notes = append(c.notes, fmt.Sprintf("Nothing has checked that the volumes at site %s are equal: "+
 			"holdfast replica verify %s/%s does.", p.Name, c.g.Config().Name, c.config.Name))
+	case point != nil && point.Position.GetEpoch() != c.epoch:
+		// The backup may have writes that a crash or a takeover has taken back, and no change map names those.
+		c.notes = append(c.notes, fmt.Sprintf("The Primary has restarted or moved since checkpoint %s. So site %s "+
+			"compares all blocks, and gets those that differ.", point.Name, p.Name))
 	case point != nil:
 		m.Seed = point.Position
 	case q.GetCheckpoint() != "":
 		c.object(fmt.Errorf("replica %s has no checkpoint %q: create the replica, then the checkpoint, then the "+
 			"backup, and add the site last", c.config.Name, q.Checkpoint))
 	}
-	wish := &v1.NewSecondary{
-		Site: p.Name, Rules: q.GetRules(), LogRules: q.GetLogRules(), Existing: q.GetExisting() || m.Seed != nil,
-	}
+	existing := q.GetExisting() || q.GetEqual() || q.GetCheckpoint() != ""
+	wish := &v1.NewSecondary{Site: p.Name, Rules: q.GetRules(), LogRules: q.GetLogRules(), Existing: existing}
 	c.wishes = append(c.wishes, wish)
 	addMember(c.config, m)
 }
@@ -384,7 +389,9 @@ func (s replicaService) AddSecondary(ctx context.Context, q *v1.AddSecondaryRequ
 		if err != nil {
 			return err
 		}
-		c := &campaign{g: r.g, config: proto.CloneOf(r.config()), mirrors: safest(r.bound()).Mirrors}
+		c := &campaign{
+			g: r.g, config: proto.CloneOf(r.config()), mirrors: safest(r.bound()).Mirrors, epoch: live.End.GetEpoch(),
+		}
 		if c.admit(q.Secondary); len(c.wishes) == 0 {
 			return refuseAll(c.mismatches)
 		}

@@ -232,11 +232,10 @@ func (g *group) replaceDisk(ctx context.Context, why cause, disk *recordpb.Disk,
 			if len(lost) == 1 && includes(lost, r.id) {
 				tokens[r.name], _ = r.rescue(ctx) // a Secondary refuses
 			}
-			if err := g.abandon(ctx, lost); err != nil {
-				return err
-			}
 		}
-		return nil
+		return g.abandon(ctx, slices.DeleteFunc(slices.Clone(next.Volumes), func(v *recordpb.Volume) bool {
+			return startable(v) || !layout.UsesDisk(volumeByID(g.Config(), v.Id), disk.Id)
+		}))
 	})
 	if err != nil {
 		return nil, err

@@ -189,9 +189,13 @@ func fillObstacle(c *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState
 	if fillKind(v) != "restore" {
 		return state.Error
 	}
+	original := volumeByID(c, layout.Original(fill))
+	command := fmt.Sprintf("delete %s/%s --force", c.Name, original.GetName())
+	if original.GetSnapshot().GetKind() != layout.SpaceOptimised { // it may be the only good copy
+		command = fmt.Sprintf("dissociate %s/%s", c.Name, original.GetName())
+	}
 	text := fmt.Sprintf("%s. If that is for good, give the restore up, which leaves %s half restored: "+
-		"holdfast snapshot delete %s/%s --force", state.Error, v.Name, c.Name,
-		volumeByID(c, layout.Original(fill)).GetName())
+		"holdfast snapshot %s", state.Error, v.Name, command)
 	if v.Binding == nil {
 		text += fmt.Sprintf("; then holdfast volume start %s/%s", c.Name, v.Name)
 	}

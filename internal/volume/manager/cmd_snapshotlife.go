@@ -3,9 +3,11 @@ package manager
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -36,30 +38,53 @@ func (s snapshotService) Delete(
 		defer g.reclaimSnapshots(ctx, g.Config())
 		state := s.look(ctx, g).state
 		apply := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
-			source := layout.SourceOf(next, v)
-			layer := volumeState(state, source.Id).GetSnapshots()
-			stuck := cmp.Or(layer.GetFill().GetError(), layer.GetError(), g.unavailable(source, state),
-				g.unavailable(v, state))
-			switch {
-			case g.keepsFallback(v, q) != nil:
-				return g.keepsFallback(v, q)
-			case stuck != "" && layout.Restoring(next, v):
-				if !q.Force {
-					return refused("%s is being restored from %s, and that can't go on: %s; --force gives it up, "+
-						"and leaves the volume half restored", source.Name, v.Name, stuck)
+			if err := g.keepsFallback(v, q); err != nil {
+				return err
+			}
+			source, stuck := layout.SourceOf(next, v), g.copyStuck(next, v, state)
+			if stuck != "" && layout.Restoring(next, v) && !q.Force {
+				return refused("%s is being restored from %s, and that can't go on: %s; --force gives it up, and "+
+					"leaves the volume half restored%s", source.Name, v.Name, stuck, keepAdvice(next, v))
+			}
+			if q.Force && (stuck != "" || v.Snapshot.Phase == layout.Reattaching) {
+				if err := abortCopy(next, v); err != nil {
+					return err
 				}
-				markTorn(next, source)
-				source.Tracking.Fill = nil
-				// Nobody may use the mix unawares. But a replica needs its volumes served.
-				source.Stopped = offered(next, source) == nil && source.Binding == nil
-			case q.Force && v.Snapshot.Phase == layout.Reattaching:
-				source.Tracking.Fill, v.Snapshot.Phase = nil, 0
 			}
 			return deleteSnapshot(next, v)
 		})
 		return g.carryOut(ctx, snapshotPlan{why: why, apply: apply, evicted: list, force: q.Force})
 	})
 	return &v1.DeleteSnapshotsResponse{}, err
+}
+
+// copyStuck says why a copy between a snapshot and its source could not go on now; "": it could.
+func (g *group) copyStuck(c *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) string {
+	source := layout.SourceOf(c, v)
+	layer := volumeState(state, source.Id).GetSnapshots()
+	return cmp.Or(layer.GetFill().GetError(), layer.GetError(), g.unavailable(source, state), g.unavailable(v, state))
+}
+
+// abortCopy ends the restore from a snapshot, or its reattachment, if one is under way.
+func abortCopy(next *recordpb.Group, v *recordpb.Volume) error {
+	source := layout.SourceOf(next, v)
+	if layout.Restoring(next, v) {
+		return abortRestore(next, source)
+	}
+	if v.Snapshot.Phase == layout.Reattaching { // its plex is untouched until the end
+		source.Tracking.Fill = nil
+		v.Snapshot.Phase = 0
+	}
+	return nil
+}
+
+// keepAdvice is a clause that names the way to end a stuck copy without the loss of a snapshot; "": there is none.
+func keepAdvice(c *recordpb.Group, v *recordpb.Volume) string {
+	if v.GetSnapshot() == nil || v.Snapshot.Kind == layout.SpaceOptimised {
+		return ""
+	}
+	return fmt.Sprintf(" (holdfast snapshot dissociate %s/%s does the same, and keeps the snapshot as a volume)",
+		c.Name, v.Name)
 }
 
 // deleteSnapshot from the records. One that has snapshots of its own only gives up its name and its users.
@@ -187,6 +212,11 @@ func (s snapshotService) Reattach(
 			if why := g.unavailable(v, state); why != "" {
 				return refused("snapshot %s can't be reattached now: %s", v.Name, why)
 			}
+			if why := g.unavailable(layout.SourceOf(g.Config(), v), state); why != "" {
+				return refused("snapshot %s may be the last copy, and is not given back now: %s. If that is for good, "+
+					"holdfast snapshot dissociate %s/%[1]s makes a volume of the snapshot",
+					v.Name, why, g.Config().Name)
+			}
 		}
 		return g.carryOut(ctx, snapshotPlan{why: why, apply: apply, evicted: list})
 	})
@@ -196,9 +226,18 @@ func (s snapshotService) Dissociate(
 	ctx context.Context, q *v1.DissociateSnapshotsRequest,
 ) (*v1.DissociateSnapshotsResponse, error) {
 	err := s.withSnapshots(ctx, q, "dissociate", func(g *group, list []*recordpb.Volume, why cause) error {
+		state := s.look(ctx, g).state
 		return g.edit(ctx, why, false, eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
 			if v.Snapshot.Kind == layout.SpaceOptimised {
 				return refused("snapshot %s has no disks of its own: take a snapshot of it with --kind full", v.Name)
+			}
+			if g.copyStuck(next, v, state) != "" {
+				if err := abortCopy(next, v); err != nil {
+					return err
+				}
+			}
+			if err := g.abandonIfLost(ctx, layout.SourceOf(next, v)); err != nil {
+				return err
 			}
 			if err := steady(next, v); err != nil || v.Snapshot.Kind == layout.FullSized {
 				v.Snapshot = nil
@@ -213,4 +252,15 @@ func (s snapshotService) Dissociate(
 		}))
 	})
 	return &v1.DissociateSnapshotsResponse{}, err
+}
+
+// abandonIfLost has iod end a volume whose disks are missing. It takes no new table while requests wait for them.
+func (g *group) abandonIfLost(ctx context.Context, v *recordpb.Volume) error {
+	c := g.Config()
+	disk := g.onlyOn(c, volumeByID(c, v.Id))
+	if disk == "" {
+		return nil
+	}
+	g.idle[string(v.Id)] = missingDisk(disk)
+	return g.abandon(ctx, []*recordpb.Volume{v})
 }

@@ -138,6 +138,10 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 	if before.Primary != "" && before.Primary != r.site() {
 		say("When site %s returns, it becomes a Secondary, and keeps what only it has in snapshots.", old)
 	}
+	if layout.MemberNamed(before.Config, r.site()).GetDiffers() {
+		say("Where the two copies differ, only the volumes at site %s have its data, and later writes overwrite it: "+
+			"take snapshots there first.", old)
+	}
 	if len(before.Links) > 1 {
 		say("If the role has moved among the other sites meanwhile, both Primaries go on and report a conflict.")
 	}

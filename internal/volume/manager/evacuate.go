@@ -24,6 +24,9 @@ func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.E
 	}
 	answer := &v1.EvacuateResponse{}
 	plan := func(next *recordpb.Group) error {
+		if err := logsGoAlong(next, q.Volumes); err != nil {
+			return err
+		}
 		wish := layout.Evacuation{From: q.From, To: q.To, Remove: q.Remove}
 		wish.Volumes = layout.WithCompanions(next, q.Volumes, len(q.From) > 0)
 		changed, moves, err := wish.Plan(next, g.has)
@@ -43,6 +46,18 @@ func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.E
 		return answer, plan(proto.CloneOf(g.Config()))
 	}
 	return answer, g.edit(ctx, byCaller(ctx, action), false, plan)
+}
+
+// logsGoAlong refuses to move a log without mirrors away from its volume. It would get a mirror there again.
+func logsGoAlong(c *recordpb.Group, names []string) error {
+	for _, v := range c.Volumes {
+		log := volumeByID(c, v.Tracking.GetLog())
+		if log != nil && log.Rules.GetMirrors() == 1 && slices.Contains(names, log.Name) &&
+			!slices.Contains(names, v.Name) {
+			return refused("log %s lies on the disks of volume %s: move that volume", log.Name, v.Name)
+		}
+	}
+	return nil
 }
 
 // evacuateFailing disks, if the group allows it. Each volume moves on its own: one that finds no room holds no other

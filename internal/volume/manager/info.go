@@ -145,9 +145,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 	info.State = v1.VolumeState_VOLUME_STATE_FAILED
 	switch decided, _ := layout.Table(c, v); { // it was checked before it was decided
 	case !startable(v):
-		j.say("no complete copy is left; bring its disks back, or take what there is: holdfast volume start %s/%s "+
-			"--force",
-			c.Name, v.Name)
+		j.say("no complete copy is left; bring its disks back, or %s", lastResort(c, v))
 	case v.Stopped:
 		info.State = v1.VolumeState_VOLUME_STATE_STOPPED
 	case s.state == nil:
@@ -231,8 +229,27 @@ func (m *Manager) info(ctx context.Context, g *group, name string) *v1.VolumeInf
 	return info
 }
 
+// lastResort is the advice for a volume whose complete copies are lost for good.
+func lastResort(c *recordpb.Group, v *recordpb.Volume) string {
+	owner := v
+	switch served := layout.Served(c, v); {
+	case layout.LogOf(c, v) != nil:
+		return "run holdfast replica repair " + c.Name + "/" + layout.LogOf(c, v).Replica.Config.Name
+	case v.Cache != nil && len(layout.Cached(c, v)) > 0:
+		return "delete the snapshots that need it: " + few(volumeNames(layout.Cached(c, v)))
+	case v.Log && len(served) > 0:
+		owner = served[0]
+	}
+	return fmt.Sprintf("take what there is: holdfast volume start %s/%s --force", c.Name, owner.Name)
+}
+
 // onlyOn names a missing disk without which a part of the volume has no complete copy; "": none.
 func (g *group) onlyOn(c *recordpb.Group, v *recordpb.Volume) (name string) {
+	for _, p := range layout.Borrowed(c, v) {
+		if gone := g.gone(c, p); gone != "" {
+			return gone
+		}
+	}
 	for _, part := range layout.Parts(v) {
 		if !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
 			gone := g.gone(c, p)

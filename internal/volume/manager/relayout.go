@@ -170,14 +170,3 @@ func (j *verdict) judgeRelayout(v *recordpb.Volume, live *iodpb.VolumeState) {
 			"back with --reverse", why)
 	}
 }
-
-// restorable refuses a saved configuration in which data was on its way: later steps have moved that data.
-func restorable(c *recordpb.Group) error {
-	for _, v := range c.Volumes {
-		if v.Relayout != nil {
-			return refused("generation %d was saved during a relayout of volume %s, which would read old data: choose "+
-				"a later one, or use --force and restore that volume from a backup", c.Generation, v.Name)
-		}
-	}
-	return nil
-}

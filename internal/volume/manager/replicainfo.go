@@ -15,6 +15,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -128,18 +129,27 @@ func (r replica) infoIn(state *iodpb.StateResponse) *v1.ReplicaInfo {
 	for _, p := range c.Checkpoints {
 		info.Checkpoints = append(info.Checkpoints, checkpointInfo(p, live))
 	}
-	if b := live.GetBranch(); len(r.marked(b.GetLabel())) > 0 { // it is forgotten with its snapshots
-		info.Branch = &v1.ReplicaBranch{
-			Snapshots: volumeNames(r.marked(b.Label)), Written: b.To - b.From + b.Uncopied, Changed: b.Bytes,
-			LastWrite: timeOf(b.Time),
-		}
-	}
+	info.Branch = r.branchInfo(state)
 	for _, m := range r.others() {
 		info.Members = append(info.Members, r.memberInfo(m, live))
 		weighLog(info, live, linkTo(live, m.Name))
 	}
 	r.judge(info, state)
 	return info
+}
+
+// branchInfo describes the lost branch that snapshots keep; nil: none does.
+func (r replica) branchInfo(state *iodpb.StateResponse) *v1.ReplicaBranch {
+	b := r.in(state).GetBranch()
+	kept := slices.DeleteFunc(r.marked(b.GetLabel()), func(s *recordpb.Volume) bool {
+		return r.g.brokenBy(s, state) != ""
+	})
+	if len(kept) == 0 {
+		return nil
+	}
+	return &v1.ReplicaBranch{
+		Snapshots: volumeNames(kept), Written: b.To - b.From + b.Uncopied, Changed: b.Bytes, LastWrite: timeOf(b.Time),
+	}
 }
 
 func checkpointInfo(p *replicapb.Checkpoint, live *replicapb.State) *v1.ReplicaCheckpoint {

@@ -98,6 +98,12 @@ func (r replica) snapshotEverywhere(
 	if err != nil {
 		return nil, err
 	}
+	for _, l := range live.Links {
+		if l.Overflowed {
+			r.g.m.announce("replica.snapshot-missed", "site %s gets no snapshots %s of replica %s: it is behind by "+
+				"more than the log holds", l.Member, label, r)
+		}
+	}
 	return &v1.SnapshotReplicaResponse{Snapshots: r.g.snapshotInfos(ctx, r.marked(mark))}, stuck.err(r.marked(mark))
 }
 
@@ -161,7 +167,8 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 		return err
 	}
 	why := cause{"vold", "replica " + r.name + " takes snapshots"}
-	err := g.carryOut(ctx, snapshotPlan{why: why, equip: t.equip, apply: apply, settled: true})
+	settled := purpose == replicapb.Purpose_PURPOSE_MESSAGE
+	err := g.carryOut(ctx, snapshotPlan{why: why, equip: t.equip, apply: apply, settled: settled})
 	if err != nil {
 		err = fmt.Errorf("no snapshots can be taken: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
 // logWarning is how soon a log must be full to be worth a condition.
@@ -172,6 +173,7 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		return
 	}
 	r.judgeMember(&j, info, live)
+	r.judgeBranch(&j, info, state)
 	if failed := r.failedParts(state); len(failed) > 0 {
 		j.degraded = true
 		j.say("the disks of %s have failed: bring them back, or run holdfast replica repair %s",
@@ -262,9 +264,23 @@ func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 	if in := info.LogFullIn; in != nil && in.AsDuration() < logWarning {
 		j.say("the log is full in about %s at this rate: holdfast replica grow %s --log SIZE grows it", roughly(in), r)
 	}
+}
+
+// judgeBranch says what has become of the writes that only this site had when another one took over.
+func (r replica) judgeBranch(j *verdict, info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 	if b := info.Branch; b != nil {
 		j.say("%s of writes never reached the site that took over; they are in snapshots until holdfast snapshot "+
 			"delete %s/%s", layout.Bytes(b.Written), info.Group, strings.Join(b.Snapshots, " "+info.Group+"/"))
+	}
+	for _, s := range r.marked(r.in(state).GetBranch().GetLabel()) {
+		switch verdict := r.g.judgeSnapshot(s, state); verdict.State {
+		case snapshot.Broken:
+			j.degraded = true
+			j.say("writes that only this site had are lost, because snapshot %s is broken: %s; holdfast snapshot "+
+				"delete %s/%[1]s ends this warning", s.Name, verdict.Reason, info.Group)
+		case snapshot.Torn, snapshot.Damaged, snapshot.Unavailable:
+			j.say("snapshot %s is %s: %s", s.Name, verdict.State, verdict.Reason)
+		}
 	}
 }
 
@@ -317,8 +333,9 @@ func (r replica) judgeLink(j *verdict, m *v1.ReplicaMember, live *replicapb.Stat
 	}
 	if amount != "" {
 		j.degraded = true
-		j.say("%s differed at site %s when it was last verified: run holdfast replica remove %s --site %[2]s, and "+
-			"holdfast replica add %[3]s --to %[2]s --existing. If that was a bad block, write it and verify again",
+		j.say("%s differed at site %s when it was last verified. To overwrite that copy, run holdfast replica remove "+
+			"%s --site %[2]s, and holdfast replica add %[3]s --to %[2]s --existing; if its data may be the right "+
+			"one, run holdfast replica snapshot %[3]s there before. If that was a bad block, write it and verify again",
 			amount, m.Site, r)
 	}
 }

@@ -250,13 +250,17 @@ func (c *country) eventually(what string, holds func() bool) {
 // submit a request to a volume, as its user.
 func (s *rigSite) submit(volume string, r block.Request) error {
 	s.t.Helper()
-	v, err := s.path.Find(layout.Find(s.config(), volume).GetId())
+	id := layout.Find(s.config(), volume).GetId()
+	v, err := s.path.Find(id)
 	if err != nil {
 		return err
 	}
 	q := &rigRequest{Request: r}
 	q.Owner = q
 	if v.Submit(&q.Request); !s.c.runFor(time.Minute, func() bool { return q.done }) {
+		if volumeState(s.iodState(), id) == nil { // its first table was refused, so no user could have reached it
+			return fmt.Errorf("volume %s is not served", volume)
+		}
 		s.t.Fatalf("%s: a request to %s hangs", s.name, volume)
 	}
 	return q.Err

@@ -23,6 +23,11 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 		return nil
 	}
 	whole := g.startVolume(next, v, false) == nil
+	if !whole && v.Cache != nil && len(layout.Cached(next, v)) > 0 {
+		return refused("cache %s has no complete copy here, and an older one would give its snapshots wrong blocks. "+
+			"Bring back the disks that are missing (holdfast disk list), or delete these: %s",
+			v.Name, few(volumeNames(layout.Cached(next, v))))
+	}
 	if err := g.startVolume(next, v, force); err != nil || v.Tracking == nil {
 		return err
 	}
@@ -39,8 +44,11 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 		return err
 	}
 	if fillKind(v) == "restore" {
-		return refused("volume %s is being restored: holdfast snapshot delete --force gives that up", v.Name)
+		original := volumeByID(next, layout.Original(v.Tracking.Fill))
+		return refused("volume %s is being restored: holdfast snapshot delete %s/%s --force gives that up%s",
+			v.Name, next.Name, original.GetName(), keepAdvice(next, original))
 	}
+	v.Torn = v.Torn || v.Snapshot != nil // it may no longer show its moment
 	log, err := layout.NewLog(g.without(next, nil), v, g.m.newID)
 	if err != nil {
 		return err

@@ -155,12 +155,17 @@ func (g *group) absence(v *recordpb.Volume, live *iodpb.VolumeState) string {
 	switch {
 	case v.Stopped:
 		return fmt.Sprintf("%s is stopped: holdfast volume start %s/%[1]s", v.Name, c.Name)
+	case live == nil && !startable(v) && v.Snapshot.GetPhase() != layout.BreakingOff:
+		return fmt.Sprintf("no complete copy of %s is left", v.Name)
 	case live == nil || replaces(v, live.Table):
 		return fmt.Sprintf("%s is not served: %s", v.Name, cmp.Or(g.idle[string(v.Id)], "the data path is not ready"))
 	case live.Leaving:
 		return fmt.Sprintf("%s is being taken out of service", v.Name)
 	case g.onlyOn(c, v) != "":
 		return fmt.Sprintf("%s, and with it %s", missingDisk(g.onlyOn(c, v)), v.Name)
+	case v.Tracking != nil && g.onlyOn(c, volumeByID(c, v.Tracking.Log)) != "":
+		disk := g.onlyOn(c, volumeByID(c, v.Tracking.Log))
+		return fmt.Sprintf("%s, and with it the log of %s", missingDisk(disk), v.Name)
 	}
 	return ""
 }

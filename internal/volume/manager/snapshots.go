@@ -62,7 +62,7 @@ type snapshotPlan struct {
 	policy freezePolicy
 	// stuck gets what has failed to thaw, unless it is nil.
 	stuck *thawFaults
-	// settled: a replica waits for these snapshots, in a state that a Primary had.
+	// settled: a replica waits for these snapshots at a message, and its log may have gone on since.
 	settled bool
 }
 

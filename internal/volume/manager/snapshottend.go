@@ -108,7 +108,7 @@ func (g *group) chore(
 	case fill != nil && live.GetFill().GetId() == fill.Id && live.Fill.Done:
 		return "the " + fillKind(v) + " of " + v.Name + " is complete", g.endFill
 	case layout.Rewriting(v) && g.roleAt(v, state) == roleSecondary: // it must not go on after a later failback
-		return "the restore of " + v.Name + " is given up: another site is the Primary", g.endFill
+		return "the restore of " + v.Name + " is given up: another site is the Primary", abortRestore
 	case v.Snapshot.GetBroken() == "" && g.brokenBy(v, state) != "":
 		return "snapshot " + v.Name + " is broken", func(_ *recordpb.Group, v *recordpb.Volume) error {
 			v.Snapshot.Broken = g.brokenBy(v, state)
@@ -133,6 +133,17 @@ func (g *group) chore(
 		return v.Name + " needs another mirror", g.strengthen
 	}
 	return "", nil
+}
+
+// abortRestore leaves a volume half restored.
+func abortRestore(next *recordpb.Group, v *recordpb.Volume) error {
+	markTorn(next, v)
+	v.Tracking.Fill = nil
+	if v.Binding == nil { // a replica needs its volumes served, and has the mark in its log
+		v.Torn = true
+		v.Stopped = offered(next, v) == nil // nobody may use the mix unawares
+	}
+	return nil
 }
 
 func (g *group) endFill(next *recordpb.Group, v *recordpb.Volume) error {

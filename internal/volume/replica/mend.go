@@ -158,7 +158,7 @@ func (r *replica) mend(v *Volume, offset int64, buffer []byte) (exact bool, err 
 				return false, nil
 			}
 		}
-		if x.at == nil {
+		if x.at == nil || memberIn(r.head.config, l.name).GetDiffers() { // its positions prove nothing
 			continue
 		}
 		if exact, err = r.writeBack(x, buffer); !exact {

@@ -18,7 +18,7 @@ const (
 	// Damaged: some blocks can't be read. Broken: none can, for good.
 	Damaged = "damaged"
 	Broken  = "broken"
-	// Torn: it can be read, but has the mix of older and newer blocks that its source was.
+	// Torn: it can be read, but may not show one moment.
 	Torn = "torn"
 	// Unavailable: something that it needs is away, or is being checked.
 	Unavailable = "unavailable"
@@ -41,7 +41,7 @@ type Facts struct {
 	Own uint64
 	// Broken is a reason that was recorded earlier.
 	Broken string
-	// Torn: its source was so.
+	// Torn: its source was so, or it has gone on from an older copy or older records.
 	Torn bool
 	// Source and Cache are set if it needs the source's old blocks of a moment.
 	Source, Cache *Facts
@@ -78,7 +78,7 @@ func Judge(f *Facts) Verdict {
 	case doubt != "":
 		return Verdict{Unavailable, doubt}
 	case f.Torn:
-		return Verdict{Torn, "it may be a mix of older and newer blocks, as its source was"}
+		return Verdict{Torn, "it may be a mix of older and newer blocks"}
 	}
 	return Verdict{Ready, ""}
 }

@@ -1,0 +1,148 @@
+package manager
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+func onDisks(disks ...string) *v1.VolumeRules {
+	return &v1.VolumeRules{Disks: disks, Mirrors: uint32(len(disks))}
+}
+
+// withOwnDisks has db, which is "ba", and its snapshot s, which is "aa" and has disks of its own.
+func withOwnDisks(t *testing.T, kind string) *rigSite {
+	s := newCountry(t).site("east", false, 4)
+	volume := &v1.CreateVolumeRequest{Group: "data", Name: "db", Size: 2 * mib, Rules: onDisks("data01", "data02")}
+	snapshot := &v1.CreateSnapshotsRequest{
+		Group: "data", Sources: &v1.SnapshotSources{Volumes: []string{"db"}}, Names: map[string]string{"db": "s"},
+		Kind: kind, Force: true,
+	}
+	if kind == "full" {
+		volume.Rules, snapshot.Rules = onDisks("data01"), onDisks("data02", "data03")
+	}
+	s.do(volume)
+	s.do(&v1.CreateCacheRequest{Group: "data", Name: "cache", Size: 16 * mib, Rules: onDisks("data03", "data04")})
+	s.put("db", 0, 2, 'a')
+	s.idles()
+	s.do(snapshot)
+	s.idles()
+	s.put("db", 0, 1, 'b')
+	s.idles()
+	return s
+}
+
+func (s *rigSite) diskOfPlex(volume string, state recordpb.PlexState) string {
+	for i, p := range layout.Find(s.config(), volume).Plexes {
+		if p.State == state {
+			disk, _, _ := s.plexBytes(volume, i)
+			return disk
+		}
+	}
+	return ""
+}
+
+func TestMirrorSnapshotWithoutItsDisk(t *testing.T) {
+	s := withOwnDisks(t, "mirror")
+	s.kill(s.diskOfPlex("db", plexOffline))
+	s.put("db", 1, 1, 'c') // its log finds the disk dead
+	s.c.runFor(time.Minute, nil)
+	if got := s.snapshotStates(); got != "unavailable" {
+		t.Errorf("UNSAFE: it is %s", got)
+	}
+	s.refuses(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"s"}, Force: true}, "is missing")
+}
+
+func TestSnapshotOutlivesItsSource(t *testing.T) {
+	names := []string{"s"}
+	for _, scene := range []string{"mirror", "mirror, reboot", "full", "full, reboot", "mirror, replaced"} {
+		t.Run(scene, func(t *testing.T) {
+			kind, event, _ := strings.Cut(scene, ", ")
+			s := withOwnDisks(t, kind)
+			if kind == "full" {
+				s.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(1))})
+				s.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: names})
+			}
+			path := s.diskOfPlex("db", plexActive)
+			s.kill(path)
+			s.do(&v1.SetDiskRequest{Group: "data", Disk: "data04", Reserve: new(true)}) // a change finds the disk dead
+			s.c.runFor(time.Minute, nil)
+			switch event {
+			case "reboot":
+				s.reboot()
+				s.c.runFor(time.Minute, nil)
+			case "replaced":
+				s.plug("/new")
+				disk := fmt.Sprintf("data0%c", path[2]+1)
+				s.do(&v1.ReplaceDiskRequest{Group: "data", Disk: disk, Path: "/new", Force: true})
+			}
+			if kind == "mirror" {
+				s.refuses(&v1.ReattachSnapshotsRequest{Group: "data", Snapshots: names}, "snapshot dissociate data/s")
+			} else {
+				s.refuses(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: names}, "snapshot dissociate data/s")
+			}
+			s.do(&v1.DissociateSnapshotsRequest{Group: "data", Snapshots: names})
+			s.has("s", "aa")
+			s.put("s", 0, 1, 'c')
+			s.reboot()
+			s.has("s", "ca")
+		})
+	}
+}
+
+func TestForcedStartOfAnOlderCopy(t *testing.T) {
+	s := withOwnDisks(t, "full")
+	s.snapshot("db", "small")
+	medium := s.media["/d2"]
+	s.kill("/d2") // it has a copy of s, and one of the cache
+	s.put("small", 0, 1, 'w')
+	s.c.runFor(time.Minute, nil)
+	s.do(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"s"}})
+	s.put("small", 1, 1, 'w')
+	s.idles()
+	s.kill("/d1")
+	s.kill("/d3")
+	s.media["/d2"], s.disks["/d2"].Fault = medium, nil
+	s.reboot()
+	s.c.runFor(time.Minute, nil)
+	s.refuses(&v1.StartVolumeRequest{Volume: "data/cache", Force: true}, "delete these: small")
+	s.do(&v1.StartVolumeRequest{Volume: "data/s", Force: true})
+	s.c.runFor(10*time.Second, nil)
+	if got := s.statesOfSnapshots()["s"]; got != "torn" {
+		t.Errorf("UNSAFE: a snapshot that has missed its refresh is %s", got)
+	}
+}
+
+func TestOlderRecordsNameWhatHasMovedOn(t *testing.T) {
+	s := withOwnDisks(t, "full")
+	before := s.config()
+	s.do(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"s"}})
+	s.do(&v1.ResizeVolumeRequest{Volume: "data/db", Size: 3 * mib})
+	s.idles()
+	c, err := markOutdated(before, s.config(), false)
+	if err != nil || !layout.Find(c, "s").Torn || layout.Find(c, "db").Torn {
+		t.Fatalf("UNSAFE: after a refresh and a growth: %v, %v", c, err)
+	}
+	s.refuses(&v1.EvacuateRequest{Group: "data", Volumes: []string{"db.snaplog"}, To: []string{"data04"}}, "move that")
+	s.do(&v1.EvacuateRequest{Group: "data", Volumes: []string{"db"}, To: []string{"data04"}})
+	s.idles()
+	if _, err := markOutdated(before, s.config(), false); !strings.Contains(fmt.Sprint(err), "has moved since") {
+		t.Errorf("UNSAFE: after a move: %v", err)
+	}
+	if c, err := markOutdated(before, s.config(), true); err != nil || !layout.Find(c, "db").Torn {
+		t.Errorf("UNSAFE: with force: %v, %v", c, err)
+	}
+
+	_, east, _ := apart(t, nil)
+	before = east.config()
+	east.do(&v1.EvacuateRequest{Group: "data", Volumes: []string{"db"}, To: []string{"data01"}})
+	east.idles()
+	if _, err := markOutdated(before, east.config(), true); !strings.Contains(fmt.Sprint(err), "part of a replica") {
+		t.Errorf("UNSAFE: a replicated volume: %v", err)
+	}
+}

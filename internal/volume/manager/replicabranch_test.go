@@ -1,0 +1,99 @@
+package manager
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+)
+
+func TestCopyThatDiffersLendsNoBlock(t *testing.T) {
+	c, east, west := twoSites(t)
+	west.furnish()
+	west.put("db", 4, 1, 'x')
+	east.replicate(&v1.NewSecondary{Equal: true})
+	east.verifies()
+	west.says("differed from the Primary")
+	c.runFor(5*time.Second, nil)
+	disk, at, _ := east.plexBytes("db", 0)
+	east.disks[disk].Rot(at + 4*mib)
+	data := make([]byte, block.Align)
+	err := east.submit("db", block.Request{Op: block.Read, Offset: 4 * mib, Length: block.Align, Data: data})
+	if err == nil {
+		t.Errorf("UNSAFE: the Primary reads %q", data[:4])
+	}
+}
+
+func TestBackupMayHaveALostBranch(t *testing.T) {
+	c, east, west := twoSites(t)
+	north := c.site("north", false, 1)
+	west.pair(north)
+	east.replicate(&v1.NewSecondary{})
+	east.do(&v1.CreateCheckpointRequest{Checkpoint: "tape"})
+	east.settles()
+	east.cut = true
+	east.put("db", 7, 1, 'x')
+	north.furnish()
+	north.put("db", 7, 1, 'x') // as the backup has it
+	c.runFor(10*time.Second, nil)
+	west.do(&v1.TakeoverReplicaRequest{})
+	east.cut = false
+	added := west.do(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "north", Checkpoint: "tape"}})
+	west.settles()
+	north.has("db", "aa..b...")
+	if !strings.Contains(fmt.Sprint(added), "compares all blocks") {
+		t.Errorf("the answer is %v", added)
+	}
+}
+
+func TestHalfRestoredBranchIsTorn(t *testing.T) {
+	_, east, west := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	east.do(&v1.SnapshotReplicaRequest{Label: "night"})
+	east.put("db", 0, 8, 'x')
+	east.settles()
+	east.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(mib))})
+	east.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"db.night"}})
+	west.says("half restored")
+	west.cut = true
+	east.c.eventually("it has restored a part", func() bool { return east.show().Members[0].BehindBytes >= mib })
+	east.reboot()
+	west.do(&v1.TakeoverReplicaRequest{Force: true})
+	west.cut = false
+	east.says("they are in snapshots")
+	kept := east.show().Branch.GetSnapshots()
+	if state, content := east.statesOfSnapshots()[kept[0]], east.content(kept[0]); state != "torn" {
+		t.Errorf("UNSAFE: the branch has %s, and is %s", content, state)
+	}
+}
+
+func TestBrokenBranchIsCalledLost(t *testing.T) {
+	c, east, west := twoSites(t)
+	east.put("db", 0, 8, 'a')
+	east.replicate(&v1.NewSecondary{})
+	east.do(&v1.CreateCacheRequest{Group: "data", Name: "cache", Size: 6 * mib, Limit: 6 * mib})
+	east.cut = true
+	east.put("db", 0, 1, 'x')
+	c.runFor(10*time.Second, nil)
+	west.do(&v1.TakeoverReplicaRequest{})
+	west.put("db", 7, 1, 'y')
+	east.cut = false
+	west.settles()
+	east.says("they are in snapshots")
+	for at := range int64(8) {
+		west.put("db", at, 1, 'z')
+		west.settles()
+	}
+	east.says("writes that only this site had are lost")
+	if info := east.show(); info.Branch != nil || info.State == "ok" {
+		t.Errorf("UNSAFE: it says %v", info)
+	}
+	east.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: volumeNames(layout.Snapshots(east.config()))})
+	if info := east.show(); info.State != "ok" {
+		t.Errorf("without the snapshot it says %v", info)
+	}
+}
