@@ -174,6 +174,9 @@ func (h *host) lead(generation uint64, settled int) {
 		if len(own.log)-settled < 4 { // so many clients
 			h.append(generation)
 		}
+		if c.chance(0.02) {
+			c.cutReplication()
+		}
 		for _, n := range c.nodes {
 			h.replicate(n)
 		}
@@ -183,6 +186,15 @@ func (h *host) lead(generation uint64, settled int) {
 		}
 		c.judgeRecord(h.n.name, generation)
 	})
+}
+
+// cutReplication takes the connections of all followers for a while, so that a leader which goes on alone gets further
+// ahead than LossLimit.
+func (c *cluster) cutReplication() {
+	until := c.now + c.upTo(8*time.Second)
+	for _, n := range c.nodes {
+		n.dataCopy().absentUntil = max(n.dataCopy().absentUntil, until)
+	}
 }
 
 func (h *host) mayAcknowledge(log []record) bool {

@@ -126,8 +126,11 @@ func (s *snapshotSim) take(source string) {
 		Group: "data", Sources: &v1.SnapshotSources{Volumes: []string{source}},
 		Names: map[string]string{source: fmt.Sprint("s", s.names)},
 	}
-	if s.rand.IntN(5) == 0 {
+	switch dice := s.rand.IntN(5); {
+	case dice == 0:
 		q.Kind = "full"
+	case dice == 1 && !s.rotten && !s.dead: // it is read without checksums
+		q.Kind, q.Force = "mirror", true
 	}
 	if s.attempt(q) {
 		s.content[q.Names[source]] = slices.Clone(s.content[source])
@@ -186,9 +189,9 @@ func (s *snapshotSim) rotSome() {
 		if v.Log || len(v.Plexes) == 0 || s.rand.IntN(2) == 0 {
 			continue
 		}
-		for i := range v.Plexes {
+		for i, p := range v.Plexes {
 			disk, at, b := s.plexBytes(v.Name, i)
-			for n := 0; n < 20 && disk == "/d0"; n++ {
+			for n := 0; n < 20 && disk == "/d0" && !layout.Lent(s.config(), v, p); n++ {
 				page := s.rand.IntN(min(len(b), 2*mib)/block.Align) * block.Align
 				if b[page] != 0 && (v.Cache != nil || n == 0) {
 					s.disks[disk].Put([]byte{b[page+600] + 1}, at+int64(page)+600)
