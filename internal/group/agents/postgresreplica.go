@@ -122,7 +122,8 @@ func (p postgres) role(ctx context.Context, c agent.Call) agent.Result {
 }
 
 func (p postgres) findRole(ctx context.Context, c agent.Call) agent.Result {
-	switch procs, err := p.running(); {
+	procs, err := p.running()
+	switch {
 	case err != nil:
 		return failed(err)
 	case len(procs) == 0:
@@ -134,6 +135,9 @@ func (p postgres) findRole(ctx context.Context, c agent.Call) agent.Result {
 	s, err := p.await(ctx, func(s standing) bool { return !s.standby || s.replayed })
 	if s.standby && (steered || !s.streaming) {
 		p.unstick()
+	}
+	if err == nil && s.standby && (p.duties.Ballot != 0 || !s.streaming) {
+		err = p.dropTornRecord(ctx, procs[0], s) // before it bids, since the winner may go on at once
 	}
 	switch {
 	case cannotConnect(err) && p.answers(ctx) == nil: // it lives, and has no free connection

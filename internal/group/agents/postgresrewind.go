@@ -2,14 +2,12 @@ package agents
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/holdfast-ha/holdfast/internal/human"
@@ -93,49 +91,6 @@ func (p postgres) diverged(s standing) bool {
 	}
 	fork, _ := forkOf(string(history), s.timeline)
 	return s.applied > fork
-}
-
-// segment is a file of the log.
-type segment struct {
-	file                  string
-	timeline, start, size uint64
-}
-
-// segments are the files of the log by timeline and position, without those that only wait to be used again.
-func (p postgres) segments() []segment {
-	var segments []segment
-	files, _ := filepath.Glob(p.inData("pg_wal", strings.Repeat("[0-9A-F]", 24)))
-	for _, file := range files {
-		var header struct {
-			_       [8]byte
-			Address uint64
-			_       [16]byte
-			Size    uint32
-		}
-		f, err := os.Open(file)
-		if err != nil {
-			continue
-		}
-		err = binary.Read(f, binary.NativeEndian, &header)
-		f.Close()
-		part := func(i int) uint64 {
-			n, _ := strconv.ParseUint(filepath.Base(file)[8*i:8*i+8], 16, 32)
-			return n
-		}
-		size := uint64(header.Size)
-		if err == nil && size > 0 && header.Address == part(1)<<32+part(2)*size {
-			segments = append(segments, segment{file, part(0), header.Address, size})
-		}
-	}
-	return segments
-}
-
-// lastSegment is the newest file of its log; zero if there is none.
-func (p postgres) lastSegment() segment {
-	if segments := p.segments(); len(segments) > 0 {
-		return segments[len(segments)-1]
-	}
-	return segment{}
 }
 
 // checkpointDiverged: the newest timeline lacks the checkpoint of a stopped copy. On that timeline it would wait for

@@ -93,6 +93,9 @@ func (p postgres) startStandby(ctx context.Context, limits, others []string) err
 	if err := p.configure("primary_conninfo", p.upstream(p.hostOrder(), others)); err != nil {
 		return err
 	}
+	if err := p.padLog(ctx); err != nil {
+		return err
+	}
 	for {
 		err := p.startWith(ctx, slices.Concat(limits, others))
 		if !errors.As(err, &final{}) {

@@ -46,7 +46,9 @@ func (p postgres) connectionTo(endpoints ...string) string {
 		hosts = append(hosts, host)
 		ports = append(ports, port)
 	}
+	// Without the option, a primary whose transactions are read-only by default would pass for a standby.
 	return fmt.Sprintf("host=%s port=%s user=%s target_session_attrs=read-write connect_timeout=2 "+
+		"options=-cdefault_transaction_read_only=off "+
 		"keepalives_idle=2 keepalives_interval=1 keepalives_count=3 tcp_user_timeout=5000",
 		strings.Join(hosts, ","), strings.Join(ports, ","), p.attributes["ReplicationUser"])
 }
