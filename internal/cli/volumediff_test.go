@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
@@ -68,5 +70,20 @@ func TestDiffIntoAcrossAGrowth(t *testing.T) {
 	err := new(app).patchImage(t.Context(), imaged{size: 2}, imaged{size: 6}, path, m, strings.NewReader(want))
 	if got, _ := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("the image has %q: %v", got, err)
+	}
+}
+
+func TestDiffIntoRefusesAnImageInWork(t *testing.T) {
+	f, err := os.CreateTemp(t.TempDir(), "image")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
+		t.Fatal(err)
+	}
+	err = new(app).patchImage(t.Context(), imaged{}, imaged{}, f.Name(), &v1.DiffSnapshotsResponse{}, nil)
+	if err == nil || !strings.Contains(err.Error(), "another program is updating") {
+		t.Errorf("UNSAFE: a second run ends with %v", err)
 	}
 }

@@ -76,6 +76,10 @@ func (a *app) patchImage(
 		return err
 	}
 	defer f.Close() // Sync reports the errors
+	// Other errors come from file systems without locks.
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
+		return usage("another program is updating %s: wait until that has ended", path)
+	}
 	if !isStamped(f, first) {
 		if err := a.compareImage(ctx, f, first, m, data); err != nil {
 			return err

@@ -75,8 +75,9 @@ type Volume struct {
 
 	next       *tablepb.Table // being prepared, or prepared
 	batch      *batch
-	leaving    bool  // it is being removed
-	damages    int64 // that the layer knows of
+	leaving    bool   // it is being removed
+	damages    int64  // that the layer knows of
+	moments    uint32 // that it had when it heard of them
 	layer      *snapshot.Volume
 	replicated *replica.Volume // above layer
 	quiet      bool            // its layer has stopped
@@ -137,6 +138,7 @@ func (p *Path) begin(id target.ID) *Volume {
 	v.Volume = target.New(c)
 	v.layer = p.layers.Add(id, v.Volume)
 	v.layer.Above = above{p, v}
+	v.layer.EachDamaged = v.EachDamaged
 	v.replicated = p.Replicas.Add(id, unreplicated{v})
 	p.volumes[id] = v
 	if p.Begun != nil {

@@ -169,8 +169,8 @@ func (v *Volume) Scrub(stop bool, from int64) error {
 
 // doubtDamaged tells the volume's snapshots of the blocks that its mirrors have lost, before anybody calls them ready.
 func (v *Volume) doubtDamaged() {
-	if v.damages != v.Damages() && v.layer.Loaded() {
-		v.damages = v.Damages()
+	if v.layer.Loaded() && (v.damages != v.Damages() || v.moments != v.layer.MomentsTaken()) {
+		v.damages, v.moments = v.Damages(), v.layer.MomentsTaken()
 		v.EachDamaged(func(offset int64) { v.layer.Doubt(offset, offset+block.Align) })
 	}
 }

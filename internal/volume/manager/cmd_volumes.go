@@ -310,6 +310,9 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 					t.Volume = *q.NewName
 				}
 				v.Name = *q.NewName
+				if v.Snapshot != nil { // who renames it wants to keep it
+					v.Snapshot.Schedule = ""
+				}
 			}
 			if err := words(q.GetComment(), q.Tags); err != nil {
 				return nil, err

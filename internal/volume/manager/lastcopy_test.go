@@ -146,3 +146,49 @@ func TestOlderRecordsNameWhatHasMovedOn(t *testing.T) {
 		t.Errorf("UNSAFE: a replicated volume: %v", err)
 	}
 }
+
+// rotSecondMiB of all copies of a volume, which no write has changed, and let a scrub find that.
+func (s *rigSite) rotSecondMiB(volume string) {
+	for i := range layout.Find(s.config(), volume).Plexes {
+		disk, at, _ := s.plexBytes(volume, i)
+		s.disks[disk].Put([]byte{'?'}, at+mib+21)
+	}
+	s.scrub(volume)
+}
+
+func TestCopiesMendKnownDamage(t *testing.T) {
+	s := withOwnDisks(t, "full")
+	s.rotSecondMiB("db")
+	s.snapshot("db", "late")
+	s.idles()
+	if got := s.statesOfSnapshots()["late"]; got != "damaged" {
+		t.Errorf("UNSAFE: a snapshot of a damaged volume is %s", got)
+	}
+	s.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"s"}})
+	s.idles()
+	s.has("db", "aa")
+
+	s.rotSecondMiB("s")
+	s.do(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"s"}})
+	s.idles()
+	s.c.eventually("it is ready", func() bool { return s.statesOfSnapshots()["s"] == "ready" })
+	s.has("s", "aa")
+}
+
+func TestDamagedMirrorIsNotBrokenOff(t *testing.T) {
+	s := withOwnDisks(t, "space-optimised")
+	s.rotSecondMiB("db")
+	s.refuses(&v1.CreateSnapshotsRequest{
+		Group: "data", Sources: &v1.SnapshotSources{Volumes: []string{"db"}}, Kind: "mirror", Force: true,
+	}, "damaged on all copies")
+}
+
+func TestSecondarysSnapshotHasWhatItsLogHas(t *testing.T) {
+	_, east, west := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	west.snapshot("db", "first")
+	east.put("db", 7, 1, 'c')
+	west.c.runFor(time.Minute, func() bool { return west.state().End.Offset == east.state().End.Offset })
+	west.snapshot("db", "second")
+	west.has("second", "aa..b..c")
+}

@@ -126,6 +126,21 @@ func (r replica) markPosition(ctx context.Context, mark, site string) (position 
 	return 0, refused("the volumes have not reached the position in time: see holdfast replica show %s", r)
 }
 
+// awaitApplied gives the Secondaries among some volumes a moment to get what their logs have. After holdfast replica
+// wait, people expect that in a snapshot.
+func (g *group) awaitApplied(ctx context.Context, volumes []*recordpb.Volume) {
+	for _, r := range g.allReplicas() {
+		if !slices.ContainsFunc(r.bound(), func(v *recordpb.Volume) bool { return includes(volumes, v.Id) }) {
+			continue
+		}
+		end := r.glance(ctx).GetEnd().GetOffset()
+		r.await(ctx, patience, func(s *replicapb.State) bool {
+			held := s.GetFrozen() != "" || s.GetNeed() != nil || !linkTo(s, s.GetPrimary()).GetConnected()
+			return s.GetRole() != roleSecondary || !s.Usable || held || s.Applied >= end
+		})
+	}
+}
+
 // awaitChange that is under way. The records show its snapshots before iod serves them.
 func (g *group) awaitChange() { g.m.Lock(&g.change)() }
 

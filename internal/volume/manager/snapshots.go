@@ -140,6 +140,10 @@ func (g *group) readyFor(ctx context.Context, change *draft) error {
 		if source == nil || !slices.Contains(moments, s.Snapshot.Moment) {
 			continue
 		}
+		if n := lostBlocks(source, state); n > 0 && s.Snapshot.Kind == layout.BrokenOff {
+			return refused("volume %s has %d blocks that are damaged on all copies, and a broken-off mirror would "+
+				"give them out as data: write or restore them first, or take another kind of snapshot", source.Name, n)
+		}
 		live := volumeState(state, source.Id)
 		why := cmp.Or(g.unavailable(source, state), g.brokenBy(source, state))
 		if why == "" && layout.Saved(s) {

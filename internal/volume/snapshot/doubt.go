@@ -36,6 +36,14 @@ func (v *Volume) Doubt(from, to int64) {
 // Loaded reports whether the volume has read its log, and so knows its moments.
 func (v *Volume) Loaded() bool { return v.source != nil && v.source.loaded }
 
+// MomentsTaken counts all moments that the volume ever had. A new one has yet to hear of older damage.
+func (v *Volume) MomentsTaken() uint32 {
+	if v.source == nil {
+		return 0
+	}
+	return v.source.header.Current
+}
+
 func (s *source) doubt(m *moment, from, to int64) {
 	d := &m.doubts
 	from, to = from/page*page, min(pages(to)*page, m.Length)

@@ -140,6 +140,7 @@ func (f *fill) makePlan(wanted *tablepb.Fill) error {
 		if err := cmp.Or(f.differences(wanted, length), s.cover(s.volume.length())); err != nil {
 			return err
 		}
+		s.eachMendable(wanted.From, length, func(from, to int64) { f.plan.raise(from, to, pending) })
 		for r := range int64(len(f.plan.values)) {
 			if f.plan.get(r) == pending && s.tracking {
 				s.changes.raise(r<<f.plan.shift, (r+1)<<f.plan.shift, h.Current)
@@ -209,6 +210,20 @@ func (f *fill) differences(wanted *tablepb.Fill, length int64) error {
 		}
 	}
 	return nil
+}
+
+// eachMendable tells the lost blocks that a copy from an original would mend. No change map names them. A view of this
+// volume, or the volume itself, has lost the same blocks.
+func (s *source) eachMendable(original *tablepb.Point, length int64, add func(from, to int64)) {
+	v := s.served(original.GetVolume())
+	if v == nil || v == s.volume || v.view != nil && original.Moment == 0 || s.volume.EachDamaged == nil {
+		return
+	}
+	s.volume.EachDamaged(func(offset int64) {
+		if offset < length {
+			add(offset, min(offset+page, length))
+		}
+	})
 }
 
 // unsettled appends the regions of a request that have not durably left the plan.

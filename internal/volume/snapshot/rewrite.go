@@ -115,6 +115,10 @@ func (w *rewriter) differences(wanted *tablepb.Fill, length int64) (ranges []Ran
 			return nil, err
 		}
 	}
+	w.source.eachMendable(wanted.From, length, func(from, to int64) {
+		ranges = append(ranges, Range{from, to - from})
+		total += to - from
+	})
 	w.left, w.total = total, total
 	return ranges, nil
 }
