@@ -132,6 +132,11 @@ func (p *repair) planRefill(ctx context.Context, live *replicapb.State) {
 	} else if len(p.named) == len(p.parts) {
 		p.risks = append(p.risks, "this copy is not usable until site "+primary+" has filled it")
 	}
+	own := layout.MemberNamed(r.config(), r.site()).GetSettings()
+	if linkTo(live, primary).GetListed() && own.GetSynchronous() == replicapb.Protection_PROTECTION_FAIL {
+		p.risks = append(p.risks, fmt.Sprintf("writes at site %s fail meanwhile, because the link is set so; run "+
+			"holdfast replica set %s --synchronous override there first", primary, r))
+	}
 	switch {
 	case primary != "":
 		p.notes = append(p.notes, fmt.Sprintf("Site %s fills this copy, which is not usable until then: holdfast "+

@@ -46,6 +46,15 @@ func (s replicaService) Takeover(
 			return nil, refused("the takeover is decided, and waits: %s; see holdfast replica show %s",
 				cmp.Or(r.work().obstacle, after.GetError(), "the volumes go back to their kept state"), r)
 		}
+		// A file system does not mount on a volume that has yet to grow.
+		after, _ = r.await(ctx, revertPatience, func(s *replicapb.State) bool {
+			return len(r.awaitedVolumes(s)) == 0 || r.work().obstacle != ""
+		})
+		r.g.awaitChange()
+		if awaited := r.awaitedVolumes(after); len(awaited) > 0 {
+			m.Notes = append(m.Notes, fmt.Sprintf("But %s. holdfast replica status %s shows when it is ready.",
+				awaitedWords(awaited), r))
+		}
 	}
 	for _, old := range r.others() {
 		if stopsWrites(old) && !linkTo(r.glance(ctx), old.Name).GetConnected() {

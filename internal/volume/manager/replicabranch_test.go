@@ -97,3 +97,63 @@ func TestBrokenBranchIsCalledLost(t *testing.T) {
 		t.Errorf("without the snapshot it says %v", info)
 	}
 }
+
+// withBacklog returns a Secondary whose log has a growth of db, the new volume wal, and writes to both. Its volumes
+// lack all that.
+func withBacklog(t *testing.T) (east, west *rigSite) {
+	c, east, west := apart(t, &v1.ReplicaSettings{Synchronous: new("override")})
+	east.do(&v1.ResizeReplicaRequest{Size: 16 * mib})
+	east.create("wal", 1)
+	east.settles()
+	west.disks[dataDisk].Latency = 2 * time.Second
+	east.put("db", 0, 1, 'b')
+	east.do(&v1.ResizeVolumeRequest{Volume: "data/db", Size: 5 * mib})
+	east.do(&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}})
+	east.put("db", 4, 1, 'g')
+	east.put("wal", 0, 1, 'w')
+	c.runFor(500*time.Millisecond, nil)
+	if layout.Find(west.config(), "wal") != nil {
+		t.Fatal("the Secondary has kept up")
+	}
+	return east, west
+}
+
+func TestLeavingMemberFollowsItsLog(t *testing.T) {
+	_, west := withBacklog(t)
+	west.disks[dataDisk].Latency = time.Millisecond
+	west.do(&v1.DeleteReplicaRequest{Force: true})
+	west.comesTo("db wal")
+	west.has("db", "ba..g")
+	west.has("wal", "w")
+}
+
+func TestTakeoverWaitsForItsVolumes(t *testing.T) {
+	east, west := withBacklog(t)
+	east.cut = true
+	west.disks[dataDisk].Latency = 100 * time.Millisecond
+	west.do(&v1.TakeoverReplicaRequest{Force: true})
+	if c := west.config(); layout.Find(c, "db").Length != 5*mib || layout.Find(c, "wal") == nil {
+		t.Fatalf("UNSAFE: the takeover has ended with %s", west.volumes())
+	}
+	west.has("db", "ba..g")
+}
+
+func TestPlannedRepairOfALogKeepsTheLinkSynchronous(t *testing.T) {
+	c, east, west := apart(t, &v1.ReplicaSettings{Synchronous: new("fail")})
+	c.eventually("the link is synchronous", func() bool { return east.show().Members[0].Synchronous })
+	repair := &v1.RepairReplicaRequest{Volumes: []string{"db.srl"}}
+	west.refuses(repair, "writes at site east fail meanwhile")
+	west.disks[logDisk].Latency = 200 * time.Millisecond
+	for at := range int64(3) {
+		unflushed := block.Request{Op: block.Write, Offset: at * mib, Length: mib, Data: make([]byte, mib)}
+		if err := east.submit("db", unflushed); err != nil {
+			t.Fatal(err)
+		}
+	}
+	east.events = nil
+	east.do(repair)
+	east.put("db", 0, 1, 'b')
+	if events := fmt.Sprint(east.events); strings.Contains(events, "resync") {
+		t.Errorf("the repair has caused a pass: %s", events)
+	}
+}

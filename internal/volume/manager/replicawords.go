@@ -151,8 +151,11 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		return
 	case record.Leaving:
 		info.State, info.Summary = "deleting", "The volumes get the rest of the log, which is deleted then."
+		abandon := fmt.Sprintf("holdfast replica delete %s --force --abandon gives up what only the log has", r)
 		if broken {
-			j.say("%s; holdfast replica delete %s --force --abandon gives up what only the log has", r.fault(live), r)
+			j.say("%s; %s", r.fault(live), abandon)
+		} else if r.work().obstacle != "" {
+			j.say("%s", abandon)
 		}
 		return
 	case state == nil:
@@ -237,6 +240,9 @@ func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 			degrade("volume %s has bad blocks from byte %d on, which the Primary lacks, too", v.Name, bad.Offset)
 		}
 	}
+	if awaited := r.awaitedVolumes(live); live.Role == rolePrimary && len(awaited) > 0 {
+		degrade("%s", awaitedWords(awaited))
+	}
 	if info.NoSpareLog != "" {
 		j.say("log failure is set to replace, but %s", info.NoSpareLog)
 	}
@@ -282,6 +288,21 @@ func (r replica) judgeBranch(j *verdict, info *v1.ReplicaInfo, state *iodpb.Stat
 			j.say("snapshot %s is %s: %s", s.Name, verdict.State, verdict.Reason)
 		}
 	}
+}
+
+// awaitedVolumes are those that the log has added or grown, and the disk group has yet to.
+func (r replica) awaitedVolumes(live *replicapb.State) (names []string) {
+	for _, v := range live.GetConfig().GetVolumes() {
+		if log := r.log(); log != nil && layout.BoundAs(r.g.Config(), log, v.Number).GetLength() < v.Length {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+func awaitedWords(names []string) string {
+	return fmt.Sprintf("do not use %s yet: the old Primary has added or grown that, and this site follows when its "+
+		"volumes have the earlier writes", few(names))
 }
 
 // awaitingWords are about a Primary that has started without a member which it must not go on without.
@@ -364,6 +385,9 @@ func (g *group) judgeReplicated(j *verdict, v *recordpb.Volume, state *iodpb.Sta
 	case live.Awaits != "":
 		j.degraded = true
 		j.say("%s", r.awaitingWords(live))
+	case live.Role == rolePrimary && v.Length < logged.GetLength():
+		j.degraded = true
+		j.say("%s", awaitedWords([]string{v.Name}))
 	case r.forcedWords(logged) != "":
 		j.degraded = true
 		j.say("%s", r.forcedWords(logged))

@@ -241,7 +241,7 @@ func (r *replica) load(round []*batch) (changes []change, release func(), _ erro
 func (r *replica) dropped(number uint32) bool {
 	bound := func(v *Volume) bool { return v.number() == number }
 	return volumeIn(r.table.Config, number) == nil && !slices.ContainsFunc(r.bound, bound) &&
-		(r.table.Leaving || volumeIn(r.head.config, number) == nil && volumeIn(r.header.Applied.Config, number) == nil)
+		volumeIn(r.head.config, number) == nil && volumeIn(r.header.Applied.Config, number) == nil
 }
 
 // nextWave takes changes up to the first that overlaps another, and sorts them by place: L1.

@@ -76,11 +76,19 @@ func (r *replica) edited() bool {
 // wantedConfig is the configuration that the volumes have reached and the table has not; nil: there is none.
 func (r *replica) wantedConfig() *replicapb.Config {
 	c, table := r.applied.config, r.table.Config
-	if c == nil || sameVersion(c, table) || r.table.Leaving || r.edited() ||
+	// A member that leaves follows only what its last writes need.
+	if c == nil || sameVersion(c, table) || r.table.Abandoned || r.table.Leaving && covers(table, c) || r.edited() ||
 		slices.ContainsFunc(r.configs, func(later *replicapb.Config) bool { return sameVersion(later, table) }) {
 		return nil
 	}
 	return c
+}
+
+// covers: a configuration has all volumes of another one, and none is shorter.
+func covers(c, other *replicapb.Config) bool {
+	return !slices.ContainsFunc(other.Volumes, func(v *replicapb.Volume) bool {
+		return volumeIn(c, v.Number).GetLength() < v.Length
+	})
 }
 
 // keepConfig writes the manager's changes into the log.

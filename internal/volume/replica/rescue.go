@@ -114,12 +114,17 @@ func (r *replica) offerRescue() (*replicapb.Answer, error) {
 	return &replicapb.Answer{Rescue: r.rescue.token}, nil
 }
 
-// giveUpLog after the volumes have had a moment to get all of it.
+// giveUpLog after the volumes and the other members have had a moment to get all of it. The new log begins where the
+// volumes are, so a member that is behind would need a pass.
 func (r *replica) giveUpLog() {
 	r.holds++
 	defer func() { r.holds-- }()
 	r.hurry++
-	r.waitFor(openPatience, func() bool { return r.applied.offset == r.head.offset })
+	r.wantEverywhere(r.head.offset)
+	behind := func(l *link) bool { return l.streaming() && l.hindrance() == "" && l.acked < r.head.offset }
+	r.waitFor(openPatience, func() bool {
+		return r.applied.offset == r.head.offset && !slices.ContainsFunc(r.links, behind)
+	})
 	r.fail(errors.New("its log is being replaced"))
 }
 
