@@ -107,7 +107,7 @@ func New(o Options) (*Manager, error) {
 		case o.RunDir:
 			return !o.Keeper.Has(l.Backing) && !alive(l)
 		default:
-			return !served(runDir) && !alive(l)
+			return !keeper.Serves(runDir) && !alive(l)
 		}
 	})
 	return m, nil
@@ -183,7 +183,10 @@ func (m *Manager) Attach(ctx context.Context, v Volume, device block.Device) (*D
 		Volume: v.ID, Link: v.Link, Driver: driver, ReadOnly: v.ReadOnly, Shared: v.Shared,
 		File: filepath.Join(m.o.RunDir, directory, v.Group, v.Name),
 	}}
-	err := markSnapshot(d.kept.File, v.Snapshot)
+	err := m.checkLink(v)
+	if err == nil {
+		err = markSnapshot(d.kept.File, v.Snapshot)
+	}
 	switch {
 	case err != nil:
 	case driver == keeperpb.Driver_DRIVER_NBD:

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
-	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 )
@@ -22,7 +21,7 @@ import (
 // names. It returns what is still used, for people.
 func Sweep(log *slog.Logger) (used []string) {
 	return sweep(log, func(l blockdev.Loop) bool {
-		return runDirOf(l) != "" && !served(runDirOf(l)) && !alive(l)
+		return runDirOf(l) != "" && !keeper.Serves(runDirOf(l)) && !alive(l)
 	})
 }
 
@@ -73,13 +72,4 @@ func alive(l blockdev.Loop) bool {
 		return !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNABORTED)
 	}
 	return fuse.Connected(fs)
-}
-
-func served(runDir string) bool {
-	for _, name := range []string{keeper.LockName, keeper.IodLockName} {
-		if _, runs := supervise.Running(filepath.Join(runDir, name)); runs {
-			return true
-		}
-	}
-	return false
 }

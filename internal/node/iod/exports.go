@@ -105,6 +105,7 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 	}
 	var l *listener
 	var state *iodpb.ExportState
+	var attached *attach.Device
 	err = d.in(func() error {
 		if err := v.Served(); err != nil {
 			return err
@@ -115,7 +116,7 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 				if other.readOnly != e.readOnly {
 					return refuse(connect.CodeAlreadyExists, "%s presents the volume already, read-only: %t", e.address, other.readOnly)
 				}
-				state = other.state()
+				state, attached = other.state(), other.device
 			}
 		}
 		if l = d.listeners[e.address]; l != nil && state == nil {
@@ -129,6 +130,9 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 		e.nbd = &nbd.Export{Name: v.Table.Name, Device: v.Volume, Bitmaps: v.Volume, ReadOnly: e.readOnly}
 		return nil
 	})
+	if err == nil && attached != nil {
+		err = attached.Relink()
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -52,3 +52,20 @@ func Begin(stateDir, runDir string) error {
 	go func() { _ = cmd.Wait() }()
 	return nil
 }
+
+// Serves says whether an iod or a keeper runs in a run directory.
+func Serves(runDir string) bool {
+	for _, name := range []string{LockName, IodLockName} {
+		if _, runs := supervise.Running(filepath.Join(runDir, name)); runs {
+			return true
+		}
+	}
+	return false
+}
+
+// ServesApart is [Serves] for a directory that may be the caller's own by another name, or none at all.
+func ServesApart(runDir, own string) bool {
+	theirs, err := os.Stat(runDir)
+	ours, _ := os.Stat(own)
+	return err == nil && !os.SameFile(theirs, ours) && Serves(runDir)
+}

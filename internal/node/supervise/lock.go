@@ -32,7 +32,8 @@ func Lock(path string) (*os.File, error) {
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) {
 			f.Close()
-			return nil, fmt.Errorf("%w: process %s uses %s; stop it first, or give this one another --run-dir", ErrRunning, holder(path), filepath.Dir(path))
+			return nil, fmt.Errorf("%w: process %s uses %s; stop it first, or give this one another --run-dir and "+
+				"another --state-dir", ErrRunning, holder(path), filepath.Dir(path))
 		}
 	}
 	if err := Inherit(f); err != nil {

@@ -3,14 +3,17 @@
 package vold
 
 import (
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 )
 
 // TestServedMeansAttached: a service group mounts a volume as soon as vold reports it as served.
@@ -79,5 +82,36 @@ func TestDeviceIsTakenAway(t *testing.T) {
 	do(h, h.volumes.Resize, &v1.ResizeVolumeRequest{Volume: "g/v", Size: 32 << 20})
 	if size := h.tool("blockdev", "--getsize64", attach()); size != "33554432" {
 		t.Errorf("the new device has %s bytes", size)
+	}
+}
+
+// TestSecondSetOfDaemons gets neither the first one's identity nor its links.
+func TestSecondSetOfDaemons(t *testing.T) {
+	h, other := newHost(t), newHost(t)
+	h.stopVold()
+	err := Run(t.Context(), Options{StateDir: filepath.Join(h.dir, "state"), RunDir: t.TempDir(), OnlyFiles: true})
+	if !errors.Is(err, supervise.ErrRunning) {
+		t.Fatalf("UNSAFE: beside the first one's iod: %v", err)
+	}
+	h.startVold()
+
+	attach := &v1.AttachVolumeRequest{Volume: "v"}
+	for _, x := range []*host{h, other} {
+		do(x, x.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: x.files("a")})
+		do(x, x.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "v", Size: 4 << 20})
+	}
+	link := do(h, h.volumes.Attach, attach).Device
+	if err := os.Symlink(filepath.Join(h.dir, "dev"), filepath.Join(other.dir, "dev")); err != nil {
+		t.Fatal(err)
+	}
+	_, err = other.volumes.Attach(t.Context(), connect.NewRequest(attach))
+	if err == nil || !strings.Contains(err.Error(), "detach that first") {
+		t.Errorf("UNSAFE: the second one attaches: %v", err)
+	}
+	if err := os.Remove(link); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(do(h, h.volumes.Attach, attach).Device); err != nil {
+		t.Error(err)
 	}
 }

@@ -75,6 +75,11 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	defer lock.Close()
+	claim, err := v.claimState()
+	if err != nil {
+		return err
+	}
+	defer claim.Close()
 	go v.thawLeftovers() // it may wait for volumes, and these for the manager
 	others := &peers{vold: v, servers: map[string]*http.Server{}}
 	defer others.close()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // Link makes path a symbolic link to a device, in place of a link that was there.
@@ -37,4 +38,14 @@ func Unlink(path, device string) error {
 	}
 	_ = os.Remove(filepath.Dir(path)) // fails while it holds something else
 	return nil
+}
+
+// Backing is the file of a loop device, or the name that an nbd device was given; "": it has none.
+func Backing(device string) string {
+	for _, attribute := range []string{"loop/backing_file", "backend"} {
+		if text, err := os.ReadFile(filepath.Join("/sys/block", filepath.Base(device), attribute)); err == nil {
+			return strings.TrimSuffix(string(text), "\n")
+		}
+	}
+	return ""
 }
