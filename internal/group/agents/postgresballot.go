@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
@@ -23,7 +25,9 @@ const ballotInterval = 200 * time.Millisecond
 func (p postgres) describeStandby(ctx context.Context, s standing, bid *v1.Bid) (recheck time.Duration) {
 	bid.Idle, bid.CatchesUp = !s.streaming, true
 	missing, _ := p.missingSlots(ctx) // in a failover, they only decide between copies with the same data
-	bid.Score, bid.Hazard = -int64(len(missing)), slotHazard(missing)
+	hazards := slices.DeleteFunc([]string{slotHazard(missing), s.mistakeHazard(), p.roomHazard()},
+		func(hazard string) bool { return hazard == "" })
+	bid.Score, bid.Hazard = -int64(len(missing)+len(hazards)), strings.Join(hazards, "; ")
 	if p.duties.Ballot == 0 {
 		return 0
 	}
@@ -40,6 +44,23 @@ func (p postgres) describeStandby(ctx context.Context, s standing, bid *v1.Bid) 
 		return leaderInterval
 	}
 	return ballotInterval
+}
+
+// mistakeHazard warns of settings that the server can neither reload nor start with; empty: it can.
+func (s standing) mistakeHazard() string {
+	if s.mistake == "" {
+		return ""
+	}
+	return "it can neither take new settings nor restart, so a promotion may fail: correct " + s.mistake
+}
+
+// roomHazard warns of a disk that has no room for a new timeline; empty: it has.
+func (p postgres) roomHazard() string {
+	var disk unix.Statfs_t
+	if unix.Statfs(p.inData("pg_wal"), &disk) != nil || disk.Bavail*uint64(disk.Bsize) >= p.lastSegment().size {
+		return ""
+	}
+	return "the disk of its log is full, so a promotion may fail"
 }
 
 // catchUp has the standby receive from the copy with the newest data. steer undoes that after the ballot.

@@ -155,6 +155,9 @@ func (p postgres) monitorCopy(ctx context.Context, c agent.Call) agent.Result {
 		return p.restartFor(ctx, c, "the primary has "+strings.Join(limits.tooLow, ", "))
 	}
 	errs := []error{err}
+	if hazard := s.mistakeHazard(); hazard != "" {
+		errs = append(errs, errors.New(hazard))
+	}
 	m := p.memory()
 	switch {
 	case !s.standby:

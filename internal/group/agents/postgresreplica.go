@@ -53,6 +53,8 @@ type standing struct {
 	applied uint64
 	// delayed: it replays late on purpose. hasTarget: somebody else has started it to replay only up to some point.
 	delayed, hasTarget bool
+	// mistake in its configuration files, because of which it takes no new settings; empty: there is none.
+	mistake string
 	// sender is the endpoint from which it receives the log.
 	sender string
 }
@@ -60,7 +62,9 @@ type standing struct {
 const standingQuery = `SELECT pg_is_in_recovery(), pg_last_wal_receive_lsn() IS NOT NULL,
 	coalesce(status = 'streaming', false), coalesce(pg_last_wal_replay_lsn(), '0/0'), sender_host, sender_port,
 	current_setting('recovery_min_apply_delay') <> '0',
-	EXISTS (SELECT FROM pg_settings WHERE name ~ '^recovery_target(_lsn|_name|_time|_xid)?$' AND setting <> '')
+	EXISTS (SELECT FROM pg_settings WHERE name ~ '^recovery_target(_lsn|_name|_time|_xid)?$' AND setting <> ''),
+	(SELECT translate(concat(sourcefile, ':', sourceline, ': ', error), E'|\n', '  ') FROM pg_file_settings
+		WHERE error ~ '^(unrecognized configuration|syntax error|could not open)' LIMIT 1)
 	FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver ON true`
 
 // positionQuery answers as IDENTIFY_SYSTEM does, except for the timeline.
@@ -80,12 +84,12 @@ func (p postgres) standing(ctx context.Context) (s standing, err error) {
 	if err != nil {
 		return s, err
 	}
-	if len(rows) != 2 || len(rows[0]) != 8 || len(rows[1]) < 3 {
+	if len(rows) != 2 || len(rows[0]) != 9 || len(rows[1]) < 3 {
 		return s, fmt.Errorf("psql answers %q", rows)
 	}
 	f, system := rows[0], rows[1]
 	s = standing{standby: f[0] == "t", replayed: f[1] == "t", streaming: f[2] == "t",
-		timeline: uint64(number(system[1])), delayed: f[6] == "t", hasTarget: f[7] == "t"}
+		timeline: uint64(number(system[1])), delayed: f[6] == "t", hasTarget: f[7] == "t", mistake: f[8]}
 	if s.timeline == 0 {
 		s.timeline = p.lastSegment().timeline
 	}
@@ -136,6 +140,13 @@ func (p postgres) findRole(ctx context.Context, c agent.Call) agent.Result {
 	if s.standby && (steered || !s.streaming) {
 		p.unstick()
 	}
+	recovers := s.standby || err != nil && !missing(p.inData(standbySignal))
+	if recovers && p.mayPromoteItself(procs[0]) {
+		return unanswered(ctx, errors.New("its promotion has not ended, and may yet come about"))
+	}
+	if err == nil && s.standby && p.duties.Ballot != 0 && s.applied < s.position {
+		p.endConflicts(ctx)
+	}
 	if err == nil && s.standby && (p.duties.Ballot != 0 || !s.streaming) {
 		err = p.dropTornRecord(ctx, procs[0], s) // before it bids, since the winner may go on at once
 	}
@@ -156,7 +167,7 @@ func (p postgres) findRole(ctx context.Context, c agent.Call) agent.Result {
 	}
 	bid := &v1.Bid{Generation: s.timeline, Position: s.position, Identity: p.controlHead().System}
 	if p.diverged(s) {
-		bid.Refusal = hasDiverged
+		bid.Refusal = hasDiverged + ", by the newest history file in " + p.inData("pg_wal")
 	}
 	if s.standby && p.memory().foreign {
 		return role(c, false, &v1.Bid{Refusal: isForeign})
@@ -201,7 +212,7 @@ func (p postgres) demote(ctx context.Context) error {
 	if err != nil || len(procs) == 0 {
 		return err
 	}
-	if s, err := p.standing(ctx); err == nil && s.standby {
+	if s, err := p.standing(ctx); err == nil && s.standby && !p.mayPromoteItself(procs[0]) {
 		return nil
 	}
 	return p.restartAsStandby(ctx)

@@ -225,82 +225,6 @@ func (l limitsState) pending() string {
 	return ""
 }
 
-// promoteNow makes the standby a primary with the configured limits.
-func (p postgres) promoteNow(ctx context.Context, timeline uint64) error {
-	limits, _ := p.limitsState(ctx) // if it does not tell them, it leads with those that it has
-	var err error
-	if limits.differ() && p.mayRestart(ctx) {
-		err = p.promoteByRestart(ctx, timeline)
-	} else {
-		err = p.endRecovery(ctx, timeline)
-		if errors.As(err, &final{}) && strings.Contains(p.serverLog(time.Time{}), "max_") {
-			err = p.promoteByRestart(ctx, timeline) // the rest of its log has asked for higher limits
-		}
-	}
-	if err != nil {
-		return err
-	}
-	// It leads. The monitor repeats what fails here, and reports it.
-	_ = p.tendPrimary(ctx, true)
-	return nil
-}
-
-// promoteByRestart promotes a standby that answers no queries, since such a one may have any limits.
-func (p postgres) promoteByRestart(ctx context.Context, timeline uint64) error {
-	options, err := p.slotOptions(ctx)
-	if err != nil {
-		return err
-	}
-	if _, err := p.shutDown(ctx); err != nil {
-		return err
-	}
-	if p.h.mayStart != nil {
-		if err := p.h.mayStart(ctx); err != nil {
-			return err
-		}
-	}
-	if err := preparePostgres(p.served); err != nil {
-		return err
-	}
-	p.argv = slices.Concat(p.argv, options, []string{"--hot_standby=off"})
-	if err := p.begin(ctx); err != nil {
-		return err
-	}
-	return p.endRecovery(ctx, timeline)
-}
-
-// endRecovery promotes the standby, and waits until it takes connections. It needs no free connection for that.
-func (p postgres) endRecovery(ctx context.Context, timeline uint64) error {
-	began := time.Now()
-	ended := func() error {
-		if procs, _, why, _ := p.find(); len(procs) == 0 {
-			return p.explained(final{errors.New(why)}, began)
-		}
-		return nil
-	}
-	err := persist(ctx, func(ctx context.Context) error { // one that has just been started refuses
-		if err := ended(); err != nil {
-			return err
-		}
-		if p.controlHead().State != pgInArchiveRecovery {
-			return errors.New("it has not begun its recovery")
-		}
-		if err := p.reserveTimelines(ctx, timeline); err != nil {
-			return final{err}
-		}
-		_, err := p.client(ctx, "pg_ctl", "promote", "--no-wait", "--pgdata="+p.attributes["DataDir"])
-		return err
-	})
-	for err == nil && p.controlHead().State != pgInProduction {
-		pause(ctx, pollPause)
-		err = errors.Join(ended(), ctx.Err())
-	}
-	if err != nil {
-		return err
-	}
-	return persist(ctx, p.answers)
-}
-
 const autoConf = "postgresql.auto.conf"
 
 // inAutoConf splits postgresql.auto.conf into the value of one setting, as it is quoted there, and all other lines.
@@ -366,6 +290,10 @@ func (p postgres) writeAutoConf(content string) error {
 	if err := root.Rename(temporary, autoConf); err != nil {
 		return err
 	}
+	return p.reloadSettings()
+}
+
+func (p postgres) reloadSettings() error {
 	procs, err := p.running()
 	if err != nil || len(procs) == 0 {
 		return err

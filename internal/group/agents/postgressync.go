@@ -201,6 +201,9 @@ func (p postgres) setNames(ctx context.Context, v syncView) (_ syncView, inForce
 	default:
 		err = p.configure("synchronous_standby_names", wanted)
 	}
+	if err == nil && v.Names != wanted { // an earlier reload may have met a mistake that is corrected by now
+		err = p.reloadSettings()
+	}
 	if err != nil {
 		return v, false, err
 	}

@@ -222,6 +222,8 @@ var Table = []Code{
 		"If the resource is healthy, raise `monitorTimeout`. Otherwise find out what hangs."},
 	{"resource.offline", one(information), "A resource is offline on a node.", ""},
 	{"resource.online", one(information), "A resource is online on a node.", ""},
+	{"resource.queries-ended", one(warning), "Sessions on a follower held up a new leader, and were ended.",
+		"Repeat their queries."},
 	{"resource.reconfigured", one(warning), "A follower was restarted with settings that its leader requires.",
 		"Configure the setting that the message names alike on all copies."},
 	{"resource.repaired", one(warning), "The application in a guest failed its health check, and was restarted.",

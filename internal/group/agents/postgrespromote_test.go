@@ -1,0 +1,64 @@
+package agents
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+)
+
+func TestPostgreSQLHeldPromotion(t *testing.T) {
+	copies := newPGCopies(t, 2, "max_standby_streaming_delay = -1")
+	if copies == nil {
+		return
+	}
+	a, b := copies[0], copies[1]
+
+	// A report holds up the replay.
+	report := commandAs(t, "postgres", filepath.Join(filepath.Dir(must(locatePostgres(b.a))), "psql"),
+		"-h", "127.0.0.1", "-p", "5502", "-c", "SELECT pg_sleep(600), count(*) FROM t")
+	if err := report.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = report.Wait() })
+	b.shows("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'", "1")
+	a.sql("TRUNCATE t; INSERT INTO t VALUES ('1')")
+	a.switchTo(b)
+	b.has("1")
+	b.warned("resource.queries-ended", "1 sessions")
+	a.streams()
+
+	// A promotion times out, and would come about later.
+	b.must(agent.Demote)
+	var startup process
+	for _, m := range must(a.place().members()) {
+		if strings.Contains(strings.Join(commandLine(m.Pid), " "), ": startup") {
+			startup = m.process
+		}
+	}
+	if err := startup.signal(unix.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "it is asked", func() bool {
+		a.call(agent.Call{Resource: a.name, Type: "PostgreSQL", Entry: agent.Promote, Attributes: a.a, Nodes: a.nodes,
+			Timeout: 3 * time.Second})
+		return !missing(a.a["DataDir"] + "/promote")
+	})
+	if res := a.must(agent.Role); res.State != isFaulted {
+		t.Fatalf("UNSAFE: it passes for a follower: %+v", res)
+	}
+	a.restart()
+	if res := a.must(agent.Role); res.State != isOffline {
+		t.Fatalf("after its restart: %+v", res)
+	}
+
+	// A mistake in the settings is told before it fails a promotion.
+	a.append("postgresql.conf", "work_mme = 8MB")
+	if bid := a.must(agent.Role).Bid; !strings.Contains(bid.GetHazard(), "unrecognized configuration parameter") {
+		t.Fatalf("it bids %v", bid)
+	}
+}
