@@ -301,6 +301,8 @@ func (s replicaService) Resync(ctx context.Context, q *v1.ResyncReplicaRequest) 
 		switch {
 		case live.Role == rolePrimary:
 			return refused("this site is the Primary of replica %s: run the command at the Secondary", r)
+		case live.Need.GetRestore() != "":
+			return refused("a takeover is under way, and goes back to these snapshots: see holdfast replica show %s", r)
 		case label == "":
 			return refused("no resynchronisation of replica %s needs snapshots here now: see holdfast replica show "+
 				"%[1]s", r)

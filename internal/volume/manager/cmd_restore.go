@@ -134,7 +134,8 @@ func (r *restoration) equip(next *recordpb.Group) error {
 		need += need/8 + layout.Unit // the cache's own records
 		limited := need > layout.CacheLimit(next, cache)
 		cache.Cache.Goal = 0
-		if limited || need > cache.Length && r.g.resizeCache(next, cache, need) != nil {
+		cramped := limited || need > cache.Length && r.g.resizeCache(next, cache, need) != nil
+		if cramped && !r.reverting { // a takeover matters more than other snapshots, and its own is pinned
 			return refused("cache %s needs %s to keep what the restore overwrites, and can't grow so far: raise its "+
 				"limit (holdfast snapshot cache set), add a disk, or delete the other snapshots and use --no-undo",
 				cache.Name, layout.Bytes(need))
@@ -188,6 +189,9 @@ func fillObstacle(c *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState
 	}
 	if fillKind(v) != "restore" {
 		return state.Error
+	}
+	if goesBack(v) {
+		return state.Error + ". " + goingBackAdvice(c, v)
 	}
 	original := volumeByID(c, layout.Original(fill))
 	command := fmt.Sprintf("delete %s/%s --force", c.Name, original.GetName())

@@ -42,6 +42,10 @@ func (s snapshotService) Delete(
 				return err
 			}
 			source, stuck := layout.SourceOf(next, v), g.copyStuck(next, v, state)
+			if stuck != "" && layout.Restoring(next, v) && goesBack(source) {
+				return refused("%s goes back to its last usable state, and that can't go on: %s. %s",
+					source.Name, stuck, goingBackAdvice(next, source))
+			}
 			if stuck != "" && layout.Restoring(next, v) && !q.Force {
 				return refused("%s is being restored from %s, and that can't go on: %s; --force gives it up, and "+
 					"leaves the volume half restored%s", source.Name, v.Name, stuck, keepAdvice(next, v))

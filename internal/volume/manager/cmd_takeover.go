@@ -107,8 +107,8 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 	case before.Primary == r.site() && before.Usable:
 		say("This site takes back the role that it had offered. Writes that another site has taken since are not here.")
 	case a.GetReverting():
-		say("A resynchronisation was under way, so the volumes go back to %s. They lack all that site %s has written "+
-			"since.", when, old)
+		say("A resynchronisation was under way, so the volumes go back to %s. They lack all that the Primary has "+
+			"written since. Other snapshots here break if their cache has no room for that.", when)
 	case !before.Usable:
 		say("The volumes are no state that the Primary ever had.")
 	case loss == replicapb.Fitness_LOSS_UNFLUSHED:

@@ -157,3 +157,69 @@ func TestPlannedRepairOfALogKeepsTheLinkSynchronous(t *testing.T) {
 		t.Errorf("the repair has caused a pass: %s", events)
 	}
 }
+
+// inAPass returns a Secondary that has lost its Primary in the middle of a pass. Its kept state is "aa..".
+func inAPass(t *testing.T, before func(west *rigSite)) (east, west *rigSite) {
+	c, east, west := apart(t, nil)
+	before(west)
+	west.cut = true
+	east.put("db", 0, 1, 'b')
+	east.overflow('b')
+	west.beginsPass()
+	c.runFor(10*time.Second, nil)
+	return east, west
+}
+
+func TestGoingBackIsNotGivenUp(t *testing.T) {
+	for _, way := range []string{"repair", "delete"} {
+		t.Run(way, func(t *testing.T) {
+			east, west := inAPass(t, func(west *rigSite) {
+				west.do(&v1.CreateCacheRequest{Group: "data", Name: "cache", Size: 16 * mib})
+			})
+			west.rotSavedBlock()
+			west.do(&v1.TakeoverReplicaRequest{Force: true})
+			west.says("holdfast replica repair data/db db")
+			giveUp := &v1.DeleteSnapshotsRequest{
+				Group: "data", Snapshots: []string{west.marked(layout.ForResync)}, Force: true,
+			}
+			west.refuses(giveUp, "holdfast replica repair data/db db")
+			if way == "delete" {
+				west.do(&v1.DeleteReplicaRequest{Force: true, Abandon: true})
+				west.do(giveUp)
+				west.do(&v1.StartVolumeRequest{Volume: "data/db"})
+				if got := west.health("db"); got != degradedVolume {
+					t.Errorf("UNSAFE: the volume is %s", got)
+				}
+				return
+			}
+			west.cut = false
+			west.c.eventually("east follows", func() bool { return east.show().Role == "secondary" })
+			west.settles()
+			west.c.runFor(10*time.Second, nil)
+			west.says("Usable copies: east")
+			west.do(&v1.RepairReplicaRequest{Volumes: []string{"db"}, Force: true})
+			east.settles()
+			east.put("db", 0, 1, 'c') // both lack the bad block
+			east.settles()
+			west.c.eventually("it is usable", func() bool { return west.show().Usable })
+			west.has("db", "ca..")
+		})
+	}
+}
+
+func TestGoingBackNeedsNoRoom(t *testing.T) {
+	_, west := inAPass(t, func(west *rigSite) { west.snapshot("db", "own") })
+	cache := layout.Find(west.config(), "data.cache")
+	west.do(&v1.SetCacheRequest{Group: "data", Name: cache.Name, Limit: cache.Length})
+	if !west.do(&v1.TakeoverReplicaRequest{}).(*v1.TakeoverReplicaResponse).Reverted {
+		t.Fatal("the pass had ended")
+	}
+	west.has("db", "aa..")
+}
+
+func TestRelayoutHoldsUpGoingBack(t *testing.T) {
+	_, west := inAPass(t, func(*rigSite) {})
+	west.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(1))})
+	west.do(&v1.RelayoutRequest{Volume: "data/db", Rules: &v1.VolumeRules{Layout: "stripe", Columns: 2}})
+	west.refuses(&v1.TakeoverReplicaRequest{DryRun: true}, "is being relaid")
+}

@@ -240,6 +240,21 @@ func (r replica) revert(ctx context.Context, mark string) error {
 	return cmp.Or(err, g.behind)
 }
 
+// goesBack: a replicated volume is being restored to its last usable state, below its replica.
+func goesBack(v *recordpb.Volume) bool {
+	return v.GetBinding() != nil && v.Tracking.GetFill() != nil && fillKind(v) == "restore" && !layout.Rewriting(v)
+}
+
+// goingBackAdvice is for such a restore that can't end. It is never simply given up: the replica would go on with
+// blocks that its history does not have.
+func goingBackAdvice(c *recordpb.Group, v *recordpb.Volume) string {
+	r := c.Name + "/" + layout.LogOf(c, v).Replica.Config.Name
+	return fmt.Sprintf("If that is for good, holdfast replica repair %s %s fills the volume from another site. If no "+
+		"site has a usable copy, run holdfast replica delete %[1]s --force --abandon and holdfast snapshot delete "+
+		"%[3]s/%[4]s --force, which leaves %[2]s torn", r, v.Name, c.Name,
+		volumeByID(c, layout.Original(v.Tracking.Fill)).GetName())
+}
+
 // makeRoom in the caches of the snapshots with a mark.
 func (r replica) makeRoom(ctx context.Context, mark string, room int64, state *iodpb.StateResponse) error {
 	return r.g.upkeep(ctx, "replica "+r.name+" needs room for its kept state", eachOf(r.marked(mark),

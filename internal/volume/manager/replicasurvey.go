@@ -75,6 +75,10 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 			add(replicapb.Flaw_KIND_BAD_BLOCKS, "snapshot %s of its last usable state is damaged: %s",
 				s.Name, verdict.Reason)
 		}
+		source := layout.SourceOf(r.g.Config(), s)
+		if err := steady(r.g.Config(), source); err != nil && !live.Usable && !goesBack(source) {
+			add(replicapb.Flaw_KIND_NO_ROOM, "it can't go back to its last usable state now: %v", forCaller(err))
+		}
 	}
 	if why := r.g.diskFault(r.log()); why != "" {
 		add(replicapb.Flaw_KIND_LOG_FAILED, "its log has failed: %s", why)

@@ -141,6 +141,14 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		j.degraded = true
 		j.say("it applies nothing: %s", why)
 	}
+	if live.GetNeed().GetRestore() != "" {
+		j.say("a takeover is decided: this site becomes the Primary when its volumes have gone back")
+	}
+	stuck := r.stuckRestores(state)
+	for _, words := range stuck {
+		j.degraded = true
+		j.say("%s", words)
+	}
 	unserved := state != nil && live == nil && (r.g.idle[string(r.id)] != "" || !startable(r.log()))
 	broken := unserved || live.GetError() != ""
 	switch {
@@ -164,8 +172,10 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		return
 	case broken:
 		info.State, info.Summary = "failed", "The replica does not work at this site: "+r.fault(live)+"."
-		j.say("%s; bring the disks back (holdfast disk list), or replace what was on them with holdfast replica "+
-			"repair %s", r.fault(live), r)
+		if len(stuck) == 0 {
+			j.say("%s; bring the disks back (holdfast disk list), or replace what was on them with holdfast replica "+
+				"repair %s", r.fault(live), r)
+		}
 		return
 	case live.GetAwaits() != "":
 		info.State, info.Summary = "starting", "This site is the Primary, and refuses reads and writes."
@@ -212,6 +222,16 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 	}
 }
 
+// stuckRestores describes the volumes that can't go back to their last usable state.
+func (r replica) stuckRestores(state *iodpb.StateResponse) (all []string) {
+	for _, v := range r.bound() {
+		if why := fillObstacle(r.g.Config(), v, volumeState(state, v.Id)); why != "" && goesBack(v) {
+			all = append(all, fmt.Sprintf("volume %s can't go back to its last usable state: %s", v.Name, why))
+		}
+	}
+	return all
+}
+
 // judgeMember adds what is wrong with this site's own part.
 func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.State) {
 	degrade := func(format string, args ...any) {
@@ -234,6 +254,8 @@ func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 		switch bad := firstBad(live, v, 0); {
 		case r.copyObstacle(live, v) != "":
 			degrade("volume %s is not copied further: %s", v.Name, r.copyObstacle(live, v))
+		case bad != nil && goesBack(layout.BoundAs(r.g.Config(), r.log(), v.Number)): // a write there would fail
+			degrade("volume %s has bad blocks from byte %d on", v.Name, bad.Offset)
 		case bad != nil && live.Role == rolePrimary:
 			degrade("%s", r.badBlockWords(v.Name, bad))
 		case bad != nil && info.Usable:
