@@ -34,12 +34,31 @@ func (p postgres) promoteNow(ctx context.Context, timeline uint64) error {
 	return nil
 }
 
-// promoteByRestart promotes a standby that answers no queries, since such a one may have any limits.
+// promoteByRestart promotes a standby that answers no queries, since such a one may have any limits. If the configured
+// ones are too low for its data, as for its prepared transactions, it keeps those of the last primary.
 func (p postgres) promoteByRestart(ctx context.Context, timeline uint64) error {
 	options, err := p.slotOptions(ctx)
 	if err != nil {
 		return err
 	}
+	lower := slices.Clone(options)
+	if senders, err := p.configured(ctx, "max_wal_senders"); err == nil && number(senders) < p.leastSenders() {
+		lower = append(lower, fmt.Sprintf("--max_wal_senders=%d", p.leastSenders()))
+	}
+	err = p.promoteWith(ctx, timeline, lower)
+	if !errors.As(err, &final{}) {
+		return err
+	}
+	higher, _, _ := p.startOptions(ctx) // without them the first error stands
+	if len(higher) == 0 {
+		return err
+	}
+	p.warn("resource.reconfigured", "it leads with %s, because it does not start as configured: %v",
+		strings.Join(higher, " "), err)
+	return p.promoteWith(ctx, timeline, slices.Concat(higher, options))
+}
+
+func (p postgres) promoteWith(ctx context.Context, timeline uint64, options []string) error {
 	if _, err := p.shutDown(ctx); err != nil {
 		return err
 	}

@@ -62,3 +62,22 @@ func TestPostgreSQLHeldPromotion(t *testing.T) {
 		t.Fatalf("it bids %v", bid)
 	}
 }
+
+func TestPostgreSQLLeadsWithWhatItNeeds(t *testing.T) {
+	copies := newPGCopies(t, 2, "max_prepared_transactions = 2")
+	if copies == nil {
+		return
+	}
+	a, b := copies[0], copies[1]
+	b.append("postgresql.conf", "max_wal_senders = 0")
+	a.switchTo(b)
+	b.shows("SHOW max_wal_senders", "3")
+	a.streams()
+
+	a.append("postgresql.conf", "max_prepared_transactions = 0")
+	b.sql("BEGIN; INSERT INTO t VALUES ('1'); PREPARE TRANSACTION 'open'")
+	b.switchTo(a)
+	a.warned("resource.reconfigured", "it leads with --max_prepared_transactions=2")
+	a.sql("COMMIT PREPARED 'open'")
+	a.has("1")
+}

@@ -44,8 +44,12 @@ func (p postgres) neededLimits(ctx context.Context) (map[string]int, error) {
 	for name, label := range standbyLimits {
 		needed[name] = number(control[label])
 	}
+	needed["max_wal_senders"] = max(needed["max_wal_senders"], p.leastSenders())
 	return needed, err
 }
+
+// leastSenders serve the other copies, the agent and a clone. Without any, no commit would wait for a follower.
+func (p postgres) leastSenders() int { return len(p.nodes) + 1 }
 
 // startOptions are the options of the next start that depend on the data and on the user's settings.
 func (p postgres) startOptions(ctx context.Context) (limits, others []string, err error) {

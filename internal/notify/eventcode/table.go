@@ -224,7 +224,7 @@ var Table = []Code{
 	{"resource.online", one(information), "A resource is online on a node.", ""},
 	{"resource.queries-ended", one(warning), "Sessions on a follower held up a new leader, and were ended.",
 		"Repeat their queries."},
-	{"resource.reconfigured", one(warning), "A follower was restarted with settings that its leader requires.",
+	{"resource.reconfigured", one(warning), "A copy was restarted with settings that its data requires.",
 		"Configure the setting that the message names alike on all copies."},
 	{"resource.repaired", one(warning), "The application in a guest failed its health check, and was restarted.",
 		"Find the cause in the guest. After `RestartAttempts`, the whole guest restarts."},
