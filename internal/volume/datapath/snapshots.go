@@ -183,9 +183,11 @@ type above struct {
 
 func (a above) Submit(r *block.Request) { a.v.replicated.Submit(r) }
 
+func (a above) EachLost(f func(offset int64)) { a.v.replicated.EachLost(f) }
+
 func (a above) Settle(done func(error)) {
 	var settling *replica.Settling
-	settling = a.p.Replicas.Settle([]replica.ID{a.v.ID}, "", func(err error) {
+	settling = a.p.Replicas.Drain(a.v.ID, func(err error) {
 		settling.Release()
 		done(err)
 	})

@@ -184,8 +184,9 @@ func (s replicaService) RemoveVolumes(
 		if err != nil {
 			return err
 		}
+		live := r.glance(ctx)
 		why := byCaller(ctx, "replica remove "+few(q.Volumes)+" from "+r.name)
-		err = r.reconfigure(ctx, why, func(_ *recordpb.Group, log *recordpb.Volume) error {
+		err = r.reconfigure(ctx, why, func(next *recordpb.Group, log *recordpb.Volume) error {
 			c := log.Replica.Config
 			for _, v := range volumes {
 				i := slices.IndexFunc(c.Volumes, func(x *replicapb.Volume) bool { return x.Name == v.Name })
@@ -193,6 +194,9 @@ func (s replicaService) RemoveVolumes(
 					return notFound("replica %s has no volume %s; holdfast replica show %[1]s lists them", r, v.Name)
 				}
 				c.Volumes = slices.Delete(c.Volumes, i, i+1)
+				if own := volumeByID(next, v.Id); own != nil { // the log forgets its bad blocks with the volume
+					own.Torn = markedTorn(own, live)
+				}
 			}
 			return nil
 		})

@@ -24,6 +24,9 @@ func (s snapshotService) Restore(
 		if err := r.assess(m); err != nil {
 			return err
 		}
+		if name := r.lacksBlocks(); name != "" && !q.NoUndo {
+			return refused("replica %s lacks blocks, so no snapshot can keep the state before: use --no-undo", name)
+		}
 		if uses := g.uses(ctx, list); len(uses) > 0 {
 			return refused("%s, and must not change during the restore; unmount and detach first", few(uses))
 		}
@@ -111,6 +114,27 @@ func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
 		m.Sources, m.Bytes = append(m.Sources, source.Name), m.Bytes+differ
 	}
 	return nil
+}
+
+// lacksBlocks names a replica of the sources that has lost blocks which its disks can read; "": there is none.
+func (r *restoration) lacksBlocks() string {
+	for _, member := range r.g.allReplicas() {
+		live, bound := member.in(r.state), member.bound()
+		var unexplained int64
+		for _, bad := range live.GetBad() {
+			unexplained += bad.Length / checksummed
+		}
+		for _, v := range bound {
+			if live != nil {
+				unexplained -= knownBlocks(v, r.state, live)
+			}
+		}
+		restored := slices.ContainsFunc(bound, func(v *recordpb.Volume) bool { return includes(r.sources, v.Id) })
+		if restored && unexplained > 0 {
+			return member.String()
+		}
+	}
+	return ""
 }
 
 // equip makes room for all that the restore overwrites and other snapshots need.

@@ -200,7 +200,8 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 				"Bring back the disks that are missing (holdfast disk list), or take what there is with --force",
 				v.Name)
 		default:
-			takeNewest(part, away)
+			halfCopied := takeNewest(part, away) == plexReturning
+			v.Torn = v.Torn || halfCopied && offered(next, v) == nil
 		}
 	}
 	return nil
@@ -208,13 +209,14 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 
 // takeNewest copy for complete: the one that went out of service last is not known, so one that was returning goes
 // first, then one with an error, then one whose disk was missing. What the others have beyond it is given up: they lack
-// everything.
-func takeNewest(part *recordpb.Volume, away func(*recordpb.Plex) bool) {
+// everything. It returns the state that the copy had.
+func takeNewest(part *recordpb.Volume, away func(*recordpb.Plex) bool) recordpb.PlexState {
 	order := []recordpb.PlexState{plexActive, plexReturning, plexIOFail,
 		plexStale, plexOffline, plexTemp}
 	best := slices.MinFunc(slices.DeleteFunc(slices.Clone(part.Plexes), away), func(a, b *recordpb.Plex) int {
 		return slices.Index(order, a.State) - slices.Index(order, b.State)
 	})
+	was := best.State
 	best.State, best.Reason, best.BeginAgain = plexActive, "", false
 	for _, p := range part.Plexes {
 		const reason = "the volume was started by force from another copy"
@@ -228,6 +230,7 @@ func takeNewest(part *recordpb.Volume, away func(*recordpb.Plex) bool) {
 			p.State, p.Reason, p.BeginAgain = plexTemp, reason, false
 		}
 	}
+	return was
 }
 
 func (s volumeService) Stop(ctx context.Context, q *v1.StopVolumeRequest) (*v1.StopVolumeResponse, error) {

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -191,4 +192,73 @@ func TestSecondarysSnapshotHasWhatItsLogHas(t *testing.T) {
 	west.c.runFor(time.Minute, func() bool { return west.state().End.Offset == east.state().End.Offset })
 	west.snapshot("db", "second")
 	west.has("second", "aa..b..c")
+}
+
+func TestForcedStartOfAHalfReturnedCopy(t *testing.T) {
+	s := withOwnDisks(t, "mirror")
+	good := s.diskOfPlex("db", plexActive)
+	s.put("db", 0, 2, 'c')
+	s.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(1))})
+	s.do(&v1.ReattachSnapshotsRequest{Group: "data", Snapshots: []string{"s"}})
+	s.c.eventually("its plex returns", func() bool { return s.diskOfPlex("db", plexReturning) != "" })
+	s.kill(good)
+	s.do(&v1.SetDiskRequest{Group: "data", Disk: "data04", Reserve: new(true)}) // a change finds the disk dead
+	s.c.runFor(time.Minute, nil)
+	s.do(&v1.StartVolumeRequest{Volume: "data/db", Force: true})
+	s.c.runFor(10*time.Second, nil)
+	s.snapshotAs("db", "after", "torn")
+}
+
+func TestDiskReturnsAsAnOlderCopy(t *testing.T) {
+	// goBack lets the disks of a volume forget what happens meanwhile.
+	goBack := func(s *rigSite, meanwhile func(), disks ...string) {
+		older := map[string][]byte{}
+		for _, path := range disks {
+			older[path] = slices.Clone(s.disks[path].Bytes())
+		}
+		meanwhile()
+		s.idles()
+		s.startIod(true)
+		for path, content := range older {
+			s.disks[path].Put(content, 0)
+		}
+		s.restartVold()
+		s.idles()
+	}
+	t.Run("of a snapshot", func(t *testing.T) {
+		s := withOwnDisks(t, "full")
+		goBack(s, func() { s.do(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"s"}}) }, "/d1", "/d2")
+		s.refuses(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"s"}}, "is torn")
+	})
+	t.Run("of a source", func(t *testing.T) {
+		s := cachedSite(t)
+		goBack(s, func() {
+			s.put("db", 1, 1, 'c')
+			s.snapshot("db", "lost")
+			s.put("db", 1, 1, 'd')
+		}, "/d0")
+		s.snapshot("db", "next")
+		s.has("next", s.content("db"))
+		for name, state := range s.statesOfSnapshots() {
+			if want := map[string]string{"old": "a.", "new": "b.", "lost": "bc"}[name]; state == "ready" && want != "" {
+				s.has(name, want)
+			}
+		}
+	})
+}
+
+func TestWritesToASnapshotWithALogFindAFullCache(t *testing.T) {
+	s := newCountry(t).site("east", false, 2)
+	s.create("db", 8)
+	s.do(&v1.CreateCacheRequest{Group: "data", Name: "cache", Size: 4 * mib, Limit: 4 * mib})
+	s.snapshot("db", "s")
+	s.snapshot("s", "child")
+	for at := range int64(6) {
+		_ = s.fill("s", at, 1, 'w') // it may be broken by now
+	}
+	s.c.eventually("no snapshot waits", func() bool { return !strings.Contains(s.snapshotStates(), "unavailable") })
+	s.c.runFor(time.Minute, nil)
+	if states := s.snapshotStates(); strings.Contains(states, "unavailable") {
+		t.Errorf("they are %s", states)
+	}
 }

@@ -223,3 +223,42 @@ func TestRelayoutHoldsUpGoingBack(t *testing.T) {
 	west.do(&v1.RelayoutRequest{Volume: "data/db", Rules: &v1.VolumeRules{Layout: "stripe", Columns: 2}})
 	west.refuses(&v1.TakeoverReplicaRequest{DryRun: true}, "is being relaid")
 }
+
+// withLostBlock returns a Primary that lacks a write to the first block of db. Its snapshot "night" is "aa..".
+func withLostBlock(t *testing.T) (west, east *rigSite) {
+	c, east, west := apart(t, nil)
+	west.snapshot("db", "night")
+	west.cut = true
+	east.put("db", 0, 1, 'b')
+	east.overflow('b')
+	east.rotBlock(0)
+	west.cut = false
+	east.settles()
+	c.runFor(10*time.Second, nil)
+	east.do(&v1.MigrateReplicaRequest{})
+	west.says("no site has the 4 KiB at byte 0")
+	return west, east
+}
+
+func TestLostBlockIsNotForgotten(t *testing.T) {
+	west, _ := withLostBlock(t)
+	west.create("wal", 1)
+	west.do(&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}})
+	west.do(&v1.RemoveReplicaVolumesRequest{Volumes: []string{"db"}})
+	west.c.runFor(10*time.Second, nil)
+	if got := west.health("db"); got != degradedVolume {
+		t.Errorf("UNSAFE: a volume with older data in one block is %s", got)
+	}
+	west.refuses(&v1.AddReplicaVolumesRequest{Volumes: []string{"db"}, Existing: true}, "is torn")
+}
+
+func TestRestoreMendsALostBlock(t *testing.T) {
+	west, east := withLostBlock(t)
+	west.refuses(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"night"}}, "--no-undo")
+	west.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"night"}, NoUndo: true})
+	west.idles()
+	west.settles()
+	west.has("db", "aa..")
+	east.has("db", "aa..")
+	west.c.eventually("all is well", func() bool { return west.show().State == "ok" })
+}

@@ -2,6 +2,8 @@ package manager
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -28,8 +30,16 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 			"Bring back the disks that are missing (holdfast disk list), or delete these: %s",
 			v.Name, few(volumeNames(layout.Cached(next, v))))
 	}
-	if err := g.startVolume(next, v, force); err != nil || v.Tracking == nil {
+	if err := g.startVolume(next, v, force); err != nil {
 		return err
+	}
+	if !whole {
+		if err := g.startAfresh(ctx, v); err != nil {
+			return err
+		}
+	}
+	if v.Tracking == nil {
+		return nil
 	}
 	logged := g.startVolume(next, volumeByID(next, v.Tracking.Log), false) == nil
 	switch {
@@ -49,15 +59,40 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 			v.Name, next.Name, original.GetName(), keepAdvice(next, original))
 	}
 	v.Torn = v.Torn || v.Snapshot != nil // it may no longer show its moment
+	if err := g.renewLog(next, v); err != nil {
+		return err
+	}
+	return g.abandon(ctx, []*recordpb.Volume{v}) // iod changes the log only of a volume that it does not serve
+}
+
+// renewLog gives a volume a log that knows no moment, or none if nothing needs one.
+func (g *group) renewLog(next *recordpb.Group, v *recordpb.Volume) error {
+	if v.Tracking.Fill == nil && len(layout.Moments(next, v)) == 0 {
+		v.Tracking = nil
+		return nil
+	}
 	log, err := layout.NewLog(g.without(next, nil), v, g.m.newID)
+	if err != nil {
+		return fmt.Errorf("%w; without snapshots it needs none", err)
+	}
+	next.Volumes = append(next.Volumes, log)
+	v.Tracking.Log = log.Id
+	return nil
+}
+
+// startAfresh has iod end a volume that is to go on from a copy which iod knows to be incomplete. It would refuse that.
+func (g *group) startAfresh(ctx context.Context, v *recordpb.Volume) error {
+	state, err := g.m.iod.state(ctx)
 	if err != nil {
 		return err
 	}
-	next.Volumes, v.Tracking.Log = append(next.Volumes, log), log.Id
-	// iod changes the log only of a volume that it does not serve. If this change fails, it is served again.
-	g.misaligned++
-	if err := g.m.iod.remove(ctx, [][]byte{v.Id}, true); KindOf(err) != Lost {
-		return err
+	for _, part := range layout.Parts(v) {
+		for _, live := range mirrorState(volumeState(state, v.Id), part.Id).GetPlexes() {
+			chosen := func(p *recordpb.Plex) bool { return p.Number == live.Number && p.State == plexActive }
+			if live.Missing > 0 && slices.ContainsFunc(part.Plexes, chosen) {
+				return g.abandon(ctx, []*recordpb.Volume{v})
+			}
+		}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
 // snapshotWork is what a group keeps for its snapshots beside the records. Losing it loses nothing: V3.
@@ -112,6 +113,11 @@ func (g *group) chore(
 	case v.Snapshot.GetBroken() == "" && g.brokenBy(v, state) != "":
 		return "snapshot " + v.Name + " is broken", func(_ *recordpb.Group, v *recordpb.Volume) error {
 			v.Snapshot.Broken = g.brokenBy(v, state)
+			return nil
+		}
+	case v.Snapshot != nil && !v.Torn && g.judgeSnapshot(v, state).State == snapshot.Torn:
+		return "snapshot " + v.Name + " is torn", func(_ *recordpb.Group, v *recordpb.Volume) error {
+			v.Torn = true
 			return nil
 		}
 	case v.Tracking != nil && fill == nil && live.GetIdle() && len(layout.Moments(c, v)) == 0:

@@ -20,7 +20,8 @@ func markedTorn(v *recordpb.Volume, live *replicapb.State) bool {
 	if logged == nil {
 		return v.Torn
 	}
-	return logged.Torn || logged.Lacking > 0
+	// Only the replica knows that a block is lost. Below it and after it, the block reads as older data.
+	return logged.Torn || logged.Lacking > 0 || firstBad(live, logged, 0) != nil
 }
 
 // halfWritten says whether a replica is in the middle of copying to a volume.
@@ -109,8 +110,12 @@ func acceptTorn(_ *recordpb.Group, v *recordpb.Volume) error {
 // tornWords are about a torn volume that is in no replica.
 func tornWords(c *recordpb.Group, v *recordpb.Volume) string {
 	remedy := "restore it from a snapshot that is ready"
-	if v.Snapshot != nil {
+	switch {
+	case v.Snapshot.GetKind() == layout.SpaceOptimised:
 		remedy = "delete it"
+	case v.Snapshot != nil:
+		return fmt.Sprintf("snapshot %s is torn, so it may be a mix of older and newer blocks: delete it, or run "+
+			"holdfast snapshot dissociate %s/%[1]s and check its data", v.Name, c.Name)
 	}
 	return fmt.Sprintf("volume %s is torn, so it may be a mix of older and newer blocks: %s, or check its data and "+
 		"run holdfast replica accept %s/%[1]s %[1]s", v.Name, remedy, c.Name)

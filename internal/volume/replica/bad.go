@@ -111,6 +111,17 @@ func (r *replica) lostBlocks() (all []*replicapb.Cursor) {
 	return all
 }
 
+// EachLost tells the blocks of the volume that lack a write, whatever they read as below the replica.
+func (v *Volume) EachLost(f func(offset int64)) {
+	if r := v.owner; r != nil && r.open {
+		for _, c := range r.lostBlocks() {
+			if c.Volume == v.number() {
+				f(c.Offset)
+			}
+		}
+	}
+}
+
 func (r *replica) setLost(all []*replicapb.Cursor) {
 	r.bad = map[place]bool{}
 	for _, c := range all {

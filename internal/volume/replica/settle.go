@@ -9,6 +9,7 @@ import (
 
 // A Settling keeps replicated volumes between two batches while their snapshots are taken: L7.
 type Settling struct {
+	drains   bool
 	host     *Host
 	released bool
 }
@@ -23,6 +24,15 @@ func (s *Settling) Release() {
 // they then have all that was acknowledged before. Users go on writing to the log, unless the volumes belong to
 // several replicas or some to none. With a label they must stand where their replica asks for that snapshot.
 func (h *Host) Settle(volumes []ID, label string, done func(error)) *Settling {
+	return h.settle(&Settling{host: h}, volumes, label, done)
+}
+
+// Drain is [Host.Settle] for a restore of a volume. It takes no snapshot, so lost blocks do not matter.
+func (h *Host) Drain(volume ID, done func(error)) *Settling {
+	return h.settle(&Settling{host: h, drains: true}, []ID{volume}, "", done)
+}
+
+func (h *Host) settle(s *Settling, volumes []ID, label string, done func(error)) *Settling {
 	var replicas []*replica
 	var unserved error
 	mixed := false
@@ -41,7 +51,6 @@ func (h *Host) Settle(volumes []ID, label string, done func(error)) *Settling {
 	if replicas == nil && unserved == nil {
 		return nil
 	}
-	s := &Settling{host: h}
 	h.spawn(func() {
 		var undo []func()
 		err := unserved
@@ -96,8 +105,8 @@ func (s *Settling) settle(r *replica, label string, hold bool, undo *[]func()) e
 		return errors.New("this copy is being resynchronised: wait for that")
 	case r.trouble != "":
 		return errors.New(r.trouble)
-	case r.wouldMislead(label):
-		return errors.New("this copy lacks blocks: holdfast replica status names them")
+	case r.wouldMislead(label) && !s.drains:
+		return errors.New("this copy lacks blocks: holdfast replica status names them; a restore needs --no-undo")
 	case !r.checkpoint(nil): // a later flush that fails could take writes back from under the snapshots
 		return cmp.Or(r.failure, errStopped)
 	}

@@ -114,8 +114,19 @@ func (s *source) tend() {
 	}
 }
 
+// wentBack: the cache has a decided moment that is newer than all of the log's. So the source's disks are an older
+// copy, and its next moment would read blocks that were saved for that one.
+func (s *source) wentBack(c *cache) bool {
+	return slices.ContainsFunc(c.rows, func(r row) bool {
+		return r.Family == s.header.Family && r.Number > s.header.Current && named(s.wanted, r.ID) != nil
+	})
+}
+
 func (s *source) reconcile() {
 	c, now := s.cache(), s.Loop.Now()
+	if c != nil && s.wentBack(c) {
+		s.breakAll(s.moments, unknown)
+	}
 	s.moments = slices.DeleteFunc(s.moments, func(m *moment) (gone bool) {
 		was, wanted := m.noted, named(s.wanted, m.ID)
 		switch {

@@ -17,6 +17,8 @@ type Above interface {
 	Submit(r *block.Request)
 	// Settle calls done when they have passed on all writes that they have acknowledged.
 	Settle(done func(error))
+	// EachLost tells the blocks that they lack.
+	EachLost(func(offset int64))
 }
 
 var errWithdrawn = errors.New("the table no longer asks for it")
@@ -115,9 +117,15 @@ func (w *rewriter) differences(wanted *tablepb.Fill, length int64) (ranges []Ran
 			return nil, err
 		}
 	}
-	w.source.eachMendable(wanted.From, length, func(from, to int64) {
+	add := func(from, to int64) {
 		ranges = append(ranges, Range{from, to - from})
 		total += to - from
+	}
+	w.source.eachMendable(wanted.From, length, add)
+	w.source.volume.Above.EachLost(func(offset int64) {
+		if offset < length {
+			add(offset, min(offset+page, length))
+		}
 	})
 	w.left, w.total = total, total
 	return ranges, nil

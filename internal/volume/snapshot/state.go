@@ -48,6 +48,8 @@ func (s *source) momentState(wanted *tablepb.Moment) *iodpb.MomentState {
 	_ = s.volume.changes(wanted.Id, Range{}, 0, s.volume.length(), add) // the map is in memory
 	parent, _ := errors.AsType[reason](s.volume.view.intact(nil))
 	switch {
+	case m == nil && wanted.Name == "" && wanted.Id != s.wanted.Fill.GetId():
+		state.Broken = unknown.Error()
 	case !wanted.Saved:
 	case m == nil || !m.Saved:
 		state.Broken = unknown.Error()

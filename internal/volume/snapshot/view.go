@@ -207,7 +207,8 @@ func (w *view) collect(b []byte) (items []item, n int, err error) {
 	return items, n, nil
 }
 
-// store written blocks. In a full cache they break nobody, and fail unless room is coming.
+// store written blocks. In a full cache they break nobody, and fail unless room is coming. But a view with a log has
+// acknowledged them already, so they take room as old blocks do.
 func (w *view) store(items []item) error {
 	for limit := w.volume.set.Loop.Now() + arrival; ; {
 		o, err := w.origin()
@@ -224,9 +225,13 @@ func (w *view) store(items []item) error {
 			r.Touched = true
 			return t.put(w.Moment, 0, items)
 		})
-		if !errors.Is(err, errFull) || !c.header.Sweeping && !c.volume.table.Cache.Grows || c.Loop.Now() > limit {
+		switch {
+		case !errors.Is(err, errFull):
+			return err
+		case (c.header.Sweeping || c.volume.table.Cache.Grows) && c.Loop.Now() <= limit:
+			c.awaitRoom()
+		case w.volume.Logged() == 0 || c.header.Sweeping || c.sacrifice() != nil:
 			return err
 		}
-		c.awaitRoom()
 	}
 }
