@@ -172,6 +172,7 @@ func (p postgres) runCopy(ctx context.Context, c agent.Call) agent.Result {
 		return p.cloneOnRequest(ctx, c)
 	case agent.Offline:
 		killed, err := p.shutDown(ctx)
+		p.afterStop(ctx)
 		return stoppedWithin("StopWait", p.stopWait, killed, err)
 	case agent.Online:
 		err = p.follow(ctx)

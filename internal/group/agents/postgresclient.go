@@ -132,7 +132,9 @@ func (p postgres) controlData(ctx context.Context) (map[string]string, error) {
 type controlHead struct {
 	System                  uint64
 	Version, CatalogVersion uint32
-	State                   uint32
+	State, Padding          uint32
+	Time                    int64
+	Checkpoint              uint64
 }
 
 // States in pg_control.

@@ -128,7 +128,8 @@ func (p postgres) cloneObstacle(primary primaryServer, position uint64, asked bo
 // isAheadOf: it was promoted by hand, say. position is the end of its log, if that is known.
 func (p postgres) isAheadOf(primary primaryServer, position uint64) bool {
 	last := p.lastSegment()
-	return last.timeline > primary.timeline ||
+	_, strayed := p.strayed()
+	return strayed || last.timeline > primary.timeline ||
 		last.timeline == primary.timeline && max(position, last.start) > primary.position
 }
 

@@ -38,7 +38,7 @@ func (p postgres) follow(ctx context.Context) error {
 	if err := p.startAnyhow(ctx); err != nil {
 		return err
 	}
-	if !p.rewinds() && !p.reclones() {
+	if _, strayed := p.strayed(); strayed || !p.rewinds() && !p.reclones() {
 		return nil
 	}
 	primary, err := p.findPrimary(ctx)
@@ -107,9 +107,12 @@ func (p postgres) lacksLog(s standing) bool {
 func (p postgres) diagnose(ctx context.Context, s standing, primary primaryServer) (why string, _ cure) {
 	m := p.memory()
 	m.hopeless, m.foreign = "", !p.copyOf(primary)
+	_, strayed := p.strayed()
 	switch {
 	case m.foreign:
 		m.hopeless = isForeign
+	case strayed:
+		m.hopeless = hasStrayed
 	case s.timeline > primary.timeline:
 		m.hopeless = "it was promoted without the cluster, and cannot follow"
 	case p.diverged(s) && p.rewinds():

@@ -93,7 +93,7 @@ func (p postgres) endRecovery(ctx context.Context, timeline uint64) error {
 		if p.controlHead().State != pgInArchiveRecovery {
 			return errors.New("it has not begun its recovery")
 		}
-		if err := errors.Join(p.reserveTimelines(ctx, timeline), p.notePromotion()); err != nil {
+		if err := errors.Join(p.reserveTimelines(ctx, timeline), p.notePromotion(), p.forgetFollowed()); err != nil {
 			return final{err}
 		}
 		_, err := p.client(ctx, "pg_ctl", "promote", "--no-wait", "--pgdata="+p.attributes["DataDir"])

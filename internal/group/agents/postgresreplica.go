@@ -135,6 +135,11 @@ func (p postgres) findRole(ctx context.Context, c agent.Call) agent.Result {
 		r.Bid.Empty = missing(p.inData("PG_VERSION"))
 		return r
 	}
+	if left, strayed := p.strayed(); strayed && !missing(p.inData(standbySignal)) {
+		// The one byte stands for its own changes: it wins over the copies that have only what it had then.
+		return role(c, false, &v1.Bid{Generation: left.timeline, Position: left.position + 1, Idle: true,
+			Identity: p.controlHead().System, Hazard: hasStrayed})
+	}
 	steered := !missing(p.inData(standbySignal)) && p.steer(ctx) // the primary may have just died
 	s, err := p.await(ctx, func(s standing) bool { return !s.standby || s.replayed })
 	if s.standby && (steered || !s.streaming) {

@@ -100,8 +100,12 @@ func (p postgres) startStandby(ctx context.Context, limits, others []string) err
 	if err := p.padLog(ctx); err != nil {
 		return err
 	}
+	apart, err := p.beforeStandby()
+	if err != nil {
+		return err
+	}
 	for {
-		err := p.startWith(ctx, slices.Concat(limits, others))
+		err := p.startWith(ctx, slices.Concat(limits, others, apart))
 		if !errors.As(err, &final{}) {
 			return err
 		}

@@ -2,6 +2,8 @@ package agents
 
 import (
 	"fmt"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -159,7 +161,59 @@ func TestPostgreSQLIgnoresRecoveryTargets(t *testing.T) {
 	b.duties.Generation = a.must(agent.Role).Bid.GetGeneration() + 1
 	b.must(agent.Promote)
 	b.sql("INSERT INTO t VALUES ('2')")
-	a.bids("has diverged", func(bid *v1.Bid) bool { return bid.GetRefusal() == hasDiverged })
+	a.bids("has diverged", func(bid *v1.Bid) bool { return strings.HasPrefix(bid.GetRefusal(), hasDiverged) })
 	a.restart()
 	a.has("1 2")
+}
+
+// A follower that somebody has run as a primary claims no commit that it lacks, whatever its timeline and position.
+func TestPostgreSQLStrayedCopy(t *testing.T) {
+	copies := newPGCopies(t, 2, "", "Reclone", "true")
+	if copies == nil {
+		return
+	}
+	a, b := copies[0], copies[1]
+	runByHand := func(c *pgCopy, promote bool, statement string) {
+		c.must(agent.Offline)
+		data, sockets := c.a["DataDir"], filepath.Dir(c.a["DataDir"])
+		if !promote {
+			runAs(t, "postgres", "rm", filepath.Join(data, standbySignal))
+		}
+		c.program("pg_ctl", "start", "-D", data, "-l", sockets+"/by-hand.log", "-o",
+			"-F -p 5599 -c listen_addresses= -c synchronous_standby_names= -c primary_conninfo= -k "+sockets)
+		if promote {
+			c.program("pg_ctl", "promote", "-D", data)
+		}
+		c.program("psql", "-h", sockets, "-p", "5599", "-c", statement)
+		c.program("pg_ctl", "stop", "-D", data)
+	}
+	for i, promote := range []bool{false, true} {
+		runByHand(b, promote, "CREATE TABLE scratch AS SELECT generate_series(1, 20000)")
+		if promote { // the cluster takes the same timeline
+			a.must(agent.Demote)
+			a.must(agent.Promote)
+		}
+		a.sql(fmt.Sprintf("INSERT INTO t VALUES ('%d')", i))
+		b.must(agent.Online)
+		leader, stray := a.must(agent.Role).Bid, b.must(agent.Role).Bid
+		if stray.GetGeneration() == leader.GetGeneration() && stray.GetPosition() >= leader.GetPosition() {
+			t.Fatalf("UNSAFE: it bids %v without the last commit of %v", stray, leader)
+		}
+		b.says(hasStrayed)
+		b.must(agent.Action)
+		b.warned("resource.data-discarded", "its old data is in")
+		b.streams()
+	}
+	b.has("0 1")
+
+	// Work by hand on the newest copy of a stopped database counts.
+	a.must(agent.Demote)
+	b.shows("SELECT pg_last_wal_replay_lsn()", a.sql("SELECT pg_last_wal_replay_lsn()"))
+	runByHand(a, false, "INSERT INTO t VALUES ('2')")
+	a.must(agent.Online)
+	if worked, other := a.must(agent.Role).Bid, b.must(agent.Role).Bid; worked.GetPosition() <= other.GetPosition() {
+		t.Fatalf("it bids %v, and the other copy %v", worked, other)
+	}
+	a.must(agent.Promote)
+	b.has("0 1 2")
 }
