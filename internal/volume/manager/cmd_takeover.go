@@ -90,10 +90,18 @@ func stopsWrites(m *replicapb.Member) bool {
 
 // losses says what a takeover costs.
 func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []string) {
-	if before.Role == rolePrimary {
-		return []string{"The other Primary becomes a Secondary, and keeps what only it has in snapshots."}
-	}
 	say := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
+	if before.Role == rolePrimary {
+		for _, l := range before.Links {
+			if !l.Connected {
+				say("Site %s is not connected, and does not learn of this now. If it is a Primary, it still takes "+
+					"writes.", l.Member)
+			} else if l.Phase == phaseConflict && l.Role == rolePrimary {
+				say("The other Primary becomes a Secondary, and keeps what only it has in snapshots.")
+			}
+		}
+		return notes
+	}
 	old := cmp.Or(before.Primary, "unknown")
 	when := "the beginning"
 	if a.GetTime() != 0 {

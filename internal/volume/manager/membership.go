@@ -5,7 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -30,7 +33,7 @@ func (g *group) standing(id, key []byte) *sitepb.MembershipResponse {
 	c := r.config()
 	m := &sitepb.MembershipResponse{Standing: standingStranger, Term: c.Term, Version: c.Version}
 	if slices.ContainsFunc(c.Members, func(m *replicapb.Member) bool { return bytes.Equal(m.Key, key) }) {
-		m.Standing = standingMember
+		m.Standing, m.Members = standingMember, proto.CloneOf(c).Members
 	}
 	return m
 }
@@ -55,6 +58,9 @@ func (v visit) Membership(ctx context.Context, q *sitepb.MembershipRequest) (*si
 
 func (v visit) Review(ctx context.Context, q *sitepb.ReviewRequest) (*sitepb.ReviewResponse, error) {
 	r, caller, err := v.replica(q.Replica)
+	if _, has := v.g.replicaWith(q.Replica); err != nil && has {
+		return nil, refused("it does not know this site as a member of replica %s, and keeps its part", r)
+	}
 	if err != nil { // it has never joined, or has left
 		return &sitepb.ReviewResponse{}, nil
 	}
@@ -82,7 +88,9 @@ func (r replica) heed(ctx context.Context, from string, m *sitepb.MembershipResp
 				}
 				return nil
 			})
-	case m.Standing == standingMember || editionOf(m).compare(joined(record)) <= 0:
+	case m.Standing == standingMember:
+		return nil, r.learnOfPrimary(ctx, by, m)
+	case editionOf(m).compare(joined(record)) <= 0:
 		return nil, nil // a Primary that has deleted only its own part leaves this one the choice to take over
 	}
 	live := r.glance(ctx)
@@ -123,6 +131,35 @@ func (r replica) leave(ctx context.Context, why cause, live *replicapb.State, ab
 	return notes, nil
 }
 
+// unknownPrimary names a Primary that was added while this site got nothing; "": this site knows its Primary.
+func (r replica) unknownPrimary(live *replicapb.State) string {
+	if live.GetRole() != roleSecondary || layout.MemberNamed(r.config(), live.Primary) != nil {
+		return ""
+	}
+	return live.Primary
+}
+
+// learnOfPrimary takes the key and the addresses of such a Primary from another member. The log has them too, but only
+// that Primary sends the log, and only to a site that knows its key.
+func (r replica) learnOfPrimary(ctx context.Context, by string, m *sitepb.MembershipResponse) error {
+	name := r.unknownPrimary(r.glance(ctx))
+	primary := layout.MemberNamed(&replicapb.Config{Members: m.Members}, name)
+	if primary == nil {
+		return nil
+	}
+	return r.edit(ctx, cause{by, "replica " + r.name + " learns of site " + name},
+		func(_ *recordpb.Group, log *recordpb.Volume) error {
+			c := log.Replica.Config
+			// Those that have left meanwhile make room.
+			c.Members = slices.DeleteFunc(c.Members, func(x *replicapb.Member) bool {
+				return x.Name == name || layout.MemberNamed(&replicapb.Config{Members: m.Members}, x.Name) == nil
+			})
+			c.Members = append(c.Members, primary)
+			slices.SortFunc(c.Members, func(a, b *replicapb.Member) int { return strings.Compare(a.Name, b.Name) })
+			return layout.CheckReplica(c)
+		})
+}
+
 // keepInquiring finishes what a crash or a cut has kept the Primary from telling this site.
 func (g *group) keepInquiring() {
 	for due := time.Duration(0); g.m.Sleep(g.life, lookEvery); {
@@ -131,7 +168,7 @@ func (g *group) keepInquiring() {
 			due = g.m.Now() + inquireEvery
 		}
 		for _, r := range g.allReplicas() {
-			if all || r.record().GetSponsor() != "" {
+			if all || r.record().GetSponsor() != "" || r.unknownPrimary(r.glance(g.life)) != "" {
 				r.inquire(g.life)
 			}
 		}

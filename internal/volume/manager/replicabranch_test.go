@@ -262,3 +262,26 @@ func TestRestoreMendsALostBlock(t *testing.T) {
 	east.has("db", "aa..")
 	west.c.eventually("all is well", func() bool { return west.show().State == "ok" })
 }
+
+// A site that got nothing while another one was added follows that one when it has become the Primary.
+func TestPrimaryWasAddedMeanwhile(t *testing.T) {
+	c, east, west := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	north := c.site("north", false, 1)
+	east.pair(north)
+	east.do(&v1.PauseReplicaRequest{})
+	east.put("db", 2, 1, 'c')
+	east.do(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "north"}})
+	c.eventually("north is usable", func() bool { return north.show().Usable })
+	north.do(&v1.MigrateReplicaRequest{})
+	c.eventually("west has heard of north", func() bool { return west.state().Primary == "north" })
+	if west.replica().unknownPrimary(west.state()) != "" && west.show().State == "ok" {
+		t.Error("west gets nothing, and says ok")
+	}
+	west.refuses(&v1.TakeoverReplicaRequest{}, "the Primary north is still connected")
+	north.put("db", 3, 1, 'd')
+	c.eventually("west knows north", func() bool { return linkTo(west.state(), "north").GetConnected() })
+	north.do(&v1.ResumeReplicaRequest{Site: "west"})
+	north.settles()
+	west.has("db", "aacdb...")
+}

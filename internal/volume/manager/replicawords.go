@@ -282,6 +282,10 @@ func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 	if log := r.log(); layout.Copies(r.g.Config(), log) < int(log.Rules.GetMirrors()) {
 		degrade("its log lacks a copy: holdfast volume show %s/%s", info.Group, log.Name)
 	}
+	if name := r.unknownPrimary(live); name != "" {
+		degrade("it gets nothing from the Primary %s, which was added while this site was away; it asks the other "+
+			"sites for its key", name)
+	}
 	if len(info.Members) == 0 {
 		degrade("it has no Secondary: holdfast replica add %s --to SITE adds one", r)
 	}

@@ -113,6 +113,15 @@ func (t *candidacy) checkNoPrimary() error {
 				r.ref())
 		}
 	}
+	// This site has no link to a Primary that was added while it was away, so it goes by the word of the others.
+	if name := r.header.Primary; name != "" && name != r.table.Member && r.link(name) == nil {
+		for _, l := range r.links {
+			if l.end != nil && l.hello.GetPrimary() == name && !slices.Contains(l.condition.GetUnreached(), name) {
+				return fmt.Errorf("the Primary %s is still connected to %s: wait until this site has a link to it, "+
+					"then holdfast replica migrate %s loses nothing", name, l.name, r.ref())
+			}
+		}
+	}
 	if to := r.link(r.header.Offer.GetTo()); to != nil && t.openOffer(r.header.Offer, r.term(), to) {
 		return fmt.Errorf("this site has offered its role to %s, which is connected and may have taken it: if "+
 			"holdfast replica status there shows that it does not work, take the role back with --force", to.name)

@@ -657,7 +657,9 @@ type MembershipResponse struct {
 	Term    uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// The site that answers is the Primary now.
-	Leads         bool `protobuf:"varint,60,opt,name=leads,proto3" json:"leads,omitempty"`
+	Leads bool `protobuf:"varint,60,opt,name=leads,proto3" json:"leads,omitempty"`
+	// Of that configuration, if the caller is one of them.
+	Members       []*replicapb.Member `protobuf:"bytes,61,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -718,6 +720,13 @@ func (x *MembershipResponse) GetLeads() bool {
 		return x.Leads
 	}
 	return false
+}
+
+func (x *MembershipResponse) GetMembers() []*replicapb.Member {
+	if x != nil {
+		return x.Members
+	}
+	return nil
 }
 
 type ReviewRequest struct {
@@ -1464,12 +1473,13 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\n" +
 	"places_log\x18< \x01(\bR\tplacesLog\"-\n" +
 	"\x11MembershipRequest\x12\x18\n" +
-	"\areplica\x18\x01 \x01(\fR\areplica\"\x90\x01\n" +
+	"\areplica\x18\x01 \x01(\fR\areplica\"\xc7\x01\n" +
 	"\x12MembershipResponse\x126\n" +
 	"\bstanding\x18\x01 \x01(\x0e2\x1a.holdfast.site.v1.StandingR\bstanding\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x14\n" +
-	"\x05leads\x18< \x01(\bR\x05leads\"o\n" +
+	"\x05leads\x18< \x01(\bR\x05leads\x125\n" +
+	"\amembers\x18= \x03(\v2\x1b.holdfast.replica.v1.MemberR\amembers\"o\n" +
 	"\rReviewRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12D\n" +
 	"\n" +
@@ -1576,6 +1586,7 @@ var file_internal_volume_sitepb_site_proto_goTypes = []any{
 	(*PromotedResponse)(nil),   // 26: holdfast.site.v1.PromotedResponse
 	(*replicapb.Config)(nil),   // 27: holdfast.replica.v1.Config
 	(*v1.VolumeRules)(nil),     // 28: holdfast.v1.VolumeRules
+	(*replicapb.Member)(nil),   // 29: holdfast.replica.v1.Member
 }
 var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 0: holdfast.site.v1.Token.site:type_name -> holdfast.site.v1.Card
@@ -1587,37 +1598,38 @@ var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	28, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
 	28, // 7: holdfast.site.v1.EnlistRequest.log_rules:type_name -> holdfast.v1.VolumeRules
 	0,  // 8: holdfast.site.v1.MembershipResponse.standing:type_name -> holdfast.site.v1.Standing
-	12, // 9: holdfast.site.v1.ReviewRequest.membership:type_name -> holdfast.site.v1.MembershipResponse
-	27, // 10: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
-	3,  // 11: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
-	5,  // 12: holdfast.site.v1.SiteService.Unpair:input_type -> holdfast.site.v1.UnpairRequest
-	7,  // 13: holdfast.site.v1.SiteService.Greet:input_type -> holdfast.site.v1.GreetRequest
-	9,  // 14: holdfast.site.v1.SiteService.Enlist:input_type -> holdfast.site.v1.EnlistRequest
-	11, // 15: holdfast.site.v1.SiteService.Membership:input_type -> holdfast.site.v1.MembershipRequest
-	13, // 16: holdfast.site.v1.SiteService.Review:input_type -> holdfast.site.v1.ReviewRequest
-	15, // 17: holdfast.site.v1.SiteService.Fit:input_type -> holdfast.site.v1.FitRequest
-	17, // 18: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
-	23, // 19: holdfast.site.v1.SiteService.Mounts:input_type -> holdfast.site.v1.MountsRequest
-	25, // 20: holdfast.site.v1.SiteService.Promoted:input_type -> holdfast.site.v1.PromotedRequest
-	19, // 21: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
-	21, // 22: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
-	4,  // 23: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
-	6,  // 24: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
-	8,  // 25: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
-	10, // 26: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
-	12, // 27: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
-	14, // 28: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
-	16, // 29: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
-	18, // 30: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
-	24, // 31: holdfast.site.v1.SiteService.Mounts:output_type -> holdfast.site.v1.MountsResponse
-	26, // 32: holdfast.site.v1.SiteService.Promoted:output_type -> holdfast.site.v1.PromotedResponse
-	20, // 33: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
-	22, // 34: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
-	23, // [23:35] is the sub-list for method output_type
-	11, // [11:23] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	29, // 9: holdfast.site.v1.MembershipResponse.members:type_name -> holdfast.replica.v1.Member
+	12, // 10: holdfast.site.v1.ReviewRequest.membership:type_name -> holdfast.site.v1.MembershipResponse
+	27, // 11: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
+	3,  // 12: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
+	5,  // 13: holdfast.site.v1.SiteService.Unpair:input_type -> holdfast.site.v1.UnpairRequest
+	7,  // 14: holdfast.site.v1.SiteService.Greet:input_type -> holdfast.site.v1.GreetRequest
+	9,  // 15: holdfast.site.v1.SiteService.Enlist:input_type -> holdfast.site.v1.EnlistRequest
+	11, // 16: holdfast.site.v1.SiteService.Membership:input_type -> holdfast.site.v1.MembershipRequest
+	13, // 17: holdfast.site.v1.SiteService.Review:input_type -> holdfast.site.v1.ReviewRequest
+	15, // 18: holdfast.site.v1.SiteService.Fit:input_type -> holdfast.site.v1.FitRequest
+	17, // 19: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
+	23, // 20: holdfast.site.v1.SiteService.Mounts:input_type -> holdfast.site.v1.MountsRequest
+	25, // 21: holdfast.site.v1.SiteService.Promoted:input_type -> holdfast.site.v1.PromotedRequest
+	19, // 22: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
+	21, // 23: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
+	4,  // 24: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
+	6,  // 25: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
+	8,  // 26: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
+	10, // 27: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
+	12, // 28: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
+	14, // 29: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
+	16, // 30: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
+	18, // 31: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
+	24, // 32: holdfast.site.v1.SiteService.Mounts:output_type -> holdfast.site.v1.MountsResponse
+	26, // 33: holdfast.site.v1.SiteService.Promoted:output_type -> holdfast.site.v1.PromotedResponse
+	20, // 34: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
+	22, // 35: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
+	24, // [24:36] is the sub-list for method output_type
+	12, // [12:24] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_sitepb_site_proto_init() }
