@@ -44,8 +44,8 @@ func TestChoose(t *testing.T) {
 		all  bool
 		want string
 	}{
-		{"", false, "needs npm rules vet staticcheck cores models sim tests alone"},
-		{"", true, "needs npm images rules vet staticcheck packages cores models sim tests alone install vm"},
+		{"", false, "needs npm postgresql rules vet staticcheck cores models sim tests alone"},
+		{"", true, "needs npm postgresql images rules vet staticcheck packages cores models sim tests alone install vm"},
 		{"peers,vm", false, "vm peers"},
 		{"vet,nothing", false, ""},
 	} {

@@ -103,7 +103,7 @@ func TestRelayout(t *testing.T) {
 	h.restart(func() {})
 	saved := do(h, h.groups.Show, &v1.ShowDiskGroupRequest{Name: "g"}).Group.Generation
 	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "g"})
-	refuses(h, "during a relayout", h.groups.Import, &v1.ImportDiskGroupRequest{Group: "g", Restore: saved})
+	refuses(h, "was in a relayout then", h.groups.Import, &v1.ImportDiskGroupRequest{Group: "g", Restore: saved})
 	do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: "g"})
 	if tasks := do(h, h.tasks.List, &v1.ListTasksRequest{}).Tasks; !slices.ContainsFunc(tasks,
 		func(x *v1.TaskInfo) bool { return x.Kind == "relayout" && x.Paused && x.Done >= moved }) {
