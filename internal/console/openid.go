@@ -180,15 +180,49 @@ func (c *Console) vouchedFor(r *http.Request, settings *v1.OpenId) (string, erro
 	if err := token.Claims(&claims); err != nil {
 		return "", err
 	}
-	claim := cmp.Or(settings.GetUserClaim(), "sub")
-	switch name, _ := claims[claim].(string); {
-	case token.Nonce != a.Nonce:
+	if token.Nonce != a.Nonce {
 		return "", errors.New("the token is of another sign-in")
+	}
+	claim := cmp.Or(settings.GetUserClaim(), "sub")
+	if claims[claim] == nil && d.UserInfoEndpoint() != "" {
+		if claims, err = d.userInfo(ctx, tokens, token.Subject, claims); err != nil {
+			return "", err
+		}
+	}
+	switch name, _ := claims[claim].(string); {
 	case name == "":
-		return "", fmt.Errorf("the token has no claim %s", claim)
-	case claim == "email" && claims["email_verified"] != true:
+		return "", fmt.Errorf("the provider tells no claim %s", claim)
+	case claim == "email" && !verifiedEmail(claims):
 		return "", fmt.Errorf("the provider has not verified the address %s", name)
 	default:
 		return name, nil
 	}
+}
+
+// userInfo adds the claims that some providers leave out of the token, such as Authelia and Zitadel.
+func (d *discovery) userInfo(
+	ctx context.Context, tokens *oauth2.Token, subject string, claims map[string]any,
+) (map[string]any, error) {
+	info, err := d.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
+	if err != nil {
+		return nil, err
+	}
+	if info.Subject != subject {
+		return nil, errors.New("the provider's UserInfo is about another user than its token")
+	}
+	delete(claims, "email_verified") // it must come from where the address does
+	return claims, info.Claims(&claims)
+}
+
+// verifiedEmail says whether the provider vouches for the claim email. Entra ID, whose tokens name a tenant, sends no
+// email_verified. There only the issuer's own tenant sets addresses, and xms_edov may doubt one.
+func verifiedEmail(claims map[string]any) bool {
+	yes := func(v any) bool { return v == true || v == "true" || v == "1" }
+	if said, ok := claims["email_verified"]; ok {
+		return yes(said)
+	}
+	if said, ok := claims["xms_edov"]; ok {
+		return yes(said)
+	}
+	return claims["tid"] != nil
 }
