@@ -4,6 +4,7 @@
 package arbitercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ clusters that it serves, best at a site of its own. One process serves thousands
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.PersistentFlags().StringVar(&l.dir, "dir", defaultDir, "directory of the arbiter")
-	root.AddCommand(l.init(), l.serve(), l.token(), l.list(), l.show(), l.status(), l.forget(), l.backup(), l.restore(), l.moved(), l.bench())
+	root.AddCommand(l.init(), l.set(), l.serve(), l.token(), l.list(), l.show(), l.status(), l.forget(), l.backup(), l.restore(), l.moved(), l.bench())
 	return root
 }
 
@@ -137,6 +138,10 @@ func (l *line) init() *cobra.Command {
 		Use: "init", Short: "Make a new arbiter", Args: exact(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			made, err := arbiterd.Make(arbiterd.Init{Dir: l.dir, Listen: listen, Address: address})
+			if errors.Is(err, fs.ErrExist) {
+				err = fmt.Errorf("%w; to correct its address, run holdfast arbiter set --dir %s --address %s", err,
+					l.dir, cmp.Or(address, "HOST:PORT"))
+			}
 			if err != nil {
 				return explained(fmt.Errorf("make an arbiter in %s: %w", l.dir, err))
 			}
@@ -151,6 +156,34 @@ func (l *line) init() *cobra.Command {
 	}
 	c.Flags().StringVar(&listen, "listen", ":"+arbiter.DefaultPort, "HOST:PORT to listen on, TCP and UDP; without HOST: on every address")
 	c.Flags().StringVar(&address, "address", "", "HOST:PORT by which clusters find it (default: --listen, or this machine's name)")
+	return c
+}
+
+func (l *line) set() *cobra.Command {
+	var listen, address string
+	c := &cobra.Command{
+		Use: "set", Short: "Correct the addresses of an arbiter", Args: exact(0),
+		Long: `Correct the addresses of an arbiter. Stop it first. It keeps its key and its clusters.
+Tokens that it has made have the old address, so make new ones.`,
+		Example: "  holdfast arbiter set --address 10.0.1.3:" + arbiter.DefaultPort,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if listen == "" && address == "" {
+				return usage(c, "give --address, --listen or both")
+			}
+			made, err := arbiterd.Readdress(arbiterd.Init{Dir: l.dir, Listen: listen, Address: address})
+			if errors.Is(err, arbiterd.ErrInUse) {
+				err = fmt.Errorf("%w; stop it first, as by systemctl stop holdfast-arbiter", err)
+			}
+			if err != nil {
+				return explained(err)
+			}
+			fmt.Fprint(c.OutOrStdout(), describe(made))
+			fmt.Fprintln(c.OutOrStdout(), "\nNext: start the arbiter, and make a new token.")
+			return nil
+		},
+	}
+	c.Flags().StringVar(&listen, "listen", "", "HOST:PORT to listen on, TCP and UDP; without HOST: on every address")
+	c.Flags().StringVar(&address, "address", "", "HOST:PORT by which clusters find it")
 	return c
 }
 

@@ -1,6 +1,7 @@
 package arbiterd
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -67,6 +68,28 @@ func Make(i Init) (Made, error) {
 		return Made{}, err
 	}
 	if err := createStore(filepath.Join(i.Dir, FileStore), self); err != nil {
+		return Made{}, err
+	}
+	fp, err := fingerprint(self)
+	return Made{self.Instance, fp, self.Listen, self.Address}, err
+}
+
+// Readdress changes where an arbiter that does not run listens, and how new tokens name it. Empty: that stays.
+func Readdress(i Init) (_ Made, err error) {
+	if _, _, err := net.SplitHostPort(i.Listen); i.Listen != "" && err != nil {
+		return Made{}, fmt.Errorf("listen on %q: HOST:PORT or :PORT is expected: %w", i.Listen, err)
+	}
+	if err := arbiter.CheckAddress(i.Address); i.Address != "" && err != nil {
+		return Made{}, err
+	}
+	s, err := openStore(filepath.Join(i.Dir, FileStore), false)
+	if err != nil {
+		return Made{}, err
+	}
+	defer func() { err = errors.Join(err, s.close()) }()
+	self := s.self
+	self.Listen, self.Address = cmp.Or(i.Listen, self.Listen), cmp.Or(i.Address, self.Address)
+	if err := s.update(func(t *tables) error { return t.putSelf(self) }); err != nil {
 		return Made{}, err
 	}
 	fp, err := fingerprint(self)
