@@ -23,7 +23,8 @@ const (
 
 // Sample is what the hypervisor has counted.
 type Sample struct {
-	// Pass over the memory, from 1.
+	// Pass counts the hypervisor's looks at what has changed, from 1. QEMU looks at the start of each pass over the
+	// memory, and from version 9.2 on also every few seconds within a long one.
 	Pass int64
 	// Bytes of memory: all, those that are left of this pass, and those sent in all passes.
 	Total, Remaining, Sent int64
@@ -38,8 +39,9 @@ type Ladder struct {
 	limit, pause time.Duration
 	// The newest pass, and what had been sent when it was first seen.
 	pass, sent int64
-	// least is the smallest pass at the last step, in bytes, and vain counts the passes since.
-	least, vain int64
+	// least is the least that has remained at the last step, in bytes, and vain counts the passes since.
+	least int64
+	vain  float64
 }
 
 // New returns a ladder for a guest that may stand still for so long.
@@ -54,7 +56,9 @@ func (l *Ladder) Step(s Sample) error {
 	if passes <= 0 {
 		return nil
 	}
-	size := (s.Sent - l.sent) / passes
+	sent := s.Sent - l.sent
+	// Passes that are shorter than the time between two samples show only in what was sent.
+	remains := max(s.Remaining, sent/passes, 1)
 	l.pass, l.sent = s.Pass, s.Sent
 	// The first pass sends everything, and the second what has changed during that long time.
 	for range min(passes, s.Pass-3) {
@@ -63,10 +67,10 @@ func (l *Ladder) Step(s Sample) error {
 	switch {
 	case l.pause < l.limit || s.Throttle < slowest:
 		l.least, l.vain = 0, 0
-	case l.least == 0 || size < l.least-l.least/10:
-		l.least, l.vain = max(size, 1), 0
+	case l.least == 0 || remains < l.least-l.least/10:
+		l.least, l.vain = remains, 0
 	default:
-		l.vain += passes
+		l.vain += min(float64(passes), float64(sent)/float64(l.least))
 	}
 	if l.vain >= patience {
 		return fmt.Errorf("the guest writes its memory faster than %d MiB/s, even when slowed down by %d %%",

@@ -50,3 +50,22 @@ func TestEveryMigrationEnds(t *testing.T) {
 		t.Errorf("outcomes: %v", seen)
 	}
 }
+
+// QEMU also counts its looks within a pass. Then only what remains tells progress.
+func TestLooksWithinAPass(t *testing.T) {
+	const mib = 1 << 20
+	const rate, between = 20 * mib, 5 // seconds
+	for writes, converges := range map[int64]bool{rate / 2: true, rate * 4 / 5: true, rate: false} {
+		l := New(300 * time.Millisecond)
+		s := Sample{Total: 4096 * mib, Remaining: 4096 * mib, Rate: rate, Throttle: slowest}
+		var err error
+		for s.Pass = 1; err == nil && s.Remaining > 0 && s.Pass < 10_000; s.Pass++ {
+			err = l.Step(s)
+			s.Sent += between * rate
+			s.Remaining -= between * (rate - writes)
+		}
+		if converges != (s.Remaining <= 0) || converges != (err == nil) {
+			t.Errorf("a guest that writes %d MiB/s: %s: %v", writes/mib, s, err)
+		}
+	}
+}
