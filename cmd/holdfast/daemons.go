@@ -29,13 +29,19 @@ func daemons() []*cobra.Command {
 	var watchdog string
 	var mayRestart bool
 	var leaveTime time.Duration
-	guard := daemon("guard", "Run a node: send heartbeats, hold the lease and supervise clusterd",
+	var guard *cobra.Command
+	guard = daemon("guard", "Run a node: send heartbeats, hold the lease and supervise clusterd",
 		func(ctx context.Context, stateDir, runDir string) error {
-			return guardd.Run(ctx, guardd.Options{StateDir: stateDir, RunDir: runDir, Watchdog: watchdog, MayRestart: mayRestart, LeaveTime: leaveTime})
+			return guardd.Run(ctx, guardd.Options{
+				StateDir: stateDir, RunDir: runDir, Watchdog: watchdog, MayRestart: mayRestart,
+				LeaveTime: leaveTime, LeaveWhileProgress: !guard.Flags().Changed("leave-time"),
+			})
 		})
 	guard.Flags().StringVar(&watchdog, "watchdog", "off", "reset this machine if guard fails or can't stop what runs: a device such as /dev/watchdog, auto (the first one, else softdog), or off")
 	guard.Flags().BoolVar(&mayRestart, "allow-restart", false, "restart this machine when a package demands it (nodeFailFastEnabled, failFastEnabled of a service); without it the node only leaves the cluster")
-	guard.Flags().DurationVar(&leaveTime, "leave-time", time.Minute, "how long the node may take to leave the cluster in order when guard gets SIGTERM, as at a shutdown; then everything is stopped at once")
+	guard.Flags().DurationVar(&leaveTime, "leave-time", time.Minute,
+		"how long the node may take to leave the cluster when guard gets SIGTERM; then everything is killed. "+
+			"Without this flag and under systemd, the time counts from the latest progress")
 	clusterd := daemon("clusterd", "Run the cluster's log, planner, agents and API; guard starts it",
 		func(ctx context.Context, stateDir, runDir string) error {
 			err := clusterd.Run(ctx, clusterd.Options{StateDir: stateDir, RunDir: runDir, Version: cli.Version()})

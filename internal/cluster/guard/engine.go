@@ -114,6 +114,7 @@ func (c *Core) Engine(now time.Duration, m *guardpb.ToGuard) {
 		err = c.stopDetached(b.StopDetached.GetReason())
 	case *guardpb.ToGuard_TakenDown:
 		c.takenDown(b.TakenDown.GetGroups())
+	case *guardpb.ToGuard_LeaveProgress: // the caller of Leave keeps the time
 	case *guardpb.ToGuard_WitnessAcked:
 		c.witnessAcked(b.WitnessAcked)
 	default:

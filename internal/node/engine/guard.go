@@ -47,6 +47,7 @@ type guardInfo struct {
 	reset         bool // it was told to
 	leaveWanted   bool // it was told to end, which is for this node to leave the cluster
 	leaveAgain    time.Duration
+	shutdown      shutdownInfo
 	jeopardyAgain time.Duration
 	sawLeaving    bool
 	quiet         bool
@@ -185,6 +186,7 @@ func (e *Engine) fromGuard(f *guardpb.FromGuard) {
 		}
 	case *guardpb.FromGuard_LeaveWanted:
 		g.leaveWanted = true
+		g.shutdown = shutdownInfo{after: lastOperation(e.s)}
 	case *guardpb.FromGuard_WitnessWanted:
 		e.witnessWanted(b.WitnessWanted)
 	case *guardpb.FromGuard_Done:
@@ -256,21 +258,8 @@ func (e *Engine) guardOn() {
 	e.apartOn()
 	e.passOnHeardAgain()
 	e.leaveAsWanted()
+	e.tellLeaveProgress()
 	e.leaveOn()
-}
-
-// leaveAsWanted: this machine shuts down. It leaves as if an administrator had stopped the node; where that is refused guard
-// stops everything after its time.
-func (e *Engine) leaveAsWanted() {
-	g := &e.guard
-	if !g.leaveWanted || e.self() == nil || e.leaving() || e.now < g.leaveAgain {
-		return
-	}
-	g.leaveAgain = e.now + retryProposal
-	away := e.s.GetNodes()[e.node].EvacuateOnShutdown
-	e.submitOnce("leave", &statepb.Command{Change: &statepb.Command_Operate{Operate: &statepb.Operate{Operation: &v1.Operation{
-		Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: e.node, Evacuate: away == nil || *away,
-	}}}})
 }
 
 // register this guard, and that the cluster starts from cold, by commands.
@@ -288,10 +277,13 @@ func (e *Engine) register() {
 		return
 	}
 	if g.peers.GetCold() && e.self() != nil && e.groups.caughtUp && e.s.GetNodeStatus()[e.node].GetColdGuard() != g.incarnation {
-		e.submitOnce("cold", &statepb.Command{Change: &statepb.Command_ClusterStarted{ClusterStarted: &statepb.ClusterStarted{
-			Node: e.node, RaftId: m.GetRaftId(), GuardIncarnation: g.incarnation,
-		}}})
+		e.sayClusterStarted(m)
 	}
+}
+
+func (e *Engine) sayClusterStarted(m *statepb.Member) {
+	started := &statepb.ClusterStarted{Node: e.node, RaftId: m.GetRaftId(), GuardIncarnation: e.guard.incarnation}
+	e.submitOnce("cold", &statepb.Command{Change: &statepb.Command_ClusterStarted{ClusterStarted: started}})
 }
 
 // tellPace has the cluster know which peerinact suits this node, where it chooses that itself.

@@ -314,6 +314,12 @@ func (l *loop) fromEngine(now time.Duration, m *guardpb.ToGuard) {
 		l.reloadKeys(m.GetCall())
 		return
 	}
+	if p := m.GetLeaveProgress(); p != nil {
+		select {
+		case l.leaveProgress <- p.GetWork():
+		default: // the next one comes soon
+		}
+	}
 	before := l.core.Configured()
 	l.core.Engine(now, m)
 	if c := l.core.Configured(); c != before {

@@ -152,6 +152,9 @@ func cgroupProcesses(dir string) (pids []int, err error) {
 			}
 			return nil
 		}
+		if errors.Is(err, unix.EOPNOTSUPP) {
+			return fs.SkipDir // it is threaded, and a group above lists the processes of its threads
+		}
 		if err != nil {
 			return err
 		}

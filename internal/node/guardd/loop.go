@@ -53,6 +53,9 @@ type loop struct {
 	stopper    *stopper
 	feeder     *feeder // nil: no watchdog was asked for
 
+	// leaveProgress carries what the engine is working on while this node leaves.
+	leaveProgress chan string
+
 	mu    sync.Mutex
 	inbox []func(now time.Duration)
 
@@ -80,7 +83,7 @@ type destination struct {
 func newLoop(o Options, cfg guard.Config, page *leasePage, conditions []*guardpb.Condition, f *feeder) (*loop, error) {
 	l := &loop{
 		o: o, log: o.Log, page: page, epoll: -1, timer: -1, event: -1,
-		peers: map[string]*destination{}, standing: conditions,
+		peers: map[string]*destination{}, standing: conditions, leaveProgress: make(chan string, 1),
 		packet: make([]byte, guard.ReceiveBuffer), sealed: make([]byte, 0, guard.ReceiveBuffer),
 		feeder: f,
 	}

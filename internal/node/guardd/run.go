@@ -53,6 +53,8 @@ type Options struct {
 	MayRestart bool
 	// LeaveTime is how long the node may take to leave the cluster in order when ctx is done; then everything is stopped. 0: at once.
 	LeaveTime time.Duration
+	// LeaveWhileProgress counts LeaveTime from the latest progress, if the service manager can be asked to wait.
+	LeaveWhileProgress bool
 	// Log, nil: slog.Default.
 	Log *slog.Logger
 
@@ -61,15 +63,13 @@ type Options struct {
 	restart     func() error
 }
 
-// shutdownLimit is how long an orderly end may take before guard gives up on it.
-const shutdownLimit = guard.TakeDownLimit + 5*time.Second
-
 // Run is guard. It returns nil when the engine asked it to end, or after an
 // orderly shutdown when ctx is done: everything protected stopped, goodbye said.
 func Run(ctx context.Context, o Options) error {
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
+	manager := takeServiceManager()
 	o, err := o.complete()
 	if err != nil {
 		return err
@@ -123,17 +123,7 @@ func Run(ctx context.Context, o Options) error {
 			return
 		case <-ctx.Done():
 		}
-		if o.LeaveTime > 0 && l.leave(o.LeaveTime, ended) {
-			return
-		}
-		l.post(func(now time.Duration) { l.core.Shutdown(now, "guard is told to end") })
-		select {
-		case <-ended:
-		case <-time.After(shutdownLimit):
-			l.post(func(time.Duration) {
-				l.fatal = fmt.Errorf("guardd: not everything has stopped within %v; ending without a goodbye", shutdownLimit)
-			})
-		}
+		l.endInOrder(manager, ended)
 	}()
 	err = l.run()
 	l.feeder.end(l.exit) // clusterd may take longer to end than the time-out
@@ -143,28 +133,6 @@ func Run(ctx context.Context, o Options) error {
 	}
 	l.supervisor.End(l.engines.close(), alone)
 	return err
-}
-
-// leave has the engine leave the cluster, and says whether guard has ended by that within the limit.
-func (l *loop) leave(limit time.Duration, ended <-chan struct{}) bool {
-	asked := make(chan bool, 1)
-	l.post(func(now time.Duration) { asked <- l.core.Leave(now) })
-	select {
-	case <-ended:
-		return true
-	case yes := <-asked:
-		if !yes {
-			return false
-		}
-	}
-	l.log.Info("guard is told to end: this node leaves the cluster first", "limit", limit)
-	select {
-	case <-ended:
-		return true
-	case <-time.After(limit):
-		l.log.Warn("this node has not left the cluster in time; what runs here is stopped", "limit", limit)
-		return false
-	}
 }
 
 // restartMachine at once, as a crash would: what programs have not written is lost.

@@ -105,6 +105,7 @@ type ToGuard struct {
 	//	*ToGuard_Reset_
 	//	*ToGuard_StopDetached
 	//	*ToGuard_TakenDown
+	//	*ToGuard_LeaveProgress
 	Body isToGuard_Body `protobuf_oneof:"body"`
 	// Not 0: guard answers with Done of this number once it has acted.
 	Call          uint64 `protobuf:"varint,15,opt,name=call,proto3" json:"call,omitempty"`
@@ -266,6 +267,15 @@ func (x *ToGuard) GetTakenDown() *TakenDown {
 	return nil
 }
 
+func (x *ToGuard) GetLeaveProgress() *LeaveProgress {
+	if x != nil {
+		if x, ok := x.Body.(*ToGuard_LeaveProgress); ok {
+			return x.LeaveProgress
+		}
+	}
+	return nil
+}
+
 func (x *ToGuard) GetCall() uint64 {
 	if x != nil {
 		return x.Call
@@ -329,6 +339,10 @@ type ToGuard_TakenDown struct {
 	TakenDown *TakenDown `protobuf:"bytes,12,opt,name=taken_down,json=takenDown,proto3,oneof"`
 }
 
+type ToGuard_LeaveProgress struct {
+	LeaveProgress *LeaveProgress `protobuf:"bytes,13,opt,name=leave_progress,json=leaveProgress,proto3,oneof"`
+}
+
 func (*ToGuard_Configure) isToGuard_Body() {}
 
 func (*ToGuard_Tick) isToGuard_Body() {}
@@ -354,6 +368,8 @@ func (*ToGuard_Reset_) isToGuard_Body() {}
 func (*ToGuard_StopDetached) isToGuard_Body() {}
 
 func (*ToGuard_TakenDown) isToGuard_Body() {}
+
+func (*ToGuard_LeaveProgress) isToGuard_Body() {}
 
 // FromGuard is a frame to the engine.
 type FromGuard struct {
@@ -550,6 +566,52 @@ func (*FromGuard_WitnessWanted) isFromGuard_Body() {}
 
 func (*FromGuard_LeaveWanted) isFromGuard_Body() {}
 
+// LeaveProgress follows LeaveWanted, again and again while agents work towards the leave.
+type LeaveProgress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What is under way, for people: "mail-vm migrates on n1".
+	Work          string `protobuf:"bytes,1,opt,name=work,proto3" json:"work,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeaveProgress) Reset() {
+	*x = LeaveProgress{}
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeaveProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeaveProgress) ProtoMessage() {}
+
+func (x *LeaveProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeaveProgress.ProtoReflect.Descriptor instead.
+func (*LeaveProgress) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *LeaveProgress) GetWork() string {
+	if x != nil {
+		return x.Work
+	}
+	return ""
+}
+
 // Welcome is the first frame.
 type Welcome struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -570,7 +632,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[2]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -582,7 +644,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[2]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -595,7 +657,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{2}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Welcome) GetGuardIncarnation() uint64 {
@@ -655,7 +717,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[3]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +729,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[3]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +742,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{3}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Condition) GetCode() string {
@@ -737,7 +799,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[4]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -749,7 +811,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[4]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -762,7 +824,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{4}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Configure) GetNode() string {
@@ -891,7 +953,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[5]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +965,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[5]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +978,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{5}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Peer) GetNode() string {
@@ -988,7 +1050,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[6]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1062,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[6]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1075,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Tick) GetCounter() uint64 {
@@ -1047,7 +1109,7 @@ type Appended struct {
 
 func (x *Appended) Reset() {
 	*x = Appended{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[7]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1121,7 @@ func (x *Appended) String() string {
 func (*Appended) ProtoMessage() {}
 
 func (x *Appended) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[7]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1134,7 @@ func (x *Appended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Appended.ProtoReflect.Descriptor instead.
 func (*Appended) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Appended) GetEpoch() uint64 {
@@ -1104,7 +1166,7 @@ type Protect struct {
 
 func (x *Protect) Reset() {
 	*x = Protect{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[8]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1178,7 @@ func (x *Protect) String() string {
 func (*Protect) ProtoMessage() {}
 
 func (x *Protect) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[8]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1191,7 @@ func (x *Protect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Protect.ProtoReflect.Descriptor instead.
 func (*Protect) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Protect) GetGroup() string {
@@ -1195,7 +1257,7 @@ type Leaving struct {
 
 func (x *Leaving) Reset() {
 	*x = Leaving{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[9]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1269,7 @@ func (x *Leaving) String() string {
 func (*Leaving) ProtoMessage() {}
 
 func (x *Leaving) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[9]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1282,7 @@ func (x *Leaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leaving.ProtoReflect.Descriptor instead.
 func (*Leaving) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Leaving) GetReason() string {
@@ -1249,7 +1311,7 @@ type Reset struct {
 
 func (x *Reset) Reset() {
 	*x = Reset{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[10]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1323,7 @@ func (x *Reset) String() string {
 func (*Reset) ProtoMessage() {}
 
 func (x *Reset) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[10]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1336,7 @@ func (x *Reset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reset.ProtoReflect.Descriptor instead.
 func (*Reset) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Reset) GetReason() string {
@@ -1301,7 +1363,7 @@ type StopDetached struct {
 
 func (x *StopDetached) Reset() {
 	*x = StopDetached{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[11]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1313,7 +1375,7 @@ func (x *StopDetached) String() string {
 func (*StopDetached) ProtoMessage() {}
 
 func (x *StopDetached) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[11]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1326,7 +1388,7 @@ func (x *StopDetached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopDetached.ProtoReflect.Descriptor instead.
 func (*StopDetached) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StopDetached) GetReason() string {
@@ -1349,7 +1411,7 @@ type Extend struct {
 
 func (x *Extend) Reset() {
 	*x = Extend{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[12]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1423,7 @@ func (x *Extend) String() string {
 func (*Extend) ProtoMessage() {}
 
 func (x *Extend) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[12]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1436,7 @@ func (x *Extend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extend.ProtoReflect.Descriptor instead.
 func (*Extend) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Extend) GetNumber() uint64 {
@@ -1417,7 +1479,7 @@ type WitnessWanted struct {
 
 func (x *WitnessWanted) Reset() {
 	*x = WitnessWanted{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[13]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1429,7 +1491,7 @@ func (x *WitnessWanted) String() string {
 func (*WitnessWanted) ProtoMessage() {}
 
 func (x *WitnessWanted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[13]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1442,7 +1504,7 @@ func (x *WitnessWanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessWanted.ProtoReflect.Descriptor instead.
 func (*WitnessWanted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WitnessWanted) GetNumber() uint64 {
@@ -1500,7 +1562,7 @@ type WitnessAcked struct {
 
 func (x *WitnessAcked) Reset() {
 	*x = WitnessAcked{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[14]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1574,7 @@ func (x *WitnessAcked) String() string {
 func (*WitnessAcked) ProtoMessage() {}
 
 func (x *WitnessAcked) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[14]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1587,7 @@ func (x *WitnessAcked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessAcked.ProtoReflect.Descriptor instead.
 func (*WitnessAcked) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WitnessAcked) GetNumber() uint64 {
@@ -1576,7 +1638,7 @@ type Peers struct {
 
 func (x *Peers) Reset() {
 	*x = Peers{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[15]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1650,7 @@ func (x *Peers) String() string {
 func (*Peers) ProtoMessage() {}
 
 func (x *Peers) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[15]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1663,7 @@ func (x *Peers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peers.ProtoReflect.Descriptor instead.
 func (*Peers) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{15}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Peers) GetPeers() []*PeerState {
@@ -1668,7 +1730,7 @@ type PeerState struct {
 
 func (x *PeerState) Reset() {
 	*x = PeerState{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[16]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1742,7 @@ func (x *PeerState) String() string {
 func (*PeerState) ProtoMessage() {}
 
 func (x *PeerState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[16]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1755,7 @@ func (x *PeerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerState.ProtoReflect.Descriptor instead.
 func (*PeerState) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{16}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PeerState) GetNode() string {
@@ -1793,7 +1855,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[17]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +1867,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[17]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +1880,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{17}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Lease) GetHeld() bool {
@@ -1875,7 +1937,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[18]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1887,7 +1949,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[18]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1900,7 +1962,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{18}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Suspect) GetStatement() *statepb.Statement {
@@ -1928,7 +1990,7 @@ type HeardAgain struct {
 
 func (x *HeardAgain) Reset() {
 	*x = HeardAgain{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[19]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1940,7 +2002,7 @@ func (x *HeardAgain) String() string {
 func (*HeardAgain) ProtoMessage() {}
 
 func (x *HeardAgain) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[19]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1953,7 +2015,7 @@ func (x *HeardAgain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeardAgain.ProtoReflect.Descriptor instead.
 func (*HeardAgain) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{19}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *HeardAgain) GetNode() string {
@@ -1980,7 +2042,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[20]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2054,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[20]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2067,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{20}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Done) GetCall() uint64 {
@@ -2033,7 +2095,7 @@ type Quiet struct {
 
 func (x *Quiet) Reset() {
 	*x = Quiet{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[21]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2107,7 @@ func (x *Quiet) String() string {
 func (*Quiet) ProtoMessage() {}
 
 func (x *Quiet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[21]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2120,7 @@ func (x *Quiet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quiet.ProtoReflect.Descriptor instead.
 func (*Quiet) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{21}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{22}
 }
 
 // ReloadKeys: the heartbeat keys in the state directory have changed. Answered
@@ -2071,7 +2133,7 @@ type ReloadKeys struct {
 
 func (x *ReloadKeys) Reset() {
 	*x = ReloadKeys{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[22]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2083,7 +2145,7 @@ func (x *ReloadKeys) String() string {
 func (*ReloadKeys) ProtoMessage() {}
 
 func (x *ReloadKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[22]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2096,7 +2158,7 @@ func (x *ReloadKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadKeys.ProtoReflect.Descriptor instead.
 func (*ReloadKeys) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{22}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{23}
 }
 
 // TakenDown: of these groups nothing is up any more, whether it has processes or not.
@@ -2109,7 +2171,7 @@ type TakenDown struct {
 
 func (x *TakenDown) Reset() {
 	*x = TakenDown{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[23]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2121,7 +2183,7 @@ func (x *TakenDown) String() string {
 func (*TakenDown) ProtoMessage() {}
 
 func (x *TakenDown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[23]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2134,7 +2196,7 @@ func (x *TakenDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakenDown.ProtoReflect.Descriptor instead.
 func (*TakenDown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{23}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TakenDown) GetGroups() []string {
@@ -2154,7 +2216,7 @@ type LeaveWanted struct {
 
 func (x *LeaveWanted) Reset() {
 	*x = LeaveWanted{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[24]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2166,7 +2228,7 @@ func (x *LeaveWanted) String() string {
 func (*LeaveWanted) ProtoMessage() {}
 
 func (x *LeaveWanted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[24]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2179,7 +2241,7 @@ func (x *LeaveWanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveWanted.ProtoReflect.Descriptor instead.
 func (*LeaveWanted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{24}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{25}
 }
 
 type StatsRequest struct {
@@ -2190,7 +2252,7 @@ type StatsRequest struct {
 
 func (x *StatsRequest) Reset() {
 	*x = StatsRequest{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[25]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2264,7 @@ func (x *StatsRequest) String() string {
 func (*StatsRequest) ProtoMessage() {}
 
 func (x *StatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[25]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2277,7 @@ func (x *StatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsRequest.ProtoReflect.Descriptor instead.
 func (*StatsRequest) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{25}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{26}
 }
 
 // Stats of all links.
@@ -2230,7 +2292,7 @@ type Stats struct {
 
 func (x *Stats) Reset() {
 	*x = Stats{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[26]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2304,7 @@ func (x *Stats) String() string {
 func (*Stats) ProtoMessage() {}
 
 func (x *Stats) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[26]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2317,7 @@ func (x *Stats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stats.ProtoReflect.Descriptor instead.
 func (*Stats) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{26}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Stats) GetLinks() []*LinkStats {
@@ -2306,7 +2368,7 @@ type LinkStats struct {
 
 func (x *LinkStats) Reset() {
 	*x = LinkStats{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[27]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2380,7 @@ func (x *LinkStats) String() string {
 func (*LinkStats) ProtoMessage() {}
 
 func (x *LinkStats) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[27]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2393,7 @@ func (x *LinkStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStats.ProtoReflect.Descriptor instead.
 func (*LinkStats) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{27}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LinkStats) GetNode() string {
@@ -2498,7 +2560,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[28]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2572,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[28]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2585,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{28}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Record) GetHours() []*Hour {
@@ -2570,7 +2632,7 @@ type Hour struct {
 
 func (x *Hour) Reset() {
 	*x = Hour{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[29]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2582,7 +2644,7 @@ func (x *Hour) String() string {
 func (*Hour) ProtoMessage() {}
 
 func (x *Hour) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[29]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2595,7 +2657,7 @@ func (x *Hour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hour.ProtoReflect.Descriptor instead.
 func (*Hour) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{29}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Hour) GetLease() *durationpb.Duration {
@@ -2656,7 +2718,7 @@ type Saved struct {
 
 func (x *Saved) Reset() {
 	*x = Saved{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[30]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2730,7 @@ func (x *Saved) String() string {
 func (*Saved) ProtoMessage() {}
 
 func (x *Saved) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[30]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2743,7 @@ func (x *Saved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Saved.ProtoReflect.Descriptor instead.
 func (*Saved) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{30}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Saved) GetIncarnation() uint64 {
@@ -2802,7 +2864,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[31]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +2876,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[31]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +2889,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{31}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Suspicion) GetNode() string {
@@ -2897,7 +2959,7 @@ var File_internal_cluster_guard_guardpb_guard_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/guard/guardpb/guard.proto\x12\x11holdfast.guard.v1\x1a\x1egoogle/protobuf/duration.proto\x1a*internal/cluster/state/statepb/state.proto\"\xaf\x06\n" +
+	"*internal/cluster/guard/guardpb/guard.proto\x12\x11holdfast.guard.v1\x1a\x1egoogle/protobuf/duration.proto\x1a*internal/cluster/state/statepb/state.proto\"\xfa\x06\n" +
 	"\aToGuard\x12<\n" +
 	"\tconfigure\x18\x01 \x01(\v2\x1c.holdfast.guard.v1.ConfigureH\x00R\tconfigure\x12-\n" +
 	"\x04tick\x18\x02 \x01(\v2\x17.holdfast.guard.v1.TickH\x00R\x04tick\x129\n" +
@@ -2914,7 +2976,8 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	" \x01(\v2\x18.holdfast.guard.v1.ResetH\x00R\x05reset\x12F\n" +
 	"\rstop_detached\x18\v \x01(\v2\x1f.holdfast.guard.v1.StopDetachedH\x00R\fstopDetached\x12=\n" +
 	"\n" +
-	"taken_down\x18\f \x01(\v2\x1c.holdfast.guard.v1.TakenDownH\x00R\ttakenDown\x12\x12\n" +
+	"taken_down\x18\f \x01(\v2\x1c.holdfast.guard.v1.TakenDownH\x00R\ttakenDown\x12I\n" +
+	"\x0eleave_progress\x18\r \x01(\v2 .holdfast.guard.v1.LeaveProgressH\x00R\rleaveProgress\x12\x12\n" +
 	"\x04call\x18\x0f \x01(\x04R\x04callB\x06\n" +
 	"\x04body\"\x9a\x04\n" +
 	"\tFromGuard\x126\n" +
@@ -2928,7 +2991,9 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\x05stats\x18\a \x01(\v2\x18.holdfast.guard.v1.StatsH\x00R\x05stats\x12I\n" +
 	"\x0ewitness_wanted\x18\b \x01(\v2 .holdfast.guard.v1.WitnessWantedH\x00R\rwitnessWanted\x12C\n" +
 	"\fleave_wanted\x18\t \x01(\v2\x1e.holdfast.guard.v1.LeaveWantedH\x00R\vleaveWantedB\x06\n" +
-	"\x04body\"\xc6\x02\n" +
+	"\x04body\"#\n" +
+	"\rLeaveProgress\x12\x12\n" +
+	"\x04work\x18\x01 \x01(\tR\x04work\"\xc6\x02\n" +
 	"\aWelcome\x12+\n" +
 	"\x11guard_incarnation\x18\x01 \x01(\x04R\x10guardIncarnation\x128\n" +
 	"\tprotected\x18\x02 \x03(\v2\x1a.holdfast.guard.v1.ProtectR\tprotected\x12<\n" +
@@ -3148,112 +3213,114 @@ func file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_guard_guardpb_guard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_cluster_guard_guardpb_guard_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_internal_cluster_guard_guardpb_guard_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_internal_cluster_guard_guardpb_guard_proto_goTypes = []any{
 	(LinkState)(0),              // 0: holdfast.guard.v1.LinkState
 	(*ToGuard)(nil),             // 1: holdfast.guard.v1.ToGuard
 	(*FromGuard)(nil),           // 2: holdfast.guard.v1.FromGuard
-	(*Welcome)(nil),             // 3: holdfast.guard.v1.Welcome
-	(*Condition)(nil),           // 4: holdfast.guard.v1.Condition
-	(*Configure)(nil),           // 5: holdfast.guard.v1.Configure
-	(*Peer)(nil),                // 6: holdfast.guard.v1.Peer
-	(*Tick)(nil),                // 7: holdfast.guard.v1.Tick
-	(*Appended)(nil),            // 8: holdfast.guard.v1.Appended
-	(*Protect)(nil),             // 9: holdfast.guard.v1.Protect
-	(*Leaving)(nil),             // 10: holdfast.guard.v1.Leaving
-	(*Reset)(nil),               // 11: holdfast.guard.v1.Reset
-	(*StopDetached)(nil),        // 12: holdfast.guard.v1.StopDetached
-	(*Extend)(nil),              // 13: holdfast.guard.v1.Extend
-	(*WitnessWanted)(nil),       // 14: holdfast.guard.v1.WitnessWanted
-	(*WitnessAcked)(nil),        // 15: holdfast.guard.v1.WitnessAcked
-	(*Peers)(nil),               // 16: holdfast.guard.v1.Peers
-	(*PeerState)(nil),           // 17: holdfast.guard.v1.PeerState
-	(*Lease)(nil),               // 18: holdfast.guard.v1.Lease
-	(*Suspect)(nil),             // 19: holdfast.guard.v1.Suspect
-	(*HeardAgain)(nil),          // 20: holdfast.guard.v1.HeardAgain
-	(*Done)(nil),                // 21: holdfast.guard.v1.Done
-	(*Quiet)(nil),               // 22: holdfast.guard.v1.Quiet
-	(*ReloadKeys)(nil),          // 23: holdfast.guard.v1.ReloadKeys
-	(*TakenDown)(nil),           // 24: holdfast.guard.v1.TakenDown
-	(*LeaveWanted)(nil),         // 25: holdfast.guard.v1.LeaveWanted
-	(*StatsRequest)(nil),        // 26: holdfast.guard.v1.StatsRequest
-	(*Stats)(nil),               // 27: holdfast.guard.v1.Stats
-	(*LinkStats)(nil),           // 28: holdfast.guard.v1.LinkStats
-	(*Record)(nil),              // 29: holdfast.guard.v1.Record
-	(*Hour)(nil),                // 30: holdfast.guard.v1.Hour
-	(*Saved)(nil),               // 31: holdfast.guard.v1.Saved
-	(*Suspicion)(nil),           // 32: holdfast.guard.v1.Suspicion
-	(*durationpb.Duration)(nil), // 33: google.protobuf.Duration
-	(*statepb.Pace)(nil),        // 34: holdfast.state.v1.Pace
-	(*statepb.Statement)(nil),   // 35: holdfast.state.v1.Statement
+	(*LeaveProgress)(nil),       // 3: holdfast.guard.v1.LeaveProgress
+	(*Welcome)(nil),             // 4: holdfast.guard.v1.Welcome
+	(*Condition)(nil),           // 5: holdfast.guard.v1.Condition
+	(*Configure)(nil),           // 6: holdfast.guard.v1.Configure
+	(*Peer)(nil),                // 7: holdfast.guard.v1.Peer
+	(*Tick)(nil),                // 8: holdfast.guard.v1.Tick
+	(*Appended)(nil),            // 9: holdfast.guard.v1.Appended
+	(*Protect)(nil),             // 10: holdfast.guard.v1.Protect
+	(*Leaving)(nil),             // 11: holdfast.guard.v1.Leaving
+	(*Reset)(nil),               // 12: holdfast.guard.v1.Reset
+	(*StopDetached)(nil),        // 13: holdfast.guard.v1.StopDetached
+	(*Extend)(nil),              // 14: holdfast.guard.v1.Extend
+	(*WitnessWanted)(nil),       // 15: holdfast.guard.v1.WitnessWanted
+	(*WitnessAcked)(nil),        // 16: holdfast.guard.v1.WitnessAcked
+	(*Peers)(nil),               // 17: holdfast.guard.v1.Peers
+	(*PeerState)(nil),           // 18: holdfast.guard.v1.PeerState
+	(*Lease)(nil),               // 19: holdfast.guard.v1.Lease
+	(*Suspect)(nil),             // 20: holdfast.guard.v1.Suspect
+	(*HeardAgain)(nil),          // 21: holdfast.guard.v1.HeardAgain
+	(*Done)(nil),                // 22: holdfast.guard.v1.Done
+	(*Quiet)(nil),               // 23: holdfast.guard.v1.Quiet
+	(*ReloadKeys)(nil),          // 24: holdfast.guard.v1.ReloadKeys
+	(*TakenDown)(nil),           // 25: holdfast.guard.v1.TakenDown
+	(*LeaveWanted)(nil),         // 26: holdfast.guard.v1.LeaveWanted
+	(*StatsRequest)(nil),        // 27: holdfast.guard.v1.StatsRequest
+	(*Stats)(nil),               // 28: holdfast.guard.v1.Stats
+	(*LinkStats)(nil),           // 29: holdfast.guard.v1.LinkStats
+	(*Record)(nil),              // 30: holdfast.guard.v1.Record
+	(*Hour)(nil),                // 31: holdfast.guard.v1.Hour
+	(*Saved)(nil),               // 32: holdfast.guard.v1.Saved
+	(*Suspicion)(nil),           // 33: holdfast.guard.v1.Suspicion
+	(*durationpb.Duration)(nil), // 34: google.protobuf.Duration
+	(*statepb.Pace)(nil),        // 35: holdfast.state.v1.Pace
+	(*statepb.Statement)(nil),   // 36: holdfast.state.v1.Statement
 }
 var file_internal_cluster_guard_guardpb_guard_proto_depIdxs = []int32{
-	5,  // 0: holdfast.guard.v1.ToGuard.configure:type_name -> holdfast.guard.v1.Configure
-	7,  // 1: holdfast.guard.v1.ToGuard.tick:type_name -> holdfast.guard.v1.Tick
-	8,  // 2: holdfast.guard.v1.ToGuard.appended:type_name -> holdfast.guard.v1.Appended
-	9,  // 3: holdfast.guard.v1.ToGuard.protect:type_name -> holdfast.guard.v1.Protect
-	10, // 4: holdfast.guard.v1.ToGuard.leaving:type_name -> holdfast.guard.v1.Leaving
-	13, // 5: holdfast.guard.v1.ToGuard.extend:type_name -> holdfast.guard.v1.Extend
-	26, // 6: holdfast.guard.v1.ToGuard.stats_request:type_name -> holdfast.guard.v1.StatsRequest
-	22, // 7: holdfast.guard.v1.ToGuard.quiet:type_name -> holdfast.guard.v1.Quiet
-	23, // 8: holdfast.guard.v1.ToGuard.reload_keys:type_name -> holdfast.guard.v1.ReloadKeys
-	15, // 9: holdfast.guard.v1.ToGuard.witness_acked:type_name -> holdfast.guard.v1.WitnessAcked
-	11, // 10: holdfast.guard.v1.ToGuard.reset:type_name -> holdfast.guard.v1.Reset
-	12, // 11: holdfast.guard.v1.ToGuard.stop_detached:type_name -> holdfast.guard.v1.StopDetached
-	24, // 12: holdfast.guard.v1.ToGuard.taken_down:type_name -> holdfast.guard.v1.TakenDown
-	3,  // 13: holdfast.guard.v1.FromGuard.welcome:type_name -> holdfast.guard.v1.Welcome
-	16, // 14: holdfast.guard.v1.FromGuard.peers:type_name -> holdfast.guard.v1.Peers
-	18, // 15: holdfast.guard.v1.FromGuard.lease:type_name -> holdfast.guard.v1.Lease
-	19, // 16: holdfast.guard.v1.FromGuard.suspect:type_name -> holdfast.guard.v1.Suspect
-	20, // 17: holdfast.guard.v1.FromGuard.heard_again:type_name -> holdfast.guard.v1.HeardAgain
-	21, // 18: holdfast.guard.v1.FromGuard.done:type_name -> holdfast.guard.v1.Done
-	27, // 19: holdfast.guard.v1.FromGuard.stats:type_name -> holdfast.guard.v1.Stats
-	14, // 20: holdfast.guard.v1.FromGuard.witness_wanted:type_name -> holdfast.guard.v1.WitnessWanted
-	25, // 21: holdfast.guard.v1.FromGuard.leave_wanted:type_name -> holdfast.guard.v1.LeaveWanted
-	9,  // 22: holdfast.guard.v1.Welcome.protected:type_name -> holdfast.guard.v1.Protect
-	5,  // 23: holdfast.guard.v1.Welcome.configured:type_name -> holdfast.guard.v1.Configure
-	4,  // 24: holdfast.guard.v1.Welcome.conditions:type_name -> holdfast.guard.v1.Condition
-	9,  // 25: holdfast.guard.v1.Welcome.detached:type_name -> holdfast.guard.v1.Protect
-	33, // 26: holdfast.guard.v1.Configure.heartbeat:type_name -> google.protobuf.Duration
-	33, // 27: holdfast.guard.v1.Configure.peertrouble:type_name -> google.protobuf.Duration
-	33, // 28: holdfast.guard.v1.Configure.peerinact:type_name -> google.protobuf.Duration
-	33, // 29: holdfast.guard.v1.Configure.engine_down_limit:type_name -> google.protobuf.Duration
-	6,  // 30: holdfast.guard.v1.Configure.peers:type_name -> holdfast.guard.v1.Peer
-	33, // 31: holdfast.guard.v1.Configure.watchdog:type_name -> google.protobuf.Duration
-	33, // 32: holdfast.guard.v1.Peer.silence:type_name -> google.protobuf.Duration
-	33, // 33: holdfast.guard.v1.Extend.since:type_name -> google.protobuf.Duration
-	33, // 34: holdfast.guard.v1.Extend.length:type_name -> google.protobuf.Duration
-	17, // 35: holdfast.guard.v1.Peers.peers:type_name -> holdfast.guard.v1.PeerState
-	4,  // 36: holdfast.guard.v1.Peers.conditions:type_name -> holdfast.guard.v1.Condition
-	33, // 37: holdfast.guard.v1.Peers.watchdog:type_name -> google.protobuf.Duration
-	34, // 38: holdfast.guard.v1.Peers.pace:type_name -> holdfast.state.v1.Pace
-	0,  // 39: holdfast.guard.v1.PeerState.state:type_name -> holdfast.guard.v1.LinkState
-	0,  // 40: holdfast.guard.v1.PeerState.links:type_name -> holdfast.guard.v1.LinkState
-	33, // 41: holdfast.guard.v1.Lease.until:type_name -> google.protobuf.Duration
-	35, // 42: holdfast.guard.v1.Suspect.statement:type_name -> holdfast.state.v1.Statement
-	28, // 43: holdfast.guard.v1.Stats.links:type_name -> holdfast.guard.v1.LinkStats
-	0,  // 44: holdfast.guard.v1.LinkStats.state:type_name -> holdfast.guard.v1.LinkState
-	33, // 45: holdfast.guard.v1.LinkStats.since_heard:type_name -> google.protobuf.Duration
-	33, // 46: holdfast.guard.v1.LinkStats.round_trip_p50:type_name -> google.protobuf.Duration
-	33, // 47: holdfast.guard.v1.LinkStats.round_trip_p99:type_name -> google.protobuf.Duration
-	33, // 48: holdfast.guard.v1.LinkStats.arrival_bounds:type_name -> google.protobuf.Duration
-	33, // 49: holdfast.guard.v1.LinkStats.probation:type_name -> google.protobuf.Duration
-	30, // 50: holdfast.guard.v1.Record.hours:type_name -> holdfast.guard.v1.Hour
-	33, // 51: holdfast.guard.v1.Record.running:type_name -> google.protobuf.Duration
-	33, // 52: holdfast.guard.v1.Hour.lease:type_name -> google.protobuf.Duration
-	33, // 53: holdfast.guard.v1.Hour.silence:type_name -> google.protobuf.Duration
-	33, // 54: holdfast.guard.v1.Hour.stop:type_name -> google.protobuf.Duration
-	5,  // 55: holdfast.guard.v1.Saved.configured:type_name -> holdfast.guard.v1.Configure
-	9,  // 56: holdfast.guard.v1.Saved.protected:type_name -> holdfast.guard.v1.Protect
-	32, // 57: holdfast.guard.v1.Saved.suspicions:type_name -> holdfast.guard.v1.Suspicion
-	33, // 58: holdfast.guard.v1.Saved.extended_until:type_name -> google.protobuf.Duration
-	9,  // 59: holdfast.guard.v1.Saved.detached:type_name -> holdfast.guard.v1.Protect
-	33, // 60: holdfast.guard.v1.Suspicion.youngest_at:type_name -> google.protobuf.Duration
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	6,  // 0: holdfast.guard.v1.ToGuard.configure:type_name -> holdfast.guard.v1.Configure
+	8,  // 1: holdfast.guard.v1.ToGuard.tick:type_name -> holdfast.guard.v1.Tick
+	9,  // 2: holdfast.guard.v1.ToGuard.appended:type_name -> holdfast.guard.v1.Appended
+	10, // 3: holdfast.guard.v1.ToGuard.protect:type_name -> holdfast.guard.v1.Protect
+	11, // 4: holdfast.guard.v1.ToGuard.leaving:type_name -> holdfast.guard.v1.Leaving
+	14, // 5: holdfast.guard.v1.ToGuard.extend:type_name -> holdfast.guard.v1.Extend
+	27, // 6: holdfast.guard.v1.ToGuard.stats_request:type_name -> holdfast.guard.v1.StatsRequest
+	23, // 7: holdfast.guard.v1.ToGuard.quiet:type_name -> holdfast.guard.v1.Quiet
+	24, // 8: holdfast.guard.v1.ToGuard.reload_keys:type_name -> holdfast.guard.v1.ReloadKeys
+	16, // 9: holdfast.guard.v1.ToGuard.witness_acked:type_name -> holdfast.guard.v1.WitnessAcked
+	12, // 10: holdfast.guard.v1.ToGuard.reset:type_name -> holdfast.guard.v1.Reset
+	13, // 11: holdfast.guard.v1.ToGuard.stop_detached:type_name -> holdfast.guard.v1.StopDetached
+	25, // 12: holdfast.guard.v1.ToGuard.taken_down:type_name -> holdfast.guard.v1.TakenDown
+	3,  // 13: holdfast.guard.v1.ToGuard.leave_progress:type_name -> holdfast.guard.v1.LeaveProgress
+	4,  // 14: holdfast.guard.v1.FromGuard.welcome:type_name -> holdfast.guard.v1.Welcome
+	17, // 15: holdfast.guard.v1.FromGuard.peers:type_name -> holdfast.guard.v1.Peers
+	19, // 16: holdfast.guard.v1.FromGuard.lease:type_name -> holdfast.guard.v1.Lease
+	20, // 17: holdfast.guard.v1.FromGuard.suspect:type_name -> holdfast.guard.v1.Suspect
+	21, // 18: holdfast.guard.v1.FromGuard.heard_again:type_name -> holdfast.guard.v1.HeardAgain
+	22, // 19: holdfast.guard.v1.FromGuard.done:type_name -> holdfast.guard.v1.Done
+	28, // 20: holdfast.guard.v1.FromGuard.stats:type_name -> holdfast.guard.v1.Stats
+	15, // 21: holdfast.guard.v1.FromGuard.witness_wanted:type_name -> holdfast.guard.v1.WitnessWanted
+	26, // 22: holdfast.guard.v1.FromGuard.leave_wanted:type_name -> holdfast.guard.v1.LeaveWanted
+	10, // 23: holdfast.guard.v1.Welcome.protected:type_name -> holdfast.guard.v1.Protect
+	6,  // 24: holdfast.guard.v1.Welcome.configured:type_name -> holdfast.guard.v1.Configure
+	5,  // 25: holdfast.guard.v1.Welcome.conditions:type_name -> holdfast.guard.v1.Condition
+	10, // 26: holdfast.guard.v1.Welcome.detached:type_name -> holdfast.guard.v1.Protect
+	34, // 27: holdfast.guard.v1.Configure.heartbeat:type_name -> google.protobuf.Duration
+	34, // 28: holdfast.guard.v1.Configure.peertrouble:type_name -> google.protobuf.Duration
+	34, // 29: holdfast.guard.v1.Configure.peerinact:type_name -> google.protobuf.Duration
+	34, // 30: holdfast.guard.v1.Configure.engine_down_limit:type_name -> google.protobuf.Duration
+	7,  // 31: holdfast.guard.v1.Configure.peers:type_name -> holdfast.guard.v1.Peer
+	34, // 32: holdfast.guard.v1.Configure.watchdog:type_name -> google.protobuf.Duration
+	34, // 33: holdfast.guard.v1.Peer.silence:type_name -> google.protobuf.Duration
+	34, // 34: holdfast.guard.v1.Extend.since:type_name -> google.protobuf.Duration
+	34, // 35: holdfast.guard.v1.Extend.length:type_name -> google.protobuf.Duration
+	18, // 36: holdfast.guard.v1.Peers.peers:type_name -> holdfast.guard.v1.PeerState
+	5,  // 37: holdfast.guard.v1.Peers.conditions:type_name -> holdfast.guard.v1.Condition
+	34, // 38: holdfast.guard.v1.Peers.watchdog:type_name -> google.protobuf.Duration
+	35, // 39: holdfast.guard.v1.Peers.pace:type_name -> holdfast.state.v1.Pace
+	0,  // 40: holdfast.guard.v1.PeerState.state:type_name -> holdfast.guard.v1.LinkState
+	0,  // 41: holdfast.guard.v1.PeerState.links:type_name -> holdfast.guard.v1.LinkState
+	34, // 42: holdfast.guard.v1.Lease.until:type_name -> google.protobuf.Duration
+	36, // 43: holdfast.guard.v1.Suspect.statement:type_name -> holdfast.state.v1.Statement
+	29, // 44: holdfast.guard.v1.Stats.links:type_name -> holdfast.guard.v1.LinkStats
+	0,  // 45: holdfast.guard.v1.LinkStats.state:type_name -> holdfast.guard.v1.LinkState
+	34, // 46: holdfast.guard.v1.LinkStats.since_heard:type_name -> google.protobuf.Duration
+	34, // 47: holdfast.guard.v1.LinkStats.round_trip_p50:type_name -> google.protobuf.Duration
+	34, // 48: holdfast.guard.v1.LinkStats.round_trip_p99:type_name -> google.protobuf.Duration
+	34, // 49: holdfast.guard.v1.LinkStats.arrival_bounds:type_name -> google.protobuf.Duration
+	34, // 50: holdfast.guard.v1.LinkStats.probation:type_name -> google.protobuf.Duration
+	31, // 51: holdfast.guard.v1.Record.hours:type_name -> holdfast.guard.v1.Hour
+	34, // 52: holdfast.guard.v1.Record.running:type_name -> google.protobuf.Duration
+	34, // 53: holdfast.guard.v1.Hour.lease:type_name -> google.protobuf.Duration
+	34, // 54: holdfast.guard.v1.Hour.silence:type_name -> google.protobuf.Duration
+	34, // 55: holdfast.guard.v1.Hour.stop:type_name -> google.protobuf.Duration
+	6,  // 56: holdfast.guard.v1.Saved.configured:type_name -> holdfast.guard.v1.Configure
+	10, // 57: holdfast.guard.v1.Saved.protected:type_name -> holdfast.guard.v1.Protect
+	33, // 58: holdfast.guard.v1.Saved.suspicions:type_name -> holdfast.guard.v1.Suspicion
+	34, // 59: holdfast.guard.v1.Saved.extended_until:type_name -> google.protobuf.Duration
+	10, // 60: holdfast.guard.v1.Saved.detached:type_name -> holdfast.guard.v1.Protect
+	34, // 61: holdfast.guard.v1.Suspicion.youngest_at:type_name -> google.protobuf.Duration
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_guard_guardpb_guard_proto_init() }
@@ -3275,6 +3342,7 @@ func file_internal_cluster_guard_guardpb_guard_proto_init() {
 		(*ToGuard_Reset_)(nil),
 		(*ToGuard_StopDetached)(nil),
 		(*ToGuard_TakenDown)(nil),
+		(*ToGuard_LeaveProgress)(nil),
 	}
 	file_internal_cluster_guard_guardpb_guard_proto_msgTypes[1].OneofWrappers = []any{
 		(*FromGuard_Welcome)(nil),
@@ -3293,7 +3361,7 @@ func file_internal_cluster_guard_guardpb_guard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_guard_guardpb_guard_proto_rawDesc), len(file_internal_cluster_guard_guardpb_guard_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

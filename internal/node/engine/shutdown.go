@@ -1,0 +1,122 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+)
+
+// The machine shuts down: guard wants this node to leave the cluster, and kills what is left when its time is over.
+
+const (
+	nodeStop     = v1.OperationKind_OPERATION_KIND_NODE_STOP
+	nodeEvacuate = v1.OperationKind_OPERATION_KIND_NODE_EVACUATE
+
+	// progressEvery is how often guard hears that the leave goes on.
+	progressEvery = time.Second
+)
+
+type shutdownInfo struct {
+	// Operations with higher numbers have begun since guard was told to end.
+	after        uint64
+	nextProgress time.Duration
+}
+
+func lastOperation(s *statepb.State) (id uint64) {
+	for _, op := range s.GetOperations() {
+		id = max(id, op.GetId())
+	}
+	return id
+}
+
+// shutdownOperation is the state of this shutdown's newest operation of a kind; 0: there is none.
+func (e *Engine) shutdownOperation(kind v1.OperationKind) v1.OperationState {
+	for _, op := range slices.Backward(e.s.GetOperations()) {
+		if op.GetId() > e.guard.shutdown.after && op.GetKind() == kind && op.GetNode() == e.node {
+			return op.GetState()
+		}
+	}
+	return 0
+}
+
+// leaveAsWanted stops the node as an administrator would. One frozen group makes the planner refuse that. The other
+// groups then move away all the same, so that guard need not kill them too.
+func (e *Engine) leaveAsWanted() {
+	g := &e.guard
+	if !g.leaveWanted || e.self() == nil || e.leaving() || e.now < g.leaveAgain {
+		return
+	}
+	g.leaveAgain = e.now + retryProposal
+	away := e.s.GetNodes()[e.node].EvacuateOnShutdown
+	op := &v1.Operation{Kind: nodeStop, Node: e.node, Evacuate: away == nil || *away}
+	refused := e.shutdownOperation(nodeStop) == v1.OperationState_OPERATION_STATE_FAILED
+	switch evacuation := e.shutdownOperation(nodeEvacuate); {
+	case evacuation == v1.OperationState_OPERATION_STATE_RUNNING:
+		return
+	case refused && op.Evacuate && evacuation == 0:
+		op = &v1.Operation{Kind: nodeEvacuate, Node: e.node}
+	}
+	e.submitOnce("leave", &statepb.Command{Change: &statepb.Command_Operate{Operate: &statepb.Operate{Operation: op}}})
+}
+
+// tellLeaveProgress keeps guard patient while the leave waits for work that has a time limit of its own.
+func (e *Engine) tellLeaveProgress() {
+	g := &e.guard
+	if !g.leaveWanted || e.self() == nil || e.now < g.shutdown.nextProgress {
+		return
+	}
+	g.shutdown.nextProgress = e.now + progressEvery
+	if work := leaveWork(e.s, e.node); work != "" {
+		progress := &guardpb.LeaveProgress{Work: work}
+		e.toGuard(&guardpb.ToGuard{Body: &guardpb.ToGuard_LeaveProgress{LeaveProgress: progress}})
+	}
+}
+
+// activities are those in which an agent works. The others wait for something else, perhaps for ever.
+var activities = map[v1.ResourceActivity]string{
+	v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE:    "starts",
+	v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE:   "stops",
+	v1.ResourceActivity_RESOURCE_ACTIVITY_CLEAN:     "is cleaned",
+	v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING: "migrates",
+}
+
+// leaveWork names something under way for the groups that keep a node, or for their parents; empty: nothing.
+func leaveWork(s *statepb.State, node string) string {
+	busy := state.BusyGroups(s, node)
+	onBusy := func(d *v1.GroupDependency) bool { return slices.Contains(busy, d.GetGroup()) }
+	for _, name := range state.SortedKeys(s.GetGroupStatus()) {
+		if !slices.Contains(busy, name) && !slices.ContainsFunc(s.GetGroups()[name].GetDependsOn(), onBusy) {
+			continue
+		}
+		if work := groupWork(s, name); work != "" {
+			return work
+		}
+	}
+	return ""
+}
+
+func groupWork(s *statepb.State, group string) string {
+	status := s.GetGroupStatus()[group]
+	for _, node := range state.SortedKeys(status.GetNodes()) {
+		resources := status.GetNodes()[node].GetResources()
+		for _, name := range state.SortedKeys(resources) {
+			if verb := activities[resources[name].GetActivity()]; verb != "" && state.MemberOf(s, node) != nil {
+				return fmt.Sprintf("%s %s on %s", name, verb, node)
+			}
+		}
+	}
+	for _, key := range state.SortedKeys(status.GetInstances()) {
+		switch book := status.GetInstances()[key]; {
+		case book.GetTrigger() != 0:
+			return "a trigger runs for " + group
+		case book.GetCatchUp() != nil:
+			return "a copy catches up for " + group
+		}
+	}
+	return ""
+}
