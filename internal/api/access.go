@@ -132,12 +132,15 @@ var permissions = map[string]permission{
 	"FenceService/Test":        {operator, cluster},
 	"FenceService/ConfirmDown": {administrator, cluster},
 
-	"GroupService/List":     {guest, someone},
-	"GroupService/Show":     {guest, group},
-	"GroupService/Online":   {operator, group},
-	"GroupService/Offline":  {operator, group},
-	"GroupService/Switch":   {operator, group},
-	"GroupService/Migrate":  {operator, group},
+	"GroupService/List":    {guest, someone},
+	"GroupService/Show":    {guest, group},
+	"GroupService/Online":  {operator, group},
+	"GroupService/Offline": {operator, group},
+	"GroupService/Switch":  {operator, group},
+	"GroupService/Migrate": {operator, group},
+
+	"GroupService/CancelMigration": {operator, group},
+
 	"GroupService/Freeze":   {operator, group},
 	"GroupService/Unfreeze": {operator, group},
 	"GroupService/Clear":    {operator, group},

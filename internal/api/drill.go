@@ -67,8 +67,22 @@ func (s *groupServer) Drill(ctx context.Context, req *connect.Request[v1.DrillGr
 		if err := d.resources(ctx, limit); err != nil {
 			return nil, err
 		}
+		d.accounts(ctx)
 	}
 	return connect.NewResponse(d.report()), nil
+}
+
+// accounts compares the users of the node, as its checks have just found them, with those where the group runs.
+func (d *drill) accounts(ctx context.Context) {
+	l, err := d.server.look(ctx)
+	if err != nil {
+		l = d.look
+	}
+	for _, r := range d.g.GetResources() {
+		if why := l.otherAccount(d.g, r, d.node); why != "" {
+			d.found("account", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
+		}
+	}
 }
 
 type drill struct {

@@ -24,6 +24,8 @@ type finding struct {
 func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 	found := slices.Concat(l.judgeNodes(st.GetNodes()), l.judgeGroups(st.GetGroups()), judgeLeaders(st.GetGroups()),
 		judgeLinks(st.GetNodes()), l.judgePoints())
+	standbys := l.judgeStandbys()
+	found = append(found, standbys...)
 	if !l.quorum() {
 		text := "no quorum: " + l.local.Node + " runs nothing and changes nothing"
 		if l.local.Lease.Reason != "" {
@@ -33,6 +35,9 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 			text = "no leader: nothing can be changed at the moment"
 		}
 		found = append([]finding{{failed: !l.local.Lease.Held, text: text}}, found...)
+	}
+	if why := l.notSeeded(); why != "" && l.quorum() && len(st.GetGroups()) > 0 {
+		found = append([]finding{{failed: true, text: why}}, found...)
 	}
 	failed := slices.ContainsFunc(found, func(f finding) bool { return f.failed })
 	// What has failed comes first.
@@ -46,6 +51,9 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 		return 1
 	})
 	outlook := l.outlook(st.GetNodes())
+	if len(standbys) > 0 && l.tolerance().atOnce > 0 {
+		outlook = "a move may fail until that is repaired; holdfast group drill checks it again"
+	}
 	switch {
 	case failed && !l.quorum():
 		return v1.Health_HEALTH_FAILED, "failed: " + enumerate(found)
@@ -183,6 +191,7 @@ func (l *look) judgeInstance(g *v1.GroupInfo, i *v1.InstanceInfo) finding {
 		why = ": " + i.GetBrief()
 	}
 	switch s := i.GetState(); {
+	case l.movesLive(g.GetName()):
 	case s == v1.GroupState_GROUP_STATE_OFFLINE && b.GetActive() != "" && l.stoppedHere(b.GetActive()):
 		// With all else on the node that is asked, which is told of that.
 	case l.detachedOn(g, i) != "":
@@ -384,13 +393,23 @@ func (l *look) conditions(nodes []*v1.NodeInfo, groups []*v1.GroupInfo) (out []*
 		}
 	}
 	out = append(out, leaderConditions(groups)...)
+	out = append(out, l.resourceWarnings()...)
 	out = append(out, l.versionConditions()...)
 	out = append(out, l.quorumConditions()...)
 	out = append(out, l.fenceConditions()...)
-	if l.local.Peers != nil && !l.local.Peers.GetSeeded() {
-		warn("not-seeded", l.local.Node, "groups are not started before %d nodes have been seen together", l.seedNodes())
+	if l.notSeeded() != "" {
+		warn("not-seeded", l.local.Node, "%s", l.notSeeded())
 	}
 	return out
+}
+
+// notSeeded says that groups wait for more nodes after a cold start, and what to do; empty: they do not.
+func (l *look) notSeeded() string {
+	if l.local.Peers == nil || l.local.Peers.GetSeeded() {
+		return ""
+	}
+	return fmt.Sprintf("groups are not started before %d nodes have been seen together: "+
+		"start the missing nodes, or go on without them by holdfast cluster seed", l.seedNodes())
 }
 
 // versionConditions: the members do not all run the same program, as in the middle of an upgrade.

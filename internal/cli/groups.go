@@ -75,8 +75,8 @@ trigger, and overrides an aborted halt.`, true,
 		})
 	flush.Flags().BoolVar(&force, "force", false, "also while a resource is being cleaned, can't be taken offline, or waits for an administrator")
 	return grouped(&cobra.Command{Use: "group", Short: "Start, stop, move and freeze service groups"},
-		append([]*cobra.Command{list, a.groupShowCommand(), online, offline, sw, a.migrateCommand(), a.clearCommand(),
-			flush}, a.groupFlagCommands()...)...)
+		append([]*cobra.Command{list, a.groupShowCommand(), online, offline, sw, a.migrateCommand(),
+			a.cancelMigrationCommand(), a.clearCommand(), flush}, a.groupFlagCommands()...)...)
 }
 
 func (a *app) clearCommand() *cobra.Command {
@@ -110,37 +110,6 @@ node, even one where it failed. Otherwise the command says why it stays offline.
 	})
 	a.nodeFlag(c, &node, "node", "on this node only")
 	alias(c, "on", &node)
-	return c
-}
-
-func (a *app) migrateCommand() *cobra.Command {
-	o := &operationFlags{}
-	var bandwidth sizeValue
-	c := a.withOutput(&cobra.Command{
-		Use: "migrate GROUP --to NODE", Short: "Move a group to another node while it runs", Args: args(1, 1), ValidArgsFunction: a.complete(groupNames),
-		Long: `Move a running group, such as a virtual machine, to another node. Its type must support
-migrate. If the migration fails, the group keeps running where it is.`,
-		RunE: a.run(func(ctx context.Context, c *client, args []string) error {
-			if o.node == "" {
-				return usage("name the target of %s with --to NODE", args[0])
-			}
-			if o.dry {
-				return a.preview(ctx, c, &v1.SimulateStep{Step: &v1.SimulateStep_Migrate{Migrate: &v1.GroupOnNodeName{Group: args[0], Node: o.node}}})
-			}
-			m, err := call(ctx, c, c.groups.Migrate, &v1.MigrateGroupRequest{
-				Group: args[0], Node: o.node, Bandwidth: uint64(bandwidth),
-			})
-			if err != nil {
-				return err
-			}
-			return a.finish(ctx, c, m.GetOperation(), &o.waiting, "")
-		}),
-	})
-	a.nodeFlag(c, &o.node, "to", "to this node")
-	c.Flags().Var(&bandwidth, "bandwidth",
-		"most bytes per second, such as 100M (default: MigrateBandwidth of the resource)")
-	dryFlag(c, &o.dry)
-	o.waiting.flags(c)
 	return c
 }
 

@@ -116,22 +116,43 @@ func TestMigrationIsRefused(t *testing.T) {
 	refused("own", "/run/own.raw is not the disk that the guest writes")
 	refused("only", "this node has no /run/only.raw")
 	for onTarget, why := range map[string]string{
-		"Emulator: " + old:    "does not know pc-q35-",
-		"ISO: /run/gone.iso":  "this node has no /run/gone.iso",
-		"Memory: 64M":         `the guest runs with "32M", and would get "64M"`,
-		"Networks: bridge=no": "Networks: the guest runs with",
+		"Emulator: " + old:   "does not know pc-q35-",
+		"ISO: /run/gone.iso": "this node has no /run/gone.iso",
 	} {
 		f.apply("Disks: "+shared+", ISO: "+iso, onTarget, "a")
 		refused("a", why)
 	}
+	f.apply("Disks: "+shared+", ISO: "+iso, "ISO: /run/gone.iso", "a")
+	err = f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2", "--dry-run")
+	if !strings.Contains(fmt.Sprint(err), "this node has no /run/gone.iso") {
+		t.Errorf("the dry run says: %v", err)
+	}
+	f.awaitCLI("n1", "n2 is not ready for", "status")
+
+	t.Log("a migration whose target never answers is cancelled")
+	slow := f.Dir() + "/slow-qemu"
+	script := "#!/bin/sh\ncase \"$*\" in *-incoming*) touch $0.begun; exec sleep 600; esac\nexec " + emulator + ` "$@"`
+	f.must(os.WriteFile(slow, []byte(script), 0o755))
+	f.apply("Disks: "+shared+", ISO: "+iso, "Emulator: "+slow, "a")
+	before := f.processes("n1", "a")
+	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2", "--no-wait"))
+	f.must(f.awaitOutput(f.ctx, "n2", "begun", 1, "ls", f.Dir()))
+	f.awaitCLI("n1", "a stays on n1", "group", "cancel-migration", "a")
+	f.awaitCLI("n1", "an administrator has cancelled it", "events")
+	if after := f.processes("n1", "a"); !slices.Equal(after, before) {
+		t.Fatalf("after the cancel, n1 has %v instead of %v", after, before)
+	}
+
 	f.apply("Disks: "+shared+", ISO: "+iso, "", "a")
 	plan, err := f.Output(f.ctx, "n1", f.rec.Binary, "group", "migrate", "a", "--to", "n2", "--dry-run")
 	if !strings.Contains(string(plan), "online a on n2") || len(f.processes("n2", "a")) > 0 {
 		t.Errorf("the dry run says: %s%v", plan, err)
 	}
-	for _, to := range []string{"n2", "n1"} {
-		f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", to))
-	}
+	t.Log("the guest keeps its hardware, there and back")
+	f.apply("Disks: "+shared, "Memory: 64M, Networks: bridge=no", "a")
+	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2"))
+	f.awaitCLI("n1", "is started again", "status", "-o", "yaml")
+	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n1"))
 	if marks, _ := filepath.Glob(filepath.Join(f.Dir(), ".disk.raw*")); len(marks) > 0 {
 		t.Errorf("left behind: %v", marks)
 	}

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -294,4 +295,21 @@ func TestSplitWithPreferredSite(t *testing.T) {
 		s.pause(3 * time.Second)
 	})
 	s.rejoins("the sites are together again", heal)
+}
+
+// After a power cut, one of two nodes and the arbiter start the service by themselves.
+func TestHalfTheNodesReturn(t *testing.T) {
+	s := newPointSite(t, Options{Nodes: 2, Arbiters: 1})
+	s.whole()
+	for _, node := range s.Nodes() {
+		_, err := s.Kill(node)
+		s.must(err)
+	}
+	s.must(s.Start("n2"))
+	for _, verdict := range []string{"failed: groups are not started", "degraded: node n1 has failed"} {
+		s.must(stage{io.Discard, s.Lab}.awaitOutput(s.ctx, "n2", verdict, 1, s.rec.Binary, "status"))
+	}
+	if s.steady() != "n2" {
+		t.Error("n2 does not serve")
+	}
 }

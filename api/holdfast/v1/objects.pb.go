@@ -2826,7 +2826,13 @@ type ResourceStatus struct {
 	// Of a resource of type Leader: how fit this node is to lead. Unset: not known.
 	Bid *Bid `protobuf:"bytes,20,opt,name=bid,proto3" json:"bid,omitempty"`
 	// What the node has of it around a live migration.
-	Transit       Transit `protobuf:"varint,80,opt,name=transit,proto3,enum=holdfast.v1.Transit" json:"transit,omitempty"`
+	Transit Transit `protobuf:"varint,80,opt,name=transit,proto3,enum=holdfast.v1.Transit" json:"transit,omitempty"`
+	// What its monitor warns of while it is online: a guest is emulated, say.
+	Warning string `protobuf:"bytes,81,opt,name=warning,proto3" json:"warning,omitempty"`
+	// What the node lacks for it, by the drill that the node runs by itself; empty: nothing that is known.
+	Unready string `protobuf:"bytes,82,opt,name=unready,proto3" json:"unready,omitempty"`
+	// The account that it would run as on this node, by that drill: "postgres has uid 104".
+	Account       string `protobuf:"bytes,83,opt,name=account,proto3" json:"account,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2992,6 +2998,27 @@ func (x *ResourceStatus) GetTransit() Transit {
 		return x.Transit
 	}
 	return Transit_TRANSIT_UNSPECIFIED
+}
+
+func (x *ResourceStatus) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
+func (x *ResourceStatus) GetUnready() string {
+	if x != nil {
+		return x.Unready
+	}
+	return ""
+}
+
+func (x *ResourceStatus) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
 }
 
 // Bid says how fit the copy of a promotable resource on one node is to lead.
@@ -4059,7 +4086,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1d.holdfast.v1.User.GroupsEntryR\x06groups\x1aL\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xc8\a\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\x96\b\n" +
 	"\x0eResourceStatus\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.holdfast.v1.ResourceStateR\x05state\x129\n" +
 	"\bactivity\x18\x02 \x01(\x0e2\x1d.holdfast.v1.ResourceActivityR\bactivity\x12*\n" +
@@ -4086,7 +4113,10 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x0emonitor_unsure\x18\x10 \x01(\bR\rmonitorUnsure\x12\x1c\n" +
 	"\tuntouched\x18\x11 \x01(\bR\tuntouched\x12\"\n" +
 	"\x03bid\x18\x14 \x01(\v2\x10.holdfast.v1.BidR\x03bid\x12.\n" +
-	"\atransit\x18P \x01(\x0e2\x14.holdfast.v1.TransitR\atransit\x1a7\n" +
+	"\atransit\x18P \x01(\x0e2\x14.holdfast.v1.TransitR\atransit\x12\x18\n" +
+	"\awarning\x18Q \x01(\tR\awarning\x12\x18\n" +
+	"\aunready\x18R \x01(\tR\aunready\x12\x18\n" +
+	"\aaccount\x18S \x01(\tR\aaccount\x1a7\n" +
 	"\tInfoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +

@@ -144,6 +144,9 @@ const (
 	GroupServiceSwitchProcedure = "/holdfast.v1.GroupService/Switch"
 	// GroupServiceMigrateProcedure is the fully-qualified name of the GroupService's Migrate RPC.
 	GroupServiceMigrateProcedure = "/holdfast.v1.GroupService/Migrate"
+	// GroupServiceCancelMigrationProcedure is the fully-qualified name of the GroupService's
+	// CancelMigration RPC.
+	GroupServiceCancelMigrationProcedure = "/holdfast.v1.GroupService/CancelMigration"
 	// GroupServiceFreezeProcedure is the fully-qualified name of the GroupService's Freeze RPC.
 	GroupServiceFreezeProcedure = "/holdfast.v1.GroupService/Freeze"
 	// GroupServiceUnfreezeProcedure is the fully-qualified name of the GroupService's Unfreeze RPC.
@@ -1391,6 +1394,8 @@ type GroupServiceClient interface {
 	Switch(context.Context, *connect.Request[SwitchGroupRequest]) (*connect.Response[SwitchGroupResponse], error)
 	// Migrate moves a group to another node while it runs.
 	Migrate(context.Context, *connect.Request[MigrateGroupRequest]) (*connect.Response[MigrateGroupResponse], error)
+	// CancelMigration breaks off the group's migration. One that is just ending may still succeed.
+	CancelMigration(context.Context, *connect.Request[CancelMigrationRequest]) (*connect.Response[CancelMigrationResponse], error)
 	// Freeze: no automatic action and no operation; monitoring goes on.
 	Freeze(context.Context, *connect.Request[FreezeGroupRequest]) (*connect.Response[FreezeGroupResponse], error)
 	Unfreeze(context.Context, *connect.Request[UnfreezeGroupRequest]) (*connect.Response[UnfreezeGroupResponse], error)
@@ -1463,6 +1468,12 @@ func NewGroupServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			httpClient,
 			baseURL+GroupServiceMigrateProcedure,
 			connect.WithSchema(groupServiceMethods.ByName("Migrate")),
+			connect.WithClientOptions(opts...),
+		),
+		cancelMigration: connect.NewClient[CancelMigrationRequest, CancelMigrationResponse](
+			httpClient,
+			baseURL+GroupServiceCancelMigrationProcedure,
+			connect.WithSchema(groupServiceMethods.ByName("CancelMigration")),
 			connect.WithClientOptions(opts...),
 		),
 		freeze: connect.NewClient[FreezeGroupRequest, FreezeGroupResponse](
@@ -1544,24 +1555,25 @@ func NewGroupServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // groupServiceClient implements GroupServiceClient.
 type groupServiceClient struct {
-	list           *connect.Client[ListGroupsRequest, ListGroupsResponse]
-	show           *connect.Client[ShowGroupRequest, ShowGroupResponse]
-	online         *connect.Client[OnlineGroupRequest, OnlineGroupResponse]
-	offline        *connect.Client[OfflineGroupRequest, OfflineGroupResponse]
-	_switch        *connect.Client[SwitchGroupRequest, SwitchGroupResponse]
-	migrate        *connect.Client[MigrateGroupRequest, MigrateGroupResponse]
-	freeze         *connect.Client[FreezeGroupRequest, FreezeGroupResponse]
-	unfreeze       *connect.Client[UnfreezeGroupRequest, UnfreezeGroupResponse]
-	clear          *connect.Client[ClearGroupRequest, ClearGroupResponse]
-	flush          *connect.Client[FlushGroupRequest, FlushGroupResponse]
-	enable         *connect.Client[EnableGroupRequest, EnableGroupResponse]
-	disable        *connect.Client[DisableGroupRequest, DisableGroupResponse]
-	autoEnable     *connect.Client[AutoEnableGroupRequest, AutoEnableGroupResponse]
-	setSwitching   *connect.Client[SetGroupSwitchingRequest, SetGroupSwitchingResponse]
-	setMaintenance *connect.Client[SetGroupMaintenanceRequest, SetGroupMaintenanceResponse]
-	forecast       *connect.Client[ForecastGroupRequest, ForecastGroupResponse]
-	dependencies   *connect.Client[GroupDependenciesRequest, GroupDependenciesResponse]
-	drill          *connect.Client[DrillGroupRequest, DrillGroupResponse]
+	list            *connect.Client[ListGroupsRequest, ListGroupsResponse]
+	show            *connect.Client[ShowGroupRequest, ShowGroupResponse]
+	online          *connect.Client[OnlineGroupRequest, OnlineGroupResponse]
+	offline         *connect.Client[OfflineGroupRequest, OfflineGroupResponse]
+	_switch         *connect.Client[SwitchGroupRequest, SwitchGroupResponse]
+	migrate         *connect.Client[MigrateGroupRequest, MigrateGroupResponse]
+	cancelMigration *connect.Client[CancelMigrationRequest, CancelMigrationResponse]
+	freeze          *connect.Client[FreezeGroupRequest, FreezeGroupResponse]
+	unfreeze        *connect.Client[UnfreezeGroupRequest, UnfreezeGroupResponse]
+	clear           *connect.Client[ClearGroupRequest, ClearGroupResponse]
+	flush           *connect.Client[FlushGroupRequest, FlushGroupResponse]
+	enable          *connect.Client[EnableGroupRequest, EnableGroupResponse]
+	disable         *connect.Client[DisableGroupRequest, DisableGroupResponse]
+	autoEnable      *connect.Client[AutoEnableGroupRequest, AutoEnableGroupResponse]
+	setSwitching    *connect.Client[SetGroupSwitchingRequest, SetGroupSwitchingResponse]
+	setMaintenance  *connect.Client[SetGroupMaintenanceRequest, SetGroupMaintenanceResponse]
+	forecast        *connect.Client[ForecastGroupRequest, ForecastGroupResponse]
+	dependencies    *connect.Client[GroupDependenciesRequest, GroupDependenciesResponse]
+	drill           *connect.Client[DrillGroupRequest, DrillGroupResponse]
 }
 
 // List calls holdfast.v1.GroupService.List.
@@ -1592,6 +1604,11 @@ func (c *groupServiceClient) Switch(ctx context.Context, req *connect.Request[Sw
 // Migrate calls holdfast.v1.GroupService.Migrate.
 func (c *groupServiceClient) Migrate(ctx context.Context, req *connect.Request[MigrateGroupRequest]) (*connect.Response[MigrateGroupResponse], error) {
 	return c.migrate.CallUnary(ctx, req)
+}
+
+// CancelMigration calls holdfast.v1.GroupService.CancelMigration.
+func (c *groupServiceClient) CancelMigration(ctx context.Context, req *connect.Request[CancelMigrationRequest]) (*connect.Response[CancelMigrationResponse], error) {
+	return c.cancelMigration.CallUnary(ctx, req)
 }
 
 // Freeze calls holdfast.v1.GroupService.Freeze.
@@ -1664,6 +1681,8 @@ type GroupServiceHandler interface {
 	Switch(context.Context, *connect.Request[SwitchGroupRequest]) (*connect.Response[SwitchGroupResponse], error)
 	// Migrate moves a group to another node while it runs.
 	Migrate(context.Context, *connect.Request[MigrateGroupRequest]) (*connect.Response[MigrateGroupResponse], error)
+	// CancelMigration breaks off the group's migration. One that is just ending may still succeed.
+	CancelMigration(context.Context, *connect.Request[CancelMigrationRequest]) (*connect.Response[CancelMigrationResponse], error)
 	// Freeze: no automatic action and no operation; monitoring goes on.
 	Freeze(context.Context, *connect.Request[FreezeGroupRequest]) (*connect.Response[FreezeGroupResponse], error)
 	Unfreeze(context.Context, *connect.Request[UnfreezeGroupRequest]) (*connect.Response[UnfreezeGroupResponse], error)
@@ -1732,6 +1751,12 @@ func NewGroupServiceHandler(svc GroupServiceHandler, opts ...connect.HandlerOpti
 		GroupServiceMigrateProcedure,
 		svc.Migrate,
 		connect.WithSchema(groupServiceMethods.ByName("Migrate")),
+		connect.WithHandlerOptions(opts...),
+	)
+	groupServiceCancelMigrationHandler := connect.NewUnaryHandler(
+		GroupServiceCancelMigrationProcedure,
+		svc.CancelMigration,
+		connect.WithSchema(groupServiceMethods.ByName("CancelMigration")),
 		connect.WithHandlerOptions(opts...),
 	)
 	groupServiceFreezeHandler := connect.NewUnaryHandler(
@@ -1822,6 +1847,8 @@ func NewGroupServiceHandler(svc GroupServiceHandler, opts ...connect.HandlerOpti
 			groupServiceSwitchHandler.ServeHTTP(w, r)
 		case GroupServiceMigrateProcedure:
 			groupServiceMigrateHandler.ServeHTTP(w, r)
+		case GroupServiceCancelMigrationProcedure:
+			groupServiceCancelMigrationHandler.ServeHTTP(w, r)
 		case GroupServiceFreezeProcedure:
 			groupServiceFreezeHandler.ServeHTTP(w, r)
 		case GroupServiceUnfreezeProcedure:
@@ -1877,6 +1904,10 @@ func (UnimplementedGroupServiceHandler) Switch(context.Context, *connect.Request
 
 func (UnimplementedGroupServiceHandler) Migrate(context.Context, *connect.Request[MigrateGroupRequest]) (*connect.Response[MigrateGroupResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GroupService.Migrate is not implemented"))
+}
+
+func (UnimplementedGroupServiceHandler) CancelMigration(context.Context, *connect.Request[CancelMigrationRequest]) (*connect.Response[CancelMigrationResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GroupService.CancelMigration is not implemented"))
 }
 
 func (UnimplementedGroupServiceHandler) Freeze(context.Context, *connect.Request[FreezeGroupRequest]) (*connect.Response[FreezeGroupResponse], error) {

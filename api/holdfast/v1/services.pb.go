@@ -5646,6 +5646,104 @@ func (x *MigrateGroupResponse) GetOperation() *Operation {
 	return nil
 }
 
+type CancelMigrationRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelMigrationRequest) Reset() {
+	*x = CancelMigrationRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelMigrationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelMigrationRequest) ProtoMessage() {}
+
+func (x *CancelMigrationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelMigrationRequest.ProtoReflect.Descriptor instead.
+func (*CancelMigrationRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *CancelMigrationRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type CancelMigrationResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node on which the group is when the migration has ended; empty: none.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// It has moved all the same.
+	TooLate       bool `protobuf:"varint,2,opt,name=too_late,json=tooLate,proto3" json:"too_late,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelMigrationResponse) Reset() {
+	*x = CancelMigrationResponse{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelMigrationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelMigrationResponse) ProtoMessage() {}
+
+func (x *CancelMigrationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelMigrationResponse.ProtoReflect.Descriptor instead.
+func (*CancelMigrationResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *CancelMigrationResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *CancelMigrationResponse) GetTooLate() bool {
+	if x != nil {
+		return x.TooLate
+	}
+	return false
+}
+
 type FreezeGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -5660,7 +5758,7 @@ type FreezeGroupRequest struct {
 
 func (x *FreezeGroupRequest) Reset() {
 	*x = FreezeGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5672,7 +5770,7 @@ func (x *FreezeGroupRequest) String() string {
 func (*FreezeGroupRequest) ProtoMessage() {}
 
 func (x *FreezeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5685,7 +5783,7 @@ func (x *FreezeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeGroupRequest.ProtoReflect.Descriptor instead.
 func (*FreezeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FreezeGroupRequest) GetGroup() string {
@@ -5724,7 +5822,7 @@ type FreezeGroupResponse struct {
 
 func (x *FreezeGroupResponse) Reset() {
 	*x = FreezeGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5736,7 +5834,7 @@ func (x *FreezeGroupResponse) String() string {
 func (*FreezeGroupResponse) ProtoMessage() {}
 
 func (x *FreezeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5749,7 +5847,7 @@ func (x *FreezeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeGroupResponse.ProtoReflect.Descriptor instead.
 func (*FreezeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{70}
 }
 
 type UnfreezeGroupRequest struct {
@@ -5761,7 +5859,7 @@ type UnfreezeGroupRequest struct {
 
 func (x *UnfreezeGroupRequest) Reset() {
 	*x = UnfreezeGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5773,7 +5871,7 @@ func (x *UnfreezeGroupRequest) String() string {
 func (*UnfreezeGroupRequest) ProtoMessage() {}
 
 func (x *UnfreezeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5786,7 +5884,7 @@ func (x *UnfreezeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeGroupRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *UnfreezeGroupRequest) GetGroup() string {
@@ -5804,7 +5902,7 @@ type UnfreezeGroupResponse struct {
 
 func (x *UnfreezeGroupResponse) Reset() {
 	*x = UnfreezeGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5816,7 +5914,7 @@ func (x *UnfreezeGroupResponse) String() string {
 func (*UnfreezeGroupResponse) ProtoMessage() {}
 
 func (x *UnfreezeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5829,7 +5927,7 @@ func (x *UnfreezeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeGroupResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{72}
 }
 
 type ClearGroupRequest struct {
@@ -5843,7 +5941,7 @@ type ClearGroupRequest struct {
 
 func (x *ClearGroupRequest) Reset() {
 	*x = ClearGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5855,7 +5953,7 @@ func (x *ClearGroupRequest) String() string {
 func (*ClearGroupRequest) ProtoMessage() {}
 
 func (x *ClearGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5868,7 +5966,7 @@ func (x *ClearGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearGroupRequest.ProtoReflect.Descriptor instead.
 func (*ClearGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ClearGroupRequest) GetGroup() string {
@@ -5893,7 +5991,7 @@ type ClearGroupResponse struct {
 
 func (x *ClearGroupResponse) Reset() {
 	*x = ClearGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5905,7 +6003,7 @@ func (x *ClearGroupResponse) String() string {
 func (*ClearGroupResponse) ProtoMessage() {}
 
 func (x *ClearGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5918,7 +6016,7 @@ func (x *ClearGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearGroupResponse.ProtoReflect.Descriptor instead.
 func (*ClearGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{74}
 }
 
 type FlushGroupRequest struct {
@@ -5934,7 +6032,7 @@ type FlushGroupRequest struct {
 
 func (x *FlushGroupRequest) Reset() {
 	*x = FlushGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5946,7 +6044,7 @@ func (x *FlushGroupRequest) String() string {
 func (*FlushGroupRequest) ProtoMessage() {}
 
 func (x *FlushGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5959,7 +6057,7 @@ func (x *FlushGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushGroupRequest.ProtoReflect.Descriptor instead.
 func (*FlushGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *FlushGroupRequest) GetGroup() string {
@@ -5991,7 +6089,7 @@ type FlushGroupResponse struct {
 
 func (x *FlushGroupResponse) Reset() {
 	*x = FlushGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6003,7 +6101,7 @@ func (x *FlushGroupResponse) String() string {
 func (*FlushGroupResponse) ProtoMessage() {}
 
 func (x *FlushGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6016,7 +6114,7 @@ func (x *FlushGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushGroupResponse.ProtoReflect.Descriptor instead.
 func (*FlushGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{76}
 }
 
 type EnableGroupRequest struct {
@@ -6030,7 +6128,7 @@ type EnableGroupRequest struct {
 
 func (x *EnableGroupRequest) Reset() {
 	*x = EnableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6140,7 @@ func (x *EnableGroupRequest) String() string {
 func (*EnableGroupRequest) ProtoMessage() {}
 
 func (x *EnableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6153,7 @@ func (x *EnableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableGroupRequest.ProtoReflect.Descriptor instead.
 func (*EnableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *EnableGroupRequest) GetGroup() string {
@@ -6080,7 +6178,7 @@ type EnableGroupResponse struct {
 
 func (x *EnableGroupResponse) Reset() {
 	*x = EnableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6092,7 +6190,7 @@ func (x *EnableGroupResponse) String() string {
 func (*EnableGroupResponse) ProtoMessage() {}
 
 func (x *EnableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6105,7 +6203,7 @@ func (x *EnableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableGroupResponse.ProtoReflect.Descriptor instead.
 func (*EnableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{78}
 }
 
 type DisableGroupRequest struct {
@@ -6120,7 +6218,7 @@ type DisableGroupRequest struct {
 
 func (x *DisableGroupRequest) Reset() {
 	*x = DisableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6132,7 +6230,7 @@ func (x *DisableGroupRequest) String() string {
 func (*DisableGroupRequest) ProtoMessage() {}
 
 func (x *DisableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6145,7 +6243,7 @@ func (x *DisableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableGroupRequest.ProtoReflect.Descriptor instead.
 func (*DisableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DisableGroupRequest) GetGroup() string {
@@ -6177,7 +6275,7 @@ type DisableGroupResponse struct {
 
 func (x *DisableGroupResponse) Reset() {
 	*x = DisableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6189,7 +6287,7 @@ func (x *DisableGroupResponse) String() string {
 func (*DisableGroupResponse) ProtoMessage() {}
 
 func (x *DisableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6202,7 +6300,7 @@ func (x *DisableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableGroupResponse.ProtoReflect.Descriptor instead.
 func (*DisableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{80}
 }
 
 type AutoEnableGroupRequest struct {
@@ -6215,7 +6313,7 @@ type AutoEnableGroupRequest struct {
 
 func (x *AutoEnableGroupRequest) Reset() {
 	*x = AutoEnableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6227,7 +6325,7 @@ func (x *AutoEnableGroupRequest) String() string {
 func (*AutoEnableGroupRequest) ProtoMessage() {}
 
 func (x *AutoEnableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6240,7 +6338,7 @@ func (x *AutoEnableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoEnableGroupRequest.ProtoReflect.Descriptor instead.
 func (*AutoEnableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AutoEnableGroupRequest) GetGroup() string {
@@ -6265,7 +6363,7 @@ type AutoEnableGroupResponse struct {
 
 func (x *AutoEnableGroupResponse) Reset() {
 	*x = AutoEnableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6277,7 +6375,7 @@ func (x *AutoEnableGroupResponse) String() string {
 func (*AutoEnableGroupResponse) ProtoMessage() {}
 
 func (x *AutoEnableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6290,7 +6388,7 @@ func (x *AutoEnableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoEnableGroupResponse.ProtoReflect.Descriptor instead.
 func (*AutoEnableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{82}
 }
 
 type SetGroupSwitchingRequest struct {
@@ -6305,7 +6403,7 @@ type SetGroupSwitchingRequest struct {
 
 func (x *SetGroupSwitchingRequest) Reset() {
 	*x = SetGroupSwitchingRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6415,7 @@ func (x *SetGroupSwitchingRequest) String() string {
 func (*SetGroupSwitchingRequest) ProtoMessage() {}
 
 func (x *SetGroupSwitchingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6428,7 @@ func (x *SetGroupSwitchingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupSwitchingRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupSwitchingRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetGroupSwitchingRequest) GetGroup() string {
@@ -6362,7 +6460,7 @@ type SetGroupSwitchingResponse struct {
 
 func (x *SetGroupSwitchingResponse) Reset() {
 	*x = SetGroupSwitchingResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6374,7 +6472,7 @@ func (x *SetGroupSwitchingResponse) String() string {
 func (*SetGroupSwitchingResponse) ProtoMessage() {}
 
 func (x *SetGroupSwitchingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6387,7 +6485,7 @@ func (x *SetGroupSwitchingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupSwitchingResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupSwitchingResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{84}
 }
 
 type SetGroupMaintenanceRequest struct {
@@ -6402,7 +6500,7 @@ type SetGroupMaintenanceRequest struct {
 
 func (x *SetGroupMaintenanceRequest) Reset() {
 	*x = SetGroupMaintenanceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6414,7 +6512,7 @@ func (x *SetGroupMaintenanceRequest) String() string {
 func (*SetGroupMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetGroupMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6427,7 +6525,7 @@ func (x *SetGroupMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SetGroupMaintenanceRequest) GetGroup() string {
@@ -6459,7 +6557,7 @@ type SetGroupMaintenanceResponse struct {
 
 func (x *SetGroupMaintenanceResponse) Reset() {
 	*x = SetGroupMaintenanceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6471,7 +6569,7 @@ func (x *SetGroupMaintenanceResponse) String() string {
 func (*SetGroupMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetGroupMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6484,7 +6582,7 @@ func (x *SetGroupMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{86}
 }
 
 type ForecastGroupRequest struct {
@@ -6496,7 +6594,7 @@ type ForecastGroupRequest struct {
 
 func (x *ForecastGroupRequest) Reset() {
 	*x = ForecastGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6508,7 +6606,7 @@ func (x *ForecastGroupRequest) String() string {
 func (*ForecastGroupRequest) ProtoMessage() {}
 
 func (x *ForecastGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6521,7 +6619,7 @@ func (x *ForecastGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForecastGroupRequest.ProtoReflect.Descriptor instead.
 func (*ForecastGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ForecastGroupRequest) GetGroup() string {
@@ -6545,7 +6643,7 @@ type ForecastGroupResponse struct {
 
 func (x *ForecastGroupResponse) Reset() {
 	*x = ForecastGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6557,7 +6655,7 @@ func (x *ForecastGroupResponse) String() string {
 func (*ForecastGroupResponse) ProtoMessage() {}
 
 func (x *ForecastGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6570,7 +6668,7 @@ func (x *ForecastGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForecastGroupResponse.ProtoReflect.Descriptor instead.
 func (*ForecastGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ForecastGroupResponse) GetSource() *Source {
@@ -6625,7 +6723,7 @@ type RankedNode struct {
 
 func (x *RankedNode) Reset() {
 	*x = RankedNode{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6637,7 +6735,7 @@ func (x *RankedNode) String() string {
 func (*RankedNode) ProtoMessage() {}
 
 func (x *RankedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6650,7 +6748,7 @@ func (x *RankedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RankedNode.ProtoReflect.Descriptor instead.
 func (*RankedNode) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RankedNode) GetNode() string {
@@ -6726,7 +6824,7 @@ type GroupDependenciesRequest struct {
 
 func (x *GroupDependenciesRequest) Reset() {
 	*x = GroupDependenciesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6738,7 +6836,7 @@ func (x *GroupDependenciesRequest) String() string {
 func (*GroupDependenciesRequest) ProtoMessage() {}
 
 func (x *GroupDependenciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6751,7 +6849,7 @@ func (x *GroupDependenciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDependenciesRequest.ProtoReflect.Descriptor instead.
 func (*GroupDependenciesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GroupDependenciesRequest) GetGroup() string {
@@ -6773,7 +6871,7 @@ type GroupDependenciesResponse struct {
 
 func (x *GroupDependenciesResponse) Reset() {
 	*x = GroupDependenciesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6785,7 +6883,7 @@ func (x *GroupDependenciesResponse) String() string {
 func (*GroupDependenciesResponse) ProtoMessage() {}
 
 func (x *GroupDependenciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6798,7 +6896,7 @@ func (x *GroupDependenciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDependenciesResponse.ProtoReflect.Descriptor instead.
 func (*GroupDependenciesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GroupDependenciesResponse) GetSource() *Source {
@@ -6838,7 +6936,7 @@ type DependencyInfo struct {
 
 func (x *DependencyInfo) Reset() {
 	*x = DependencyInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6850,7 +6948,7 @@ func (x *DependencyInfo) String() string {
 func (*DependencyInfo) ProtoMessage() {}
 
 func (x *DependencyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6863,7 +6961,7 @@ func (x *DependencyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyInfo.ProtoReflect.Descriptor instead.
 func (*DependencyInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DependencyInfo) GetParent() string {
@@ -6906,7 +7004,7 @@ type DrillGroupRequest struct {
 
 func (x *DrillGroupRequest) Reset() {
 	*x = DrillGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6918,7 +7016,7 @@ func (x *DrillGroupRequest) String() string {
 func (*DrillGroupRequest) ProtoMessage() {}
 
 func (x *DrillGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7029,7 @@ func (x *DrillGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillGroupRequest.ProtoReflect.Descriptor instead.
 func (*DrillGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DrillGroupRequest) GetGroup() string {
@@ -6971,7 +7069,7 @@ type DrillGroupResponse struct {
 
 func (x *DrillGroupResponse) Reset() {
 	*x = DrillGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6983,7 +7081,7 @@ func (x *DrillGroupResponse) String() string {
 func (*DrillGroupResponse) ProtoMessage() {}
 
 func (x *DrillGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6996,7 +7094,7 @@ func (x *DrillGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillGroupResponse.ProtoReflect.Descriptor instead.
 func (*DrillGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DrillGroupResponse) GetSource() *Source {
@@ -7058,7 +7156,7 @@ type DrillCheck struct {
 
 func (x *DrillCheck) Reset() {
 	*x = DrillCheck{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7070,7 +7168,7 @@ func (x *DrillCheck) String() string {
 func (*DrillCheck) ProtoMessage() {}
 
 func (x *DrillCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7083,7 +7181,7 @@ func (x *DrillCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillCheck.ProtoReflect.Descriptor instead.
 func (*DrillCheck) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DrillCheck) GetResource() string {
@@ -7131,7 +7229,7 @@ type ListResourcesRequest struct {
 
 func (x *ListResourcesRequest) Reset() {
 	*x = ListResourcesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7143,7 +7241,7 @@ func (x *ListResourcesRequest) String() string {
 func (*ListResourcesRequest) ProtoMessage() {}
 
 func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7156,7 +7254,7 @@ func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesRequest.ProtoReflect.Descriptor instead.
 func (*ListResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListResourcesRequest) GetGroup() string {
@@ -7176,7 +7274,7 @@ type ListResourcesResponse struct {
 
 func (x *ListResourcesResponse) Reset() {
 	*x = ListResourcesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7188,7 +7286,7 @@ func (x *ListResourcesResponse) String() string {
 func (*ListResourcesResponse) ProtoMessage() {}
 
 func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7201,7 +7299,7 @@ func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesResponse.ProtoReflect.Descriptor instead.
 func (*ListResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListResourcesResponse) GetSource() *Source {
@@ -7229,7 +7327,7 @@ type ShowResourceRequest struct {
 
 func (x *ShowResourceRequest) Reset() {
 	*x = ShowResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7241,7 +7339,7 @@ func (x *ShowResourceRequest) String() string {
 func (*ShowResourceRequest) ProtoMessage() {}
 
 func (x *ShowResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7254,7 +7352,7 @@ func (x *ShowResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResourceRequest.ProtoReflect.Descriptor instead.
 func (*ShowResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ShowResourceRequest) GetGroup() string {
@@ -7283,7 +7381,7 @@ type ShowResourceResponse struct {
 
 func (x *ShowResourceResponse) Reset() {
 	*x = ShowResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7295,7 +7393,7 @@ func (x *ShowResourceResponse) String() string {
 func (*ShowResourceResponse) ProtoMessage() {}
 
 func (x *ShowResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7308,7 +7406,7 @@ func (x *ShowResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResourceResponse.ProtoReflect.Descriptor instead.
 func (*ShowResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ShowResourceResponse) GetSource() *Source {
@@ -7343,7 +7441,7 @@ type OnlineResourceRequest struct {
 
 func (x *OnlineResourceRequest) Reset() {
 	*x = OnlineResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7355,7 +7453,7 @@ func (x *OnlineResourceRequest) String() string {
 func (*OnlineResourceRequest) ProtoMessage() {}
 
 func (x *OnlineResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7368,7 +7466,7 @@ func (x *OnlineResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineResourceRequest.ProtoReflect.Descriptor instead.
 func (*OnlineResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *OnlineResourceRequest) GetGroup() string {
@@ -7401,7 +7499,7 @@ type OnlineResourceResponse struct {
 
 func (x *OnlineResourceResponse) Reset() {
 	*x = OnlineResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7413,7 +7511,7 @@ func (x *OnlineResourceResponse) String() string {
 func (*OnlineResourceResponse) ProtoMessage() {}
 
 func (x *OnlineResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7426,7 +7524,7 @@ func (x *OnlineResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineResourceResponse.ProtoReflect.Descriptor instead.
 func (*OnlineResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *OnlineResourceResponse) GetOperation() *Operation {
@@ -7447,7 +7545,7 @@ type OfflineResourceRequest struct {
 
 func (x *OfflineResourceRequest) Reset() {
 	*x = OfflineResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7459,7 +7557,7 @@ func (x *OfflineResourceRequest) String() string {
 func (*OfflineResourceRequest) ProtoMessage() {}
 
 func (x *OfflineResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7472,7 +7570,7 @@ func (x *OfflineResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineResourceRequest.ProtoReflect.Descriptor instead.
 func (*OfflineResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *OfflineResourceRequest) GetGroup() string {
@@ -7505,7 +7603,7 @@ type OfflineResourceResponse struct {
 
 func (x *OfflineResourceResponse) Reset() {
 	*x = OfflineResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7517,7 +7615,7 @@ func (x *OfflineResourceResponse) String() string {
 func (*OfflineResourceResponse) ProtoMessage() {}
 
 func (x *OfflineResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7530,7 +7628,7 @@ func (x *OfflineResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineResourceResponse.ProtoReflect.Descriptor instead.
 func (*OfflineResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *OfflineResourceResponse) GetOperation() *Operation {
@@ -7551,7 +7649,7 @@ type ProbeResourceRequest struct {
 
 func (x *ProbeResourceRequest) Reset() {
 	*x = ProbeResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7563,7 +7661,7 @@ func (x *ProbeResourceRequest) String() string {
 func (*ProbeResourceRequest) ProtoMessage() {}
 
 func (x *ProbeResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7576,7 +7674,7 @@ func (x *ProbeResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResourceRequest.ProtoReflect.Descriptor instead.
 func (*ProbeResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{102}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ProbeResourceRequest) GetGroup() string {
@@ -7608,7 +7706,7 @@ type ProbeResourceResponse struct {
 
 func (x *ProbeResourceResponse) Reset() {
 	*x = ProbeResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7620,7 +7718,7 @@ func (x *ProbeResourceResponse) String() string {
 func (*ProbeResourceResponse) ProtoMessage() {}
 
 func (x *ProbeResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7633,7 +7731,7 @@ func (x *ProbeResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResourceResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{103}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{105}
 }
 
 type ClearResourceRequest struct {
@@ -7647,7 +7745,7 @@ type ClearResourceRequest struct {
 
 func (x *ClearResourceRequest) Reset() {
 	*x = ClearResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7659,7 +7757,7 @@ func (x *ClearResourceRequest) String() string {
 func (*ClearResourceRequest) ProtoMessage() {}
 
 func (x *ClearResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7672,7 +7770,7 @@ func (x *ClearResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResourceRequest.ProtoReflect.Descriptor instead.
 func (*ClearResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{104}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ClearResourceRequest) GetGroup() string {
@@ -7704,7 +7802,7 @@ type ClearResourceResponse struct {
 
 func (x *ClearResourceResponse) Reset() {
 	*x = ClearResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7716,7 +7814,7 @@ func (x *ClearResourceResponse) String() string {
 func (*ClearResourceResponse) ProtoMessage() {}
 
 func (x *ClearResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7729,7 +7827,7 @@ func (x *ClearResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResourceResponse.ProtoReflect.Descriptor instead.
 func (*ClearResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{105}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{107}
 }
 
 type ResourceActionRequest struct {
@@ -7746,7 +7844,7 @@ type ResourceActionRequest struct {
 
 func (x *ResourceActionRequest) Reset() {
 	*x = ResourceActionRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7758,7 +7856,7 @@ func (x *ResourceActionRequest) String() string {
 func (*ResourceActionRequest) ProtoMessage() {}
 
 func (x *ResourceActionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7771,7 +7869,7 @@ func (x *ResourceActionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceActionRequest.ProtoReflect.Descriptor instead.
 func (*ResourceActionRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{106}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ResourceActionRequest) GetGroup() string {
@@ -7818,7 +7916,7 @@ type ResourceActionResponse struct {
 
 func (x *ResourceActionResponse) Reset() {
 	*x = ResourceActionResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7830,7 +7928,7 @@ func (x *ResourceActionResponse) String() string {
 func (*ResourceActionResponse) ProtoMessage() {}
 
 func (x *ResourceActionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7843,7 +7941,7 @@ func (x *ResourceActionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceActionResponse.ProtoReflect.Descriptor instead.
 func (*ResourceActionResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{107}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ResourceActionResponse) GetOperation() *Operation {
@@ -7868,7 +7966,7 @@ type ClearAdminWaitRequest struct {
 
 func (x *ClearAdminWaitRequest) Reset() {
 	*x = ClearAdminWaitRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7880,7 +7978,7 @@ func (x *ClearAdminWaitRequest) String() string {
 func (*ClearAdminWaitRequest) ProtoMessage() {}
 
 func (x *ClearAdminWaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7893,7 +7991,7 @@ func (x *ClearAdminWaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWaitRequest.ProtoReflect.Descriptor instead.
 func (*ClearAdminWaitRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{108}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ClearAdminWaitRequest) GetGroup() string {
@@ -7932,7 +8030,7 @@ type ClearAdminWaitResponse struct {
 
 func (x *ClearAdminWaitResponse) Reset() {
 	*x = ClearAdminWaitResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7944,7 +8042,7 @@ func (x *ClearAdminWaitResponse) String() string {
 func (*ClearAdminWaitResponse) ProtoMessage() {}
 
 func (x *ClearAdminWaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7957,7 +8055,7 @@ func (x *ClearAdminWaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWaitResponse.ProtoReflect.Descriptor instead.
 func (*ClearAdminWaitResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{109}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{111}
 }
 
 type ListSignalsRequest struct {
@@ -7968,7 +8066,7 @@ type ListSignalsRequest struct {
 
 func (x *ListSignalsRequest) Reset() {
 	*x = ListSignalsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7980,7 +8078,7 @@ func (x *ListSignalsRequest) String() string {
 func (*ListSignalsRequest) ProtoMessage() {}
 
 func (x *ListSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7993,7 +8091,7 @@ func (x *ListSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{110}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{112}
 }
 
 type ListSignalsResponse struct {
@@ -8006,7 +8104,7 @@ type ListSignalsResponse struct {
 
 func (x *ListSignalsResponse) Reset() {
 	*x = ListSignalsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8018,7 +8116,7 @@ func (x *ListSignalsResponse) String() string {
 func (*ListSignalsResponse) ProtoMessage() {}
 
 func (x *ListSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8031,7 +8129,7 @@ func (x *ListSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{111}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListSignalsResponse) GetSource() *Source {
@@ -8061,7 +8159,7 @@ type SignalInfo struct {
 
 func (x *SignalInfo) Reset() {
 	*x = SignalInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8073,7 +8171,7 @@ func (x *SignalInfo) String() string {
 func (*SignalInfo) ProtoMessage() {}
 
 func (x *SignalInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8086,7 +8184,7 @@ func (x *SignalInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalInfo.ProtoReflect.Descriptor instead.
 func (*SignalInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{112}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SignalInfo) GetName() string {
@@ -8131,7 +8229,7 @@ type SignalOnNode struct {
 
 func (x *SignalOnNode) Reset() {
 	*x = SignalOnNode{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8143,7 +8241,7 @@ func (x *SignalOnNode) String() string {
 func (*SignalOnNode) ProtoMessage() {}
 
 func (x *SignalOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8156,7 +8254,7 @@ func (x *SignalOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalOnNode.ProtoReflect.Descriptor instead.
 func (*SignalOnNode) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{113}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SignalOnNode) GetNode() string {
@@ -8224,7 +8322,7 @@ type SetSignalRequest struct {
 
 func (x *SetSignalRequest) Reset() {
 	*x = SetSignalRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8236,7 +8334,7 @@ func (x *SetSignalRequest) String() string {
 func (*SetSignalRequest) ProtoMessage() {}
 
 func (x *SetSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8249,7 +8347,7 @@ func (x *SetSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignalRequest.ProtoReflect.Descriptor instead.
 func (*SetSignalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{114}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SetSignalRequest) GetName() string {
@@ -8296,7 +8394,7 @@ type SetSignalResponse struct {
 
 func (x *SetSignalResponse) Reset() {
 	*x = SetSignalResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8308,7 +8406,7 @@ func (x *SetSignalResponse) String() string {
 func (*SetSignalResponse) ProtoMessage() {}
 
 func (x *SetSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8321,7 +8419,7 @@ func (x *SetSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignalResponse.ProtoReflect.Descriptor instead.
 func (*SetSignalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{115}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SetSignalResponse) GetNode() string {
@@ -8342,7 +8440,7 @@ type ClearSignalRequest struct {
 
 func (x *ClearSignalRequest) Reset() {
 	*x = ClearSignalRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8354,7 +8452,7 @@ func (x *ClearSignalRequest) String() string {
 func (*ClearSignalRequest) ProtoMessage() {}
 
 func (x *ClearSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8367,7 +8465,7 @@ func (x *ClearSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearSignalRequest.ProtoReflect.Descriptor instead.
 func (*ClearSignalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{116}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ClearSignalRequest) GetName() string {
@@ -8392,7 +8490,7 @@ type ClearSignalResponse struct {
 
 func (x *ClearSignalResponse) Reset() {
 	*x = ClearSignalResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8404,7 +8502,7 @@ func (x *ClearSignalResponse) String() string {
 func (*ClearSignalResponse) ProtoMessage() {}
 
 func (x *ClearSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8417,7 +8515,7 @@ func (x *ClearSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearSignalResponse.ProtoReflect.Descriptor instead.
 func (*ClearSignalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{117}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{119}
 }
 
 type ListTypesRequest struct {
@@ -8428,7 +8526,7 @@ type ListTypesRequest struct {
 
 func (x *ListTypesRequest) Reset() {
 	*x = ListTypesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8440,7 +8538,7 @@ func (x *ListTypesRequest) String() string {
 func (*ListTypesRequest) ProtoMessage() {}
 
 func (x *ListTypesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8453,7 +8551,7 @@ func (x *ListTypesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTypesRequest.ProtoReflect.Descriptor instead.
 func (*ListTypesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{118}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{120}
 }
 
 type ListTypesResponse struct {
@@ -8466,7 +8564,7 @@ type ListTypesResponse struct {
 
 func (x *ListTypesResponse) Reset() {
 	*x = ListTypesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8478,7 +8576,7 @@ func (x *ListTypesResponse) String() string {
 func (*ListTypesResponse) ProtoMessage() {}
 
 func (x *ListTypesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8491,7 +8589,7 @@ func (x *ListTypesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTypesResponse.ProtoReflect.Descriptor instead.
 func (*ListTypesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{119}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListTypesResponse) GetSource() *Source {
@@ -8517,7 +8615,7 @@ type ShowTypeRequest struct {
 
 func (x *ShowTypeRequest) Reset() {
 	*x = ShowTypeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8529,7 +8627,7 @@ func (x *ShowTypeRequest) String() string {
 func (*ShowTypeRequest) ProtoMessage() {}
 
 func (x *ShowTypeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8542,7 +8640,7 @@ func (x *ShowTypeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTypeRequest.ProtoReflect.Descriptor instead.
 func (*ShowTypeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{120}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ShowTypeRequest) GetType() string {
@@ -8564,7 +8662,7 @@ type ShowTypeResponse struct {
 
 func (x *ShowTypeResponse) Reset() {
 	*x = ShowTypeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8576,7 +8674,7 @@ func (x *ShowTypeResponse) String() string {
 func (*ShowTypeResponse) ProtoMessage() {}
 
 func (x *ShowTypeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8589,7 +8687,7 @@ func (x *ShowTypeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTypeResponse.ProtoReflect.Descriptor instead.
 func (*ShowTypeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{121}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ShowTypeResponse) GetSource() *Source {
@@ -8627,7 +8725,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8639,7 +8737,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8652,7 +8750,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{122}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Change) GetKind() ChangeKind {
@@ -8699,7 +8797,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8711,7 +8809,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8724,7 +8822,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{123}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ApplyRequest) GetDocuments() *Configuration {
@@ -8767,7 +8865,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8779,7 +8877,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8792,7 +8890,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{124}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ApplyResponse) GetChanges() []*Change {
@@ -8826,7 +8924,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8838,7 +8936,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8851,7 +8949,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{125}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ExportRequest) GetHideSecrets() bool {
@@ -8871,7 +8969,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8883,7 +8981,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8896,7 +8994,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{126}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ExportResponse) GetSource() *Source {
@@ -8923,7 +9021,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8935,7 +9033,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8948,7 +9046,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{127}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *DiffRequest) GetDocuments() *Configuration {
@@ -8977,7 +9075,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8989,7 +9087,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9002,7 +9100,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{128}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *DiffResponse) GetSource() *Source {
@@ -9058,7 +9156,7 @@ type ListEventsRequest struct {
 
 func (x *ListEventsRequest) Reset() {
 	*x = ListEventsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9070,7 +9168,7 @@ func (x *ListEventsRequest) String() string {
 func (*ListEventsRequest) ProtoMessage() {}
 
 func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9083,7 +9181,7 @@ func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListEventsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{129}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListEventsRequest) GetAfter() uint64 {
@@ -9171,7 +9269,7 @@ type ListEventsResponse struct {
 
 func (x *ListEventsResponse) Reset() {
 	*x = ListEventsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9183,7 +9281,7 @@ func (x *ListEventsResponse) String() string {
 func (*ListEventsResponse) ProtoMessage() {}
 
 func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9196,7 +9294,7 @@ func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListEventsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{130}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListEventsResponse) GetSource() *Source {
@@ -9239,7 +9337,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9251,7 +9349,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9264,7 +9362,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{131}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *EventGap) GetFirst() uint64 {
@@ -9290,7 +9388,7 @@ type FollowEventsRequest struct {
 
 func (x *FollowEventsRequest) Reset() {
 	*x = FollowEventsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9302,7 +9400,7 @@ func (x *FollowEventsRequest) String() string {
 func (*FollowEventsRequest) ProtoMessage() {}
 
 func (x *FollowEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9315,7 +9413,7 @@ func (x *FollowEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowEventsRequest.ProtoReflect.Descriptor instead.
 func (*FollowEventsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{132}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *FollowEventsRequest) GetFilter() *ListEventsRequest {
@@ -9338,7 +9436,7 @@ type FollowEventsResponse struct {
 
 func (x *FollowEventsResponse) Reset() {
 	*x = FollowEventsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9350,7 +9448,7 @@ func (x *FollowEventsResponse) String() string {
 func (*FollowEventsResponse) ProtoMessage() {}
 
 func (x *FollowEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9363,7 +9461,7 @@ func (x *FollowEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowEventsResponse.ProtoReflect.Descriptor instead.
 func (*FollowEventsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{133}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *FollowEventsResponse) GetEvents() []*Event {
@@ -9396,7 +9494,7 @@ type ExplainGroupRequest struct {
 
 func (x *ExplainGroupRequest) Reset() {
 	*x = ExplainGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9408,7 +9506,7 @@ func (x *ExplainGroupRequest) String() string {
 func (*ExplainGroupRequest) ProtoMessage() {}
 
 func (x *ExplainGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9421,7 +9519,7 @@ func (x *ExplainGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainGroupRequest.ProtoReflect.Descriptor instead.
 func (*ExplainGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{134}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ExplainGroupRequest) GetGroup() string {
@@ -9453,7 +9551,7 @@ type ExplainGroupResponse struct {
 
 func (x *ExplainGroupResponse) Reset() {
 	*x = ExplainGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9465,7 +9563,7 @@ func (x *ExplainGroupResponse) String() string {
 func (*ExplainGroupResponse) ProtoMessage() {}
 
 func (x *ExplainGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9478,7 +9576,7 @@ func (x *ExplainGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainGroupResponse.ProtoReflect.Descriptor instead.
 func (*ExplainGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{135}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ExplainGroupResponse) GetSource() *Source {
@@ -9549,7 +9647,7 @@ type ExplainResourceRequest struct {
 
 func (x *ExplainResourceRequest) Reset() {
 	*x = ExplainResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9561,7 +9659,7 @@ func (x *ExplainResourceRequest) String() string {
 func (*ExplainResourceRequest) ProtoMessage() {}
 
 func (x *ExplainResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9574,7 +9672,7 @@ func (x *ExplainResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResourceRequest.ProtoReflect.Descriptor instead.
 func (*ExplainResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{136}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ExplainResourceRequest) GetGroup() string {
@@ -9614,7 +9712,7 @@ type ExplainResourceResponse struct {
 
 func (x *ExplainResourceResponse) Reset() {
 	*x = ExplainResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9626,7 +9724,7 @@ func (x *ExplainResourceResponse) String() string {
 func (*ExplainResourceResponse) ProtoMessage() {}
 
 func (x *ExplainResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9639,7 +9737,7 @@ func (x *ExplainResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResourceResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{137}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ExplainResourceResponse) GetSource() *Source {
@@ -9708,7 +9806,7 @@ type ExplainedResource struct {
 
 func (x *ExplainedResource) Reset() {
 	*x = ExplainedResource{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9720,7 +9818,7 @@ func (x *ExplainedResource) String() string {
 func (*ExplainedResource) ProtoMessage() {}
 
 func (x *ExplainedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9733,7 +9831,7 @@ func (x *ExplainedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedResource.ProtoReflect.Descriptor instead.
 func (*ExplainedResource) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{138}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ExplainedResource) GetNode() string {
@@ -9787,7 +9885,7 @@ type ExplainNodeRequest struct {
 
 func (x *ExplainNodeRequest) Reset() {
 	*x = ExplainNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9799,7 +9897,7 @@ func (x *ExplainNodeRequest) String() string {
 func (*ExplainNodeRequest) ProtoMessage() {}
 
 func (x *ExplainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9812,7 +9910,7 @@ func (x *ExplainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNodeRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{139}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ExplainNodeRequest) GetNode() string {
@@ -9845,7 +9943,7 @@ type ExplainNodeResponse struct {
 
 func (x *ExplainNodeResponse) Reset() {
 	*x = ExplainNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9857,7 +9955,7 @@ func (x *ExplainNodeResponse) String() string {
 func (*ExplainNodeResponse) ProtoMessage() {}
 
 func (x *ExplainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9870,7 +9968,7 @@ func (x *ExplainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNodeResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{140}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ExplainNodeResponse) GetSource() *Source {
@@ -9961,7 +10059,7 @@ type GroupReason struct {
 
 func (x *GroupReason) Reset() {
 	*x = GroupReason{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9973,7 +10071,7 @@ func (x *GroupReason) String() string {
 func (*GroupReason) ProtoMessage() {}
 
 func (x *GroupReason) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9986,7 +10084,7 @@ func (x *GroupReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReason.ProtoReflect.Descriptor instead.
 func (*GroupReason) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{141}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *GroupReason) GetGroup() string {
@@ -10012,7 +10110,7 @@ type ExplainEventRequest struct {
 
 func (x *ExplainEventRequest) Reset() {
 	*x = ExplainEventRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10024,7 +10122,7 @@ func (x *ExplainEventRequest) String() string {
 func (*ExplainEventRequest) ProtoMessage() {}
 
 func (x *ExplainEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10037,7 +10135,7 @@ func (x *ExplainEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainEventRequest.ProtoReflect.Descriptor instead.
 func (*ExplainEventRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{142}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ExplainEventRequest) GetNumber() uint64 {
@@ -10069,7 +10167,7 @@ type ExplainEventResponse struct {
 
 func (x *ExplainEventResponse) Reset() {
 	*x = ExplainEventResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10081,7 +10179,7 @@ func (x *ExplainEventResponse) String() string {
 func (*ExplainEventResponse) ProtoMessage() {}
 
 func (x *ExplainEventResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10094,7 +10192,7 @@ func (x *ExplainEventResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainEventResponse.ProtoReflect.Descriptor instead.
 func (*ExplainEventResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{143}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ExplainEventResponse) GetSource() *Source {
@@ -10163,7 +10261,7 @@ type SimulateRequest struct {
 
 func (x *SimulateRequest) Reset() {
 	*x = SimulateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10175,7 +10273,7 @@ func (x *SimulateRequest) String() string {
 func (*SimulateRequest) ProtoMessage() {}
 
 func (x *SimulateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10188,7 +10286,7 @@ func (x *SimulateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateRequest.ProtoReflect.Descriptor instead.
 func (*SimulateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{144}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SimulateRequest) GetSteps() []*SimulateStep {
@@ -10226,7 +10324,7 @@ type SimulateStep struct {
 
 func (x *SimulateStep) Reset() {
 	*x = SimulateStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10238,7 +10336,7 @@ func (x *SimulateStep) String() string {
 func (*SimulateStep) ProtoMessage() {}
 
 func (x *SimulateStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10251,7 +10349,7 @@ func (x *SimulateStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateStep.ProtoReflect.Descriptor instead.
 func (*SimulateStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{145}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SimulateStep) GetStep() isSimulateStep_Step {
@@ -10536,7 +10634,7 @@ type EnableName struct {
 
 func (x *EnableName) Reset() {
 	*x = EnableName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10548,7 +10646,7 @@ func (x *EnableName) String() string {
 func (*EnableName) ProtoMessage() {}
 
 func (x *EnableName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10561,7 +10659,7 @@ func (x *EnableName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableName.ProtoReflect.Descriptor instead.
 func (*EnableName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{146}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *EnableName) GetGroup() string {
@@ -10595,7 +10693,7 @@ type SwitchingName struct {
 
 func (x *SwitchingName) Reset() {
 	*x = SwitchingName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10607,7 +10705,7 @@ func (x *SwitchingName) String() string {
 func (*SwitchingName) ProtoMessage() {}
 
 func (x *SwitchingName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10620,7 +10718,7 @@ func (x *SwitchingName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchingName.ProtoReflect.Descriptor instead.
 func (*SwitchingName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{147}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SwitchingName) GetGroup() string {
@@ -10646,7 +10744,7 @@ type GroupName struct {
 
 func (x *GroupName) Reset() {
 	*x = GroupName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10658,7 +10756,7 @@ func (x *GroupName) String() string {
 func (*GroupName) ProtoMessage() {}
 
 func (x *GroupName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10671,7 +10769,7 @@ func (x *GroupName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupName.ProtoReflect.Descriptor instead.
 func (*GroupName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{148}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *GroupName) GetGroup() string {
@@ -10691,7 +10789,7 @@ type StopNodeName struct {
 
 func (x *StopNodeName) Reset() {
 	*x = StopNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10703,7 +10801,7 @@ func (x *StopNodeName) String() string {
 func (*StopNodeName) ProtoMessage() {}
 
 func (x *StopNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10716,7 +10814,7 @@ func (x *StopNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNodeName.ProtoReflect.Descriptor instead.
 func (*StopNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{149}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *StopNodeName) GetNode() string {
@@ -10745,7 +10843,7 @@ type FreezeName struct {
 
 func (x *FreezeName) Reset() {
 	*x = FreezeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10757,7 +10855,7 @@ func (x *FreezeName) String() string {
 func (*FreezeName) ProtoMessage() {}
 
 func (x *FreezeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10770,7 +10868,7 @@ func (x *FreezeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeName.ProtoReflect.Descriptor instead.
 func (*FreezeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{150}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *FreezeName) GetGroup() string {
@@ -10803,7 +10901,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10815,7 +10913,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10828,7 +10926,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{151}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *NodeNames) GetNodes() []string {
@@ -10850,7 +10948,7 @@ type GroupOnNodeName struct {
 
 func (x *GroupOnNodeName) Reset() {
 	*x = GroupOnNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10862,7 +10960,7 @@ func (x *GroupOnNodeName) String() string {
 func (*GroupOnNodeName) ProtoMessage() {}
 
 func (x *GroupOnNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10875,7 +10973,7 @@ func (x *GroupOnNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNodeName.ProtoReflect.Descriptor instead.
 func (*GroupOnNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{152}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *GroupOnNodeName) GetGroup() string {
@@ -10910,7 +11008,7 @@ type ResourceOnNodeName struct {
 
 func (x *ResourceOnNodeName) Reset() {
 	*x = ResourceOnNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10922,7 +11020,7 @@ func (x *ResourceOnNodeName) String() string {
 func (*ResourceOnNodeName) ProtoMessage() {}
 
 func (x *ResourceOnNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10935,7 +11033,7 @@ func (x *ResourceOnNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceOnNodeName.ProtoReflect.Descriptor instead.
 func (*ResourceOnNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{153}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ResourceOnNodeName) GetGroup() string {
@@ -10973,7 +11071,7 @@ type SimulateResponse struct {
 
 func (x *SimulateResponse) Reset() {
 	*x = SimulateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10985,7 +11083,7 @@ func (x *SimulateResponse) String() string {
 func (*SimulateResponse) ProtoMessage() {}
 
 func (x *SimulateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10998,7 +11096,7 @@ func (x *SimulateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateResponse.ProtoReflect.Descriptor instead.
 func (*SimulateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{154}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SimulateResponse) GetSource() *Source {
@@ -11044,7 +11142,7 @@ type SimulatedStep struct {
 
 func (x *SimulatedStep) Reset() {
 	*x = SimulatedStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11056,7 +11154,7 @@ func (x *SimulatedStep) String() string {
 func (*SimulatedStep) ProtoMessage() {}
 
 func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11069,7 +11167,7 @@ func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedStep.ProtoReflect.Descriptor instead.
 func (*SimulatedStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{155}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SimulatedStep) GetStep() string {
@@ -11116,7 +11214,7 @@ type SimulatedGroup struct {
 
 func (x *SimulatedGroup) Reset() {
 	*x = SimulatedGroup{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11128,7 +11226,7 @@ func (x *SimulatedGroup) String() string {
 func (*SimulatedGroup) ProtoMessage() {}
 
 func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11141,7 +11239,7 @@ func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedGroup.ProtoReflect.Descriptor instead.
 func (*SimulatedGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{156}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *SimulatedGroup) GetGroup() string {
@@ -11189,7 +11287,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11201,7 +11299,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11214,7 +11312,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{157}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ListOperationsRequest) GetAll() bool {
@@ -11235,7 +11333,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11247,7 +11345,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11260,7 +11358,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{158}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ListOperationsResponse) GetSource() *Source {
@@ -11286,7 +11384,7 @@ type GetOperationRequest struct {
 
 func (x *GetOperationRequest) Reset() {
 	*x = GetOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11298,7 +11396,7 @@ func (x *GetOperationRequest) String() string {
 func (*GetOperationRequest) ProtoMessage() {}
 
 func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11311,7 +11409,7 @@ func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationRequest.ProtoReflect.Descriptor instead.
 func (*GetOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *GetOperationRequest) GetId() uint64 {
@@ -11333,7 +11431,7 @@ type GetOperationResponse struct {
 
 func (x *GetOperationResponse) Reset() {
 	*x = GetOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11345,7 +11443,7 @@ func (x *GetOperationResponse) String() string {
 func (*GetOperationResponse) ProtoMessage() {}
 
 func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11358,7 +11456,7 @@ func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationResponse.ProtoReflect.Descriptor instead.
 func (*GetOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *GetOperationResponse) GetSource() *Source {
@@ -11391,7 +11489,7 @@ type WatchOperationRequest struct {
 
 func (x *WatchOperationRequest) Reset() {
 	*x = WatchOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11403,7 +11501,7 @@ func (x *WatchOperationRequest) String() string {
 func (*WatchOperationRequest) ProtoMessage() {}
 
 func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11416,7 +11514,7 @@ func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *WatchOperationRequest) GetId() uint64 {
@@ -11436,7 +11534,7 @@ type WatchOperationResponse struct {
 
 func (x *WatchOperationResponse) Reset() {
 	*x = WatchOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11448,7 +11546,7 @@ func (x *WatchOperationResponse) String() string {
 func (*WatchOperationResponse) ProtoMessage() {}
 
 func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11461,7 +11559,7 @@ func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationResponse.ProtoReflect.Descriptor instead.
 func (*WatchOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *WatchOperationResponse) GetOperation() *Operation {
@@ -11487,7 +11585,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11499,7 +11597,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11512,7 +11610,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *AddNodeRequest) GetNode() *Node {
@@ -11531,7 +11629,7 @@ type AddNodeResponse struct {
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11543,7 +11641,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11556,7 +11654,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *AddNodeResponse) GetConfigRevision() uint64 {
@@ -11578,7 +11676,7 @@ type InviteNodeRequest struct {
 
 func (x *InviteNodeRequest) Reset() {
 	*x = InviteNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11590,7 +11688,7 @@ func (x *InviteNodeRequest) String() string {
 func (*InviteNodeRequest) ProtoMessage() {}
 
 func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11603,7 +11701,7 @@ func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeRequest.ProtoReflect.Descriptor instead.
 func (*InviteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *InviteNodeRequest) GetNode() *Node {
@@ -11632,7 +11730,7 @@ type InviteNodeResponse struct {
 
 func (x *InviteNodeResponse) Reset() {
 	*x = InviteNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11644,7 +11742,7 @@ func (x *InviteNodeResponse) String() string {
 func (*InviteNodeResponse) ProtoMessage() {}
 
 func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11657,7 +11755,7 @@ func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeResponse.ProtoReflect.Descriptor instead.
 func (*InviteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *InviteNodeResponse) GetToken() string {
@@ -11689,7 +11787,7 @@ type ListInvitationsRequest struct {
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11701,7 +11799,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11714,7 +11812,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
 }
 
 type ListInvitationsResponse struct {
@@ -11727,7 +11825,7 @@ type ListInvitationsResponse struct {
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11739,7 +11837,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11752,7 +11850,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ListInvitationsResponse) GetSource() *Source {
@@ -11781,7 +11879,7 @@ type InvitationInfo struct {
 
 func (x *InvitationInfo) Reset() {
 	*x = InvitationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11793,7 +11891,7 @@ func (x *InvitationInfo) String() string {
 func (*InvitationInfo) ProtoMessage() {}
 
 func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11806,7 +11904,7 @@ func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitationInfo.ProtoReflect.Descriptor instead.
 func (*InvitationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *InvitationInfo) GetId() string {
@@ -11846,7 +11944,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11858,7 +11956,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11871,7 +11969,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *WithdrawInvitationRequest) GetId() string {
@@ -11889,7 +11987,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11901,7 +11999,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11914,7 +12012,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
 }
 
 type RemoveNodeRequest struct {
@@ -11928,7 +12026,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11940,7 +12038,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11953,7 +12051,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *RemoveNodeRequest) GetNode() string {
@@ -11978,7 +12076,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11990,7 +12088,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12003,7 +12101,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
 }
 
 type SecurityRequest struct {
@@ -12014,7 +12112,7 @@ type SecurityRequest struct {
 
 func (x *SecurityRequest) Reset() {
 	*x = SecurityRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12026,7 +12124,7 @@ func (x *SecurityRequest) String() string {
 func (*SecurityRequest) ProtoMessage() {}
 
 func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12039,7 +12137,7 @@ func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityRequest.ProtoReflect.Descriptor instead.
 func (*SecurityRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
 }
 
 type SecurityResponse struct {
@@ -12060,7 +12158,7 @@ type SecurityResponse struct {
 
 func (x *SecurityResponse) Reset() {
 	*x = SecurityResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12072,7 +12170,7 @@ func (x *SecurityResponse) String() string {
 func (*SecurityResponse) ProtoMessage() {}
 
 func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12085,7 +12183,7 @@ func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityResponse.ProtoReflect.Descriptor instead.
 func (*SecurityResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *SecurityResponse) GetSource() *Source {
@@ -12155,7 +12253,7 @@ type RotationInfo struct {
 
 func (x *RotationInfo) Reset() {
 	*x = RotationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12167,7 +12265,7 @@ func (x *RotationInfo) String() string {
 func (*RotationInfo) ProtoMessage() {}
 
 func (x *RotationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12180,7 +12278,7 @@ func (x *RotationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationInfo.ProtoReflect.Descriptor instead.
 func (*RotationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RotationInfo) GetGeneration() uint64 {
@@ -12212,7 +12310,7 @@ type NodeSecurity struct {
 
 func (x *NodeSecurity) Reset() {
 	*x = NodeSecurity{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12224,7 +12322,7 @@ func (x *NodeSecurity) String() string {
 func (*NodeSecurity) ProtoMessage() {}
 
 func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12237,7 +12335,7 @@ func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSecurity.ProtoReflect.Descriptor instead.
 func (*NodeSecurity) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *NodeSecurity) GetNode() string {
@@ -12298,7 +12396,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12310,7 +12408,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12323,7 +12421,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RotateRequest) GetWhat() Rotatable {
@@ -12341,7 +12439,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12353,7 +12451,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12366,7 +12464,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
 }
 
 type DestroyClusterRequest struct {
@@ -12379,7 +12477,7 @@ type DestroyClusterRequest struct {
 
 func (x *DestroyClusterRequest) Reset() {
 	*x = DestroyClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12391,7 +12489,7 @@ func (x *DestroyClusterRequest) String() string {
 func (*DestroyClusterRequest) ProtoMessage() {}
 
 func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12404,7 +12502,7 @@ func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterRequest.ProtoReflect.Descriptor instead.
 func (*DestroyClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *DestroyClusterRequest) GetName() string {
@@ -12422,7 +12520,7 @@ type DestroyClusterResponse struct {
 
 func (x *DestroyClusterResponse) Reset() {
 	*x = DestroyClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12434,7 +12532,7 @@ func (x *DestroyClusterResponse) String() string {
 func (*DestroyClusterResponse) ProtoMessage() {}
 
 func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12447,7 +12545,7 @@ func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterResponse.ProtoReflect.Descriptor instead.
 func (*DestroyClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
 }
 
 type SeedClusterRequest struct {
@@ -12458,7 +12556,7 @@ type SeedClusterRequest struct {
 
 func (x *SeedClusterRequest) Reset() {
 	*x = SeedClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12470,7 +12568,7 @@ func (x *SeedClusterRequest) String() string {
 func (*SeedClusterRequest) ProtoMessage() {}
 
 func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12483,7 +12581,7 @@ func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterRequest.ProtoReflect.Descriptor instead.
 func (*SeedClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
 }
 
 type SeedClusterResponse struct {
@@ -12494,7 +12592,7 @@ type SeedClusterResponse struct {
 
 func (x *SeedClusterResponse) Reset() {
 	*x = SeedClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12506,7 +12604,7 @@ func (x *SeedClusterResponse) String() string {
 func (*SeedClusterResponse) ProtoMessage() {}
 
 func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12519,7 +12617,7 @@ func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterResponse.ProtoReflect.Descriptor instead.
 func (*SeedClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
 }
 
 type BackupRequest struct {
@@ -12532,7 +12630,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12544,7 +12642,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12557,7 +12655,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *BackupRequest) GetAuthority() *Sealing {
@@ -12581,7 +12679,7 @@ type Sealing struct {
 
 func (x *Sealing) Reset() {
 	*x = Sealing{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12593,7 +12691,7 @@ func (x *Sealing) String() string {
 func (*Sealing) ProtoMessage() {}
 
 func (x *Sealing) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12606,7 +12704,7 @@ func (x *Sealing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealing.ProtoReflect.Descriptor instead.
 func (*Sealing) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *Sealing) GetKey() []byte {
@@ -12641,7 +12739,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12653,7 +12751,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12666,7 +12764,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *BackupResponse) GetSource() *Source {
@@ -12691,7 +12789,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12703,7 +12801,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12716,7 +12814,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
 }
 
 type SnapshotResponse struct {
@@ -12730,7 +12828,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12742,7 +12840,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12755,7 +12853,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *SnapshotResponse) GetSource() *Source {
@@ -12780,7 +12878,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12792,7 +12890,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12805,7 +12903,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
 }
 
 type ListUsersResponse struct {
@@ -12818,7 +12916,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12830,7 +12928,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12843,7 +12941,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ListUsersResponse) GetSource() *Source {
@@ -12871,7 +12969,7 @@ type SetUserRequest struct {
 
 func (x *SetUserRequest) Reset() {
 	*x = SetUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12883,7 +12981,7 @@ func (x *SetUserRequest) String() string {
 func (*SetUserRequest) ProtoMessage() {}
 
 func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12896,7 +12994,7 @@ func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserRequest.ProtoReflect.Descriptor instead.
 func (*SetUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *SetUserRequest) GetUser() *User {
@@ -12924,7 +13022,7 @@ type SetUserResponse struct {
 
 func (x *SetUserResponse) Reset() {
 	*x = SetUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12936,7 +13034,7 @@ func (x *SetUserResponse) String() string {
 func (*SetUserResponse) ProtoMessage() {}
 
 func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12949,7 +13047,7 @@ func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserResponse.ProtoReflect.Descriptor instead.
 func (*SetUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *SetUserResponse) GetUser() *User {
@@ -12975,7 +13073,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12987,7 +13085,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13000,7 +13098,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -13018,7 +13116,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13030,7 +13128,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13043,7 +13141,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
 }
 
 type UserCertificateRequest struct {
@@ -13057,7 +13155,7 @@ type UserCertificateRequest struct {
 
 func (x *UserCertificateRequest) Reset() {
 	*x = UserCertificateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13069,7 +13167,7 @@ func (x *UserCertificateRequest) String() string {
 func (*UserCertificateRequest) ProtoMessage() {}
 
 func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13082,7 +13180,7 @@ func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateRequest.ProtoReflect.Descriptor instead.
 func (*UserCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *UserCertificateRequest) GetName() string {
@@ -13110,7 +13208,7 @@ type UserCertificateResponse struct {
 
 func (x *UserCertificateResponse) Reset() {
 	*x = UserCertificateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13122,7 +13220,7 @@ func (x *UserCertificateResponse) String() string {
 func (*UserCertificateResponse) ProtoMessage() {}
 
 func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13135,7 +13233,7 @@ func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateResponse.ProtoReflect.Descriptor instead.
 func (*UserCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *UserCertificateResponse) GetCertificate() []byte {
@@ -13160,7 +13258,7 @@ type WhoamiRequest struct {
 
 func (x *WhoamiRequest) Reset() {
 	*x = WhoamiRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13172,7 +13270,7 @@ func (x *WhoamiRequest) String() string {
 func (*WhoamiRequest) ProtoMessage() {}
 
 func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13185,7 +13283,7 @@ func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiRequest.ProtoReflect.Descriptor instead.
 func (*WhoamiRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
 }
 
 type WhoamiResponse struct {
@@ -13200,7 +13298,7 @@ type WhoamiResponse struct {
 
 func (x *WhoamiResponse) Reset() {
 	*x = WhoamiResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13212,7 +13310,7 @@ func (x *WhoamiResponse) String() string {
 func (*WhoamiResponse) ProtoMessage() {}
 
 func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13225,7 +13323,7 @@ func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiResponse.ProtoReflect.Descriptor instead.
 func (*WhoamiResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *WhoamiResponse) GetSource() *Source {
@@ -13669,7 +13767,12 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1c\n" +
 	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\"L\n" +
 	"\x14MigrateGroupResponse\x124\n" +
-	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"\x93\x01\n" +
+	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\".\n" +
+	"\x16CancelMigrationRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"H\n" +
+	"\x17CancelMigrationResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x19\n" +
+	"\btoo_late\x18\x02 \x01(\bR\atooLate\"\x93\x01\n" +
 	"\x12FreezeGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1c\n" +
 	"\ttemporary\x18\x02 \x01(\bR\ttemporary\x12\x16\n" +
@@ -14276,14 +14379,15 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x06Change\x12 .holdfast.v1.ChangeQuorumRequest\x1a!.holdfast.v1.ChangeQuorumResponse\x12Q\n" +
 	"\x05Watch\x12\x1f.holdfast.v1.WatchQuorumRequest\x1a .holdfast.v1.WatchQuorumResponse\"\x03\x90\x02\x010\x01\x12Q\n" +
 	"\bSetPaths\x12!.holdfast.v1.SetPointPathsRequest\x1a\".holdfast.v1.SetPointPathsResponse\x12G\n" +
-	"\bTryPoint\x12\x1c.holdfast.v1.TryPointRequest\x1a\x1d.holdfast.v1.TryPointResponse2\xd6\v\n" +
+	"\bTryPoint\x12\x1c.holdfast.v1.TryPointRequest\x1a\x1d.holdfast.v1.TryPointResponse2\xb4\f\n" +
 	"\fGroupService\x12L\n" +
 	"\x04List\x12\x1e.holdfast.v1.ListGroupsRequest\x1a\x1f.holdfast.v1.ListGroupsResponse\"\x03\x90\x02\x01\x12J\n" +
 	"\x04Show\x12\x1d.holdfast.v1.ShowGroupRequest\x1a\x1e.holdfast.v1.ShowGroupResponse\"\x03\x90\x02\x01\x12K\n" +
 	"\x06Online\x12\x1f.holdfast.v1.OnlineGroupRequest\x1a .holdfast.v1.OnlineGroupResponse\x12N\n" +
 	"\aOffline\x12 .holdfast.v1.OfflineGroupRequest\x1a!.holdfast.v1.OfflineGroupResponse\x12K\n" +
 	"\x06Switch\x12\x1f.holdfast.v1.SwitchGroupRequest\x1a .holdfast.v1.SwitchGroupResponse\x12N\n" +
-	"\aMigrate\x12 .holdfast.v1.MigrateGroupRequest\x1a!.holdfast.v1.MigrateGroupResponse\x12K\n" +
+	"\aMigrate\x12 .holdfast.v1.MigrateGroupRequest\x1a!.holdfast.v1.MigrateGroupResponse\x12\\\n" +
+	"\x0fCancelMigration\x12#.holdfast.v1.CancelMigrationRequest\x1a$.holdfast.v1.CancelMigrationResponse\x12K\n" +
 	"\x06Freeze\x12\x1f.holdfast.v1.FreezeGroupRequest\x1a .holdfast.v1.FreezeGroupResponse\x12Q\n" +
 	"\bUnfreeze\x12!.holdfast.v1.UnfreezeGroupRequest\x1a\".holdfast.v1.UnfreezeGroupResponse\x12H\n" +
 	"\x05Clear\x12\x1e.holdfast.v1.ClearGroupRequest\x1a\x1f.holdfast.v1.ClearGroupResponse\x12H\n" +
@@ -14345,7 +14449,7 @@ func file_api_holdfast_v1_services_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_services_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 203)
+var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
 var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Health)(0),                         // 0: holdfast.v1.Health
 	(NodePhase)(0),                      // 1: holdfast.v1.NodePhase
@@ -14424,190 +14528,192 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(*SwitchGroupResponse)(nil),         // 74: holdfast.v1.SwitchGroupResponse
 	(*MigrateGroupRequest)(nil),         // 75: holdfast.v1.MigrateGroupRequest
 	(*MigrateGroupResponse)(nil),        // 76: holdfast.v1.MigrateGroupResponse
-	(*FreezeGroupRequest)(nil),          // 77: holdfast.v1.FreezeGroupRequest
-	(*FreezeGroupResponse)(nil),         // 78: holdfast.v1.FreezeGroupResponse
-	(*UnfreezeGroupRequest)(nil),        // 79: holdfast.v1.UnfreezeGroupRequest
-	(*UnfreezeGroupResponse)(nil),       // 80: holdfast.v1.UnfreezeGroupResponse
-	(*ClearGroupRequest)(nil),           // 81: holdfast.v1.ClearGroupRequest
-	(*ClearGroupResponse)(nil),          // 82: holdfast.v1.ClearGroupResponse
-	(*FlushGroupRequest)(nil),           // 83: holdfast.v1.FlushGroupRequest
-	(*FlushGroupResponse)(nil),          // 84: holdfast.v1.FlushGroupResponse
-	(*EnableGroupRequest)(nil),          // 85: holdfast.v1.EnableGroupRequest
-	(*EnableGroupResponse)(nil),         // 86: holdfast.v1.EnableGroupResponse
-	(*DisableGroupRequest)(nil),         // 87: holdfast.v1.DisableGroupRequest
-	(*DisableGroupResponse)(nil),        // 88: holdfast.v1.DisableGroupResponse
-	(*AutoEnableGroupRequest)(nil),      // 89: holdfast.v1.AutoEnableGroupRequest
-	(*AutoEnableGroupResponse)(nil),     // 90: holdfast.v1.AutoEnableGroupResponse
-	(*SetGroupSwitchingRequest)(nil),    // 91: holdfast.v1.SetGroupSwitchingRequest
-	(*SetGroupSwitchingResponse)(nil),   // 92: holdfast.v1.SetGroupSwitchingResponse
-	(*SetGroupMaintenanceRequest)(nil),  // 93: holdfast.v1.SetGroupMaintenanceRequest
-	(*SetGroupMaintenanceResponse)(nil), // 94: holdfast.v1.SetGroupMaintenanceResponse
-	(*ForecastGroupRequest)(nil),        // 95: holdfast.v1.ForecastGroupRequest
-	(*ForecastGroupResponse)(nil),       // 96: holdfast.v1.ForecastGroupResponse
-	(*RankedNode)(nil),                  // 97: holdfast.v1.RankedNode
-	(*GroupDependenciesRequest)(nil),    // 98: holdfast.v1.GroupDependenciesRequest
-	(*GroupDependenciesResponse)(nil),   // 99: holdfast.v1.GroupDependenciesResponse
-	(*DependencyInfo)(nil),              // 100: holdfast.v1.DependencyInfo
-	(*DrillGroupRequest)(nil),           // 101: holdfast.v1.DrillGroupRequest
-	(*DrillGroupResponse)(nil),          // 102: holdfast.v1.DrillGroupResponse
-	(*DrillCheck)(nil),                  // 103: holdfast.v1.DrillCheck
-	(*ListResourcesRequest)(nil),        // 104: holdfast.v1.ListResourcesRequest
-	(*ListResourcesResponse)(nil),       // 105: holdfast.v1.ListResourcesResponse
-	(*ShowResourceRequest)(nil),         // 106: holdfast.v1.ShowResourceRequest
-	(*ShowResourceResponse)(nil),        // 107: holdfast.v1.ShowResourceResponse
-	(*OnlineResourceRequest)(nil),       // 108: holdfast.v1.OnlineResourceRequest
-	(*OnlineResourceResponse)(nil),      // 109: holdfast.v1.OnlineResourceResponse
-	(*OfflineResourceRequest)(nil),      // 110: holdfast.v1.OfflineResourceRequest
-	(*OfflineResourceResponse)(nil),     // 111: holdfast.v1.OfflineResourceResponse
-	(*ProbeResourceRequest)(nil),        // 112: holdfast.v1.ProbeResourceRequest
-	(*ProbeResourceResponse)(nil),       // 113: holdfast.v1.ProbeResourceResponse
-	(*ClearResourceRequest)(nil),        // 114: holdfast.v1.ClearResourceRequest
-	(*ClearResourceResponse)(nil),       // 115: holdfast.v1.ClearResourceResponse
-	(*ResourceActionRequest)(nil),       // 116: holdfast.v1.ResourceActionRequest
-	(*ResourceActionResponse)(nil),      // 117: holdfast.v1.ResourceActionResponse
-	(*ClearAdminWaitRequest)(nil),       // 118: holdfast.v1.ClearAdminWaitRequest
-	(*ClearAdminWaitResponse)(nil),      // 119: holdfast.v1.ClearAdminWaitResponse
-	(*ListSignalsRequest)(nil),          // 120: holdfast.v1.ListSignalsRequest
-	(*ListSignalsResponse)(nil),         // 121: holdfast.v1.ListSignalsResponse
-	(*SignalInfo)(nil),                  // 122: holdfast.v1.SignalInfo
-	(*SignalOnNode)(nil),                // 123: holdfast.v1.SignalOnNode
-	(*SetSignalRequest)(nil),            // 124: holdfast.v1.SetSignalRequest
-	(*SetSignalResponse)(nil),           // 125: holdfast.v1.SetSignalResponse
-	(*ClearSignalRequest)(nil),          // 126: holdfast.v1.ClearSignalRequest
-	(*ClearSignalResponse)(nil),         // 127: holdfast.v1.ClearSignalResponse
-	(*ListTypesRequest)(nil),            // 128: holdfast.v1.ListTypesRequest
-	(*ListTypesResponse)(nil),           // 129: holdfast.v1.ListTypesResponse
-	(*ShowTypeRequest)(nil),             // 130: holdfast.v1.ShowTypeRequest
-	(*ShowTypeResponse)(nil),            // 131: holdfast.v1.ShowTypeResponse
-	(*Change)(nil),                      // 132: holdfast.v1.Change
-	(*ApplyRequest)(nil),                // 133: holdfast.v1.ApplyRequest
-	(*ApplyResponse)(nil),               // 134: holdfast.v1.ApplyResponse
-	(*ExportRequest)(nil),               // 135: holdfast.v1.ExportRequest
-	(*ExportResponse)(nil),              // 136: holdfast.v1.ExportResponse
-	(*DiffRequest)(nil),                 // 137: holdfast.v1.DiffRequest
-	(*DiffResponse)(nil),                // 138: holdfast.v1.DiffResponse
-	(*ListEventsRequest)(nil),           // 139: holdfast.v1.ListEventsRequest
-	(*ListEventsResponse)(nil),          // 140: holdfast.v1.ListEventsResponse
-	(*EventGap)(nil),                    // 141: holdfast.v1.EventGap
-	(*FollowEventsRequest)(nil),         // 142: holdfast.v1.FollowEventsRequest
-	(*FollowEventsResponse)(nil),        // 143: holdfast.v1.FollowEventsResponse
-	(*ExplainGroupRequest)(nil),         // 144: holdfast.v1.ExplainGroupRequest
-	(*ExplainGroupResponse)(nil),        // 145: holdfast.v1.ExplainGroupResponse
-	(*ExplainResourceRequest)(nil),      // 146: holdfast.v1.ExplainResourceRequest
-	(*ExplainResourceResponse)(nil),     // 147: holdfast.v1.ExplainResourceResponse
-	(*ExplainedResource)(nil),           // 148: holdfast.v1.ExplainedResource
-	(*ExplainNodeRequest)(nil),          // 149: holdfast.v1.ExplainNodeRequest
-	(*ExplainNodeResponse)(nil),         // 150: holdfast.v1.ExplainNodeResponse
-	(*GroupReason)(nil),                 // 151: holdfast.v1.GroupReason
-	(*ExplainEventRequest)(nil),         // 152: holdfast.v1.ExplainEventRequest
-	(*ExplainEventResponse)(nil),        // 153: holdfast.v1.ExplainEventResponse
-	(*SimulateRequest)(nil),             // 154: holdfast.v1.SimulateRequest
-	(*SimulateStep)(nil),                // 155: holdfast.v1.SimulateStep
-	(*EnableName)(nil),                  // 156: holdfast.v1.EnableName
-	(*SwitchingName)(nil),               // 157: holdfast.v1.SwitchingName
-	(*GroupName)(nil),                   // 158: holdfast.v1.GroupName
-	(*StopNodeName)(nil),                // 159: holdfast.v1.StopNodeName
-	(*FreezeName)(nil),                  // 160: holdfast.v1.FreezeName
-	(*NodeNames)(nil),                   // 161: holdfast.v1.NodeNames
-	(*GroupOnNodeName)(nil),             // 162: holdfast.v1.GroupOnNodeName
-	(*ResourceOnNodeName)(nil),          // 163: holdfast.v1.ResourceOnNodeName
-	(*SimulateResponse)(nil),            // 164: holdfast.v1.SimulateResponse
-	(*SimulatedStep)(nil),               // 165: holdfast.v1.SimulatedStep
-	(*SimulatedGroup)(nil),              // 166: holdfast.v1.SimulatedGroup
-	(*ListOperationsRequest)(nil),       // 167: holdfast.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),      // 168: holdfast.v1.ListOperationsResponse
-	(*GetOperationRequest)(nil),         // 169: holdfast.v1.GetOperationRequest
-	(*GetOperationResponse)(nil),        // 170: holdfast.v1.GetOperationResponse
-	(*WatchOperationRequest)(nil),       // 171: holdfast.v1.WatchOperationRequest
-	(*WatchOperationResponse)(nil),      // 172: holdfast.v1.WatchOperationResponse
-	(*AddNodeRequest)(nil),              // 173: holdfast.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),             // 174: holdfast.v1.AddNodeResponse
-	(*InviteNodeRequest)(nil),           // 175: holdfast.v1.InviteNodeRequest
-	(*InviteNodeResponse)(nil),          // 176: holdfast.v1.InviteNodeResponse
-	(*ListInvitationsRequest)(nil),      // 177: holdfast.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),     // 178: holdfast.v1.ListInvitationsResponse
-	(*InvitationInfo)(nil),              // 179: holdfast.v1.InvitationInfo
-	(*WithdrawInvitationRequest)(nil),   // 180: holdfast.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),  // 181: holdfast.v1.WithdrawInvitationResponse
-	(*RemoveNodeRequest)(nil),           // 182: holdfast.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),          // 183: holdfast.v1.RemoveNodeResponse
-	(*SecurityRequest)(nil),             // 184: holdfast.v1.SecurityRequest
-	(*SecurityResponse)(nil),            // 185: holdfast.v1.SecurityResponse
-	(*RotationInfo)(nil),                // 186: holdfast.v1.RotationInfo
-	(*NodeSecurity)(nil),                // 187: holdfast.v1.NodeSecurity
-	(*RotateRequest)(nil),               // 188: holdfast.v1.RotateRequest
-	(*RotateResponse)(nil),              // 189: holdfast.v1.RotateResponse
-	(*DestroyClusterRequest)(nil),       // 190: holdfast.v1.DestroyClusterRequest
-	(*DestroyClusterResponse)(nil),      // 191: holdfast.v1.DestroyClusterResponse
-	(*SeedClusterRequest)(nil),          // 192: holdfast.v1.SeedClusterRequest
-	(*SeedClusterResponse)(nil),         // 193: holdfast.v1.SeedClusterResponse
-	(*BackupRequest)(nil),               // 194: holdfast.v1.BackupRequest
-	(*Sealing)(nil),                     // 195: holdfast.v1.Sealing
-	(*BackupResponse)(nil),              // 196: holdfast.v1.BackupResponse
-	(*SnapshotRequest)(nil),             // 197: holdfast.v1.SnapshotRequest
-	(*SnapshotResponse)(nil),            // 198: holdfast.v1.SnapshotResponse
-	(*ListUsersRequest)(nil),            // 199: holdfast.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),           // 200: holdfast.v1.ListUsersResponse
-	(*SetUserRequest)(nil),              // 201: holdfast.v1.SetUserRequest
-	(*SetUserResponse)(nil),             // 202: holdfast.v1.SetUserResponse
-	(*DeleteUserRequest)(nil),           // 203: holdfast.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),          // 204: holdfast.v1.DeleteUserResponse
-	(*UserCertificateRequest)(nil),      // 205: holdfast.v1.UserCertificateRequest
-	(*UserCertificateResponse)(nil),     // 206: holdfast.v1.UserCertificateResponse
-	(*WhoamiRequest)(nil),               // 207: holdfast.v1.WhoamiRequest
-	(*WhoamiResponse)(nil),              // 208: holdfast.v1.WhoamiResponse
-	nil,                                 // 209: holdfast.v1.SetNodeLoadRequest.LoadEntry
-	nil,                                 // 210: holdfast.v1.PointInfo.ElsewhereEntry
-	nil,                                 // 211: holdfast.v1.LockDiskSpec.PathsEntry
-	nil,                                 // 212: holdfast.v1.SetPointPathsRequest.PathsEntry
-	(*Link)(nil),                        // 213: holdfast.v1.Link
-	(*durationpb.Duration)(nil),         // 214: google.protobuf.Duration
-	(*ResourceStatus)(nil),              // 215: holdfast.v1.ResourceStatus
-	(Want)(0),                           // 216: holdfast.v1.Want
-	(*Resource)(nil),                    // 217: holdfast.v1.Resource
-	(Operations)(0),                     // 218: holdfast.v1.Operations
-	(Replication)(0),                    // 219: holdfast.v1.Replication
-	(*Follower)(nil),                    // 220: holdfast.v1.Follower
-	(Severity)(0),                       // 221: holdfast.v1.Severity
-	(*Operation)(nil),                   // 222: holdfast.v1.Operation
-	(*Cluster)(nil),                     // 223: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 224: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 225: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 226: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 227: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 228: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 229: holdfast.v1.Limits
-	(SignalState)(0),                    // 230: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 231: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 232: holdfast.v1.Configuration
-	(*Event)(nil),                       // 233: holdfast.v1.Event
-	(*Rejection)(nil),                   // 234: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 235: holdfast.v1.Decision
-	(*Node)(nil),                        // 236: holdfast.v1.Node
-	(*User)(nil),                        // 237: holdfast.v1.User
+	(*CancelMigrationRequest)(nil),      // 77: holdfast.v1.CancelMigrationRequest
+	(*CancelMigrationResponse)(nil),     // 78: holdfast.v1.CancelMigrationResponse
+	(*FreezeGroupRequest)(nil),          // 79: holdfast.v1.FreezeGroupRequest
+	(*FreezeGroupResponse)(nil),         // 80: holdfast.v1.FreezeGroupResponse
+	(*UnfreezeGroupRequest)(nil),        // 81: holdfast.v1.UnfreezeGroupRequest
+	(*UnfreezeGroupResponse)(nil),       // 82: holdfast.v1.UnfreezeGroupResponse
+	(*ClearGroupRequest)(nil),           // 83: holdfast.v1.ClearGroupRequest
+	(*ClearGroupResponse)(nil),          // 84: holdfast.v1.ClearGroupResponse
+	(*FlushGroupRequest)(nil),           // 85: holdfast.v1.FlushGroupRequest
+	(*FlushGroupResponse)(nil),          // 86: holdfast.v1.FlushGroupResponse
+	(*EnableGroupRequest)(nil),          // 87: holdfast.v1.EnableGroupRequest
+	(*EnableGroupResponse)(nil),         // 88: holdfast.v1.EnableGroupResponse
+	(*DisableGroupRequest)(nil),         // 89: holdfast.v1.DisableGroupRequest
+	(*DisableGroupResponse)(nil),        // 90: holdfast.v1.DisableGroupResponse
+	(*AutoEnableGroupRequest)(nil),      // 91: holdfast.v1.AutoEnableGroupRequest
+	(*AutoEnableGroupResponse)(nil),     // 92: holdfast.v1.AutoEnableGroupResponse
+	(*SetGroupSwitchingRequest)(nil),    // 93: holdfast.v1.SetGroupSwitchingRequest
+	(*SetGroupSwitchingResponse)(nil),   // 94: holdfast.v1.SetGroupSwitchingResponse
+	(*SetGroupMaintenanceRequest)(nil),  // 95: holdfast.v1.SetGroupMaintenanceRequest
+	(*SetGroupMaintenanceResponse)(nil), // 96: holdfast.v1.SetGroupMaintenanceResponse
+	(*ForecastGroupRequest)(nil),        // 97: holdfast.v1.ForecastGroupRequest
+	(*ForecastGroupResponse)(nil),       // 98: holdfast.v1.ForecastGroupResponse
+	(*RankedNode)(nil),                  // 99: holdfast.v1.RankedNode
+	(*GroupDependenciesRequest)(nil),    // 100: holdfast.v1.GroupDependenciesRequest
+	(*GroupDependenciesResponse)(nil),   // 101: holdfast.v1.GroupDependenciesResponse
+	(*DependencyInfo)(nil),              // 102: holdfast.v1.DependencyInfo
+	(*DrillGroupRequest)(nil),           // 103: holdfast.v1.DrillGroupRequest
+	(*DrillGroupResponse)(nil),          // 104: holdfast.v1.DrillGroupResponse
+	(*DrillCheck)(nil),                  // 105: holdfast.v1.DrillCheck
+	(*ListResourcesRequest)(nil),        // 106: holdfast.v1.ListResourcesRequest
+	(*ListResourcesResponse)(nil),       // 107: holdfast.v1.ListResourcesResponse
+	(*ShowResourceRequest)(nil),         // 108: holdfast.v1.ShowResourceRequest
+	(*ShowResourceResponse)(nil),        // 109: holdfast.v1.ShowResourceResponse
+	(*OnlineResourceRequest)(nil),       // 110: holdfast.v1.OnlineResourceRequest
+	(*OnlineResourceResponse)(nil),      // 111: holdfast.v1.OnlineResourceResponse
+	(*OfflineResourceRequest)(nil),      // 112: holdfast.v1.OfflineResourceRequest
+	(*OfflineResourceResponse)(nil),     // 113: holdfast.v1.OfflineResourceResponse
+	(*ProbeResourceRequest)(nil),        // 114: holdfast.v1.ProbeResourceRequest
+	(*ProbeResourceResponse)(nil),       // 115: holdfast.v1.ProbeResourceResponse
+	(*ClearResourceRequest)(nil),        // 116: holdfast.v1.ClearResourceRequest
+	(*ClearResourceResponse)(nil),       // 117: holdfast.v1.ClearResourceResponse
+	(*ResourceActionRequest)(nil),       // 118: holdfast.v1.ResourceActionRequest
+	(*ResourceActionResponse)(nil),      // 119: holdfast.v1.ResourceActionResponse
+	(*ClearAdminWaitRequest)(nil),       // 120: holdfast.v1.ClearAdminWaitRequest
+	(*ClearAdminWaitResponse)(nil),      // 121: holdfast.v1.ClearAdminWaitResponse
+	(*ListSignalsRequest)(nil),          // 122: holdfast.v1.ListSignalsRequest
+	(*ListSignalsResponse)(nil),         // 123: holdfast.v1.ListSignalsResponse
+	(*SignalInfo)(nil),                  // 124: holdfast.v1.SignalInfo
+	(*SignalOnNode)(nil),                // 125: holdfast.v1.SignalOnNode
+	(*SetSignalRequest)(nil),            // 126: holdfast.v1.SetSignalRequest
+	(*SetSignalResponse)(nil),           // 127: holdfast.v1.SetSignalResponse
+	(*ClearSignalRequest)(nil),          // 128: holdfast.v1.ClearSignalRequest
+	(*ClearSignalResponse)(nil),         // 129: holdfast.v1.ClearSignalResponse
+	(*ListTypesRequest)(nil),            // 130: holdfast.v1.ListTypesRequest
+	(*ListTypesResponse)(nil),           // 131: holdfast.v1.ListTypesResponse
+	(*ShowTypeRequest)(nil),             // 132: holdfast.v1.ShowTypeRequest
+	(*ShowTypeResponse)(nil),            // 133: holdfast.v1.ShowTypeResponse
+	(*Change)(nil),                      // 134: holdfast.v1.Change
+	(*ApplyRequest)(nil),                // 135: holdfast.v1.ApplyRequest
+	(*ApplyResponse)(nil),               // 136: holdfast.v1.ApplyResponse
+	(*ExportRequest)(nil),               // 137: holdfast.v1.ExportRequest
+	(*ExportResponse)(nil),              // 138: holdfast.v1.ExportResponse
+	(*DiffRequest)(nil),                 // 139: holdfast.v1.DiffRequest
+	(*DiffResponse)(nil),                // 140: holdfast.v1.DiffResponse
+	(*ListEventsRequest)(nil),           // 141: holdfast.v1.ListEventsRequest
+	(*ListEventsResponse)(nil),          // 142: holdfast.v1.ListEventsResponse
+	(*EventGap)(nil),                    // 143: holdfast.v1.EventGap
+	(*FollowEventsRequest)(nil),         // 144: holdfast.v1.FollowEventsRequest
+	(*FollowEventsResponse)(nil),        // 145: holdfast.v1.FollowEventsResponse
+	(*ExplainGroupRequest)(nil),         // 146: holdfast.v1.ExplainGroupRequest
+	(*ExplainGroupResponse)(nil),        // 147: holdfast.v1.ExplainGroupResponse
+	(*ExplainResourceRequest)(nil),      // 148: holdfast.v1.ExplainResourceRequest
+	(*ExplainResourceResponse)(nil),     // 149: holdfast.v1.ExplainResourceResponse
+	(*ExplainedResource)(nil),           // 150: holdfast.v1.ExplainedResource
+	(*ExplainNodeRequest)(nil),          // 151: holdfast.v1.ExplainNodeRequest
+	(*ExplainNodeResponse)(nil),         // 152: holdfast.v1.ExplainNodeResponse
+	(*GroupReason)(nil),                 // 153: holdfast.v1.GroupReason
+	(*ExplainEventRequest)(nil),         // 154: holdfast.v1.ExplainEventRequest
+	(*ExplainEventResponse)(nil),        // 155: holdfast.v1.ExplainEventResponse
+	(*SimulateRequest)(nil),             // 156: holdfast.v1.SimulateRequest
+	(*SimulateStep)(nil),                // 157: holdfast.v1.SimulateStep
+	(*EnableName)(nil),                  // 158: holdfast.v1.EnableName
+	(*SwitchingName)(nil),               // 159: holdfast.v1.SwitchingName
+	(*GroupName)(nil),                   // 160: holdfast.v1.GroupName
+	(*StopNodeName)(nil),                // 161: holdfast.v1.StopNodeName
+	(*FreezeName)(nil),                  // 162: holdfast.v1.FreezeName
+	(*NodeNames)(nil),                   // 163: holdfast.v1.NodeNames
+	(*GroupOnNodeName)(nil),             // 164: holdfast.v1.GroupOnNodeName
+	(*ResourceOnNodeName)(nil),          // 165: holdfast.v1.ResourceOnNodeName
+	(*SimulateResponse)(nil),            // 166: holdfast.v1.SimulateResponse
+	(*SimulatedStep)(nil),               // 167: holdfast.v1.SimulatedStep
+	(*SimulatedGroup)(nil),              // 168: holdfast.v1.SimulatedGroup
+	(*ListOperationsRequest)(nil),       // 169: holdfast.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),      // 170: holdfast.v1.ListOperationsResponse
+	(*GetOperationRequest)(nil),         // 171: holdfast.v1.GetOperationRequest
+	(*GetOperationResponse)(nil),        // 172: holdfast.v1.GetOperationResponse
+	(*WatchOperationRequest)(nil),       // 173: holdfast.v1.WatchOperationRequest
+	(*WatchOperationResponse)(nil),      // 174: holdfast.v1.WatchOperationResponse
+	(*AddNodeRequest)(nil),              // 175: holdfast.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),             // 176: holdfast.v1.AddNodeResponse
+	(*InviteNodeRequest)(nil),           // 177: holdfast.v1.InviteNodeRequest
+	(*InviteNodeResponse)(nil),          // 178: holdfast.v1.InviteNodeResponse
+	(*ListInvitationsRequest)(nil),      // 179: holdfast.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),     // 180: holdfast.v1.ListInvitationsResponse
+	(*InvitationInfo)(nil),              // 181: holdfast.v1.InvitationInfo
+	(*WithdrawInvitationRequest)(nil),   // 182: holdfast.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),  // 183: holdfast.v1.WithdrawInvitationResponse
+	(*RemoveNodeRequest)(nil),           // 184: holdfast.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),          // 185: holdfast.v1.RemoveNodeResponse
+	(*SecurityRequest)(nil),             // 186: holdfast.v1.SecurityRequest
+	(*SecurityResponse)(nil),            // 187: holdfast.v1.SecurityResponse
+	(*RotationInfo)(nil),                // 188: holdfast.v1.RotationInfo
+	(*NodeSecurity)(nil),                // 189: holdfast.v1.NodeSecurity
+	(*RotateRequest)(nil),               // 190: holdfast.v1.RotateRequest
+	(*RotateResponse)(nil),              // 191: holdfast.v1.RotateResponse
+	(*DestroyClusterRequest)(nil),       // 192: holdfast.v1.DestroyClusterRequest
+	(*DestroyClusterResponse)(nil),      // 193: holdfast.v1.DestroyClusterResponse
+	(*SeedClusterRequest)(nil),          // 194: holdfast.v1.SeedClusterRequest
+	(*SeedClusterResponse)(nil),         // 195: holdfast.v1.SeedClusterResponse
+	(*BackupRequest)(nil),               // 196: holdfast.v1.BackupRequest
+	(*Sealing)(nil),                     // 197: holdfast.v1.Sealing
+	(*BackupResponse)(nil),              // 198: holdfast.v1.BackupResponse
+	(*SnapshotRequest)(nil),             // 199: holdfast.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),            // 200: holdfast.v1.SnapshotResponse
+	(*ListUsersRequest)(nil),            // 201: holdfast.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),           // 202: holdfast.v1.ListUsersResponse
+	(*SetUserRequest)(nil),              // 203: holdfast.v1.SetUserRequest
+	(*SetUserResponse)(nil),             // 204: holdfast.v1.SetUserResponse
+	(*DeleteUserRequest)(nil),           // 205: holdfast.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),          // 206: holdfast.v1.DeleteUserResponse
+	(*UserCertificateRequest)(nil),      // 207: holdfast.v1.UserCertificateRequest
+	(*UserCertificateResponse)(nil),     // 208: holdfast.v1.UserCertificateResponse
+	(*WhoamiRequest)(nil),               // 209: holdfast.v1.WhoamiRequest
+	(*WhoamiResponse)(nil),              // 210: holdfast.v1.WhoamiResponse
+	nil,                                 // 211: holdfast.v1.SetNodeLoadRequest.LoadEntry
+	nil,                                 // 212: holdfast.v1.PointInfo.ElsewhereEntry
+	nil,                                 // 213: holdfast.v1.LockDiskSpec.PathsEntry
+	nil,                                 // 214: holdfast.v1.SetPointPathsRequest.PathsEntry
+	(*Link)(nil),                        // 215: holdfast.v1.Link
+	(*durationpb.Duration)(nil),         // 216: google.protobuf.Duration
+	(*ResourceStatus)(nil),              // 217: holdfast.v1.ResourceStatus
+	(Want)(0),                           // 218: holdfast.v1.Want
+	(*Resource)(nil),                    // 219: holdfast.v1.Resource
+	(Operations)(0),                     // 220: holdfast.v1.Operations
+	(Replication)(0),                    // 221: holdfast.v1.Replication
+	(*Follower)(nil),                    // 222: holdfast.v1.Follower
+	(Severity)(0),                       // 223: holdfast.v1.Severity
+	(*Operation)(nil),                   // 224: holdfast.v1.Operation
+	(*Cluster)(nil),                     // 225: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 226: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 227: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 228: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 229: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 230: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 231: holdfast.v1.Limits
+	(SignalState)(0),                    // 232: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 233: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 234: holdfast.v1.Configuration
+	(*Event)(nil),                       // 235: holdfast.v1.Event
+	(*Rejection)(nil),                   // 236: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 237: holdfast.v1.Decision
+	(*Node)(nil),                        // 238: holdfast.v1.Node
+	(*User)(nil),                        // 239: holdfast.v1.User
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	11,  // 0: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
 	4,   // 1: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
 	1,   // 2: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
 	2,   // 3: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
-	213, // 4: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
+	215, // 4: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
 	2,   // 5: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
 	13,  // 6: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
 	14,  // 7: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
 	2,   // 8: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
-	214, // 9: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
-	214, // 10: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
-	214, // 11: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
-	214, // 12: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
-	214, // 13: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
-	215, // 14: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
-	216, // 15: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
-	217, // 16: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
-	218, // 17: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
+	216, // 9: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
+	216, // 10: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
+	216, // 11: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
+	216, // 12: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
+	216, // 13: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
+	217, // 14: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
+	218, // 15: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
+	219, // 16: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
+	220, // 17: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
 	17,  // 18: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
 	3,   // 19: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
-	216, // 20: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
+	218, // 20: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
 	13,  // 21: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 22: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
 	3,   // 23: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
@@ -14619,33 +14725,33 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	13,  // 29: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 30: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
 	22,  // 31: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
-	219, // 32: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
-	220, // 33: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
-	215, // 34: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
-	221, // 35: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
+	221, // 32: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
+	222, // 33: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
+	217, // 34: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
+	223, // 35: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
 	12,  // 36: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
 	0,   // 37: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
 	15,  // 38: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
 	21,  // 39: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
 	23,  // 40: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
 	24,  // 41: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
-	222, // 42: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
+	224, // 42: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
 	12,  // 43: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	223, // 44: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	224, // 45: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	214, // 46: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	214, // 47: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	214, // 48: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	214, // 49: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	225, // 44: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	226, // 45: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	216, // 46: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	216, // 47: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	216, // 48: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	216, // 49: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
 	29,  // 50: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	214, // 51: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	214, // 52: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	214, // 53: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	214, // 54: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	214, // 55: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	225, // 56: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	214, // 57: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
-	132, // 58: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
+	216, // 51: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	216, // 52: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	216, // 53: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	216, // 54: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	216, // 55: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	227, // 56: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	216, // 57: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	134, // 58: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
 	11,  // 59: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
 	12,  // 60: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
 	15,  // 61: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
@@ -14654,176 +14760,176 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	16,  // 64: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
 	36,  // 65: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
 	19,  // 66: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	214, // 67: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	222, // 68: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 69: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 70: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	209, // 71: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	214, // 72: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	214, // 73: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	216, // 67: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	224, // 68: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 69: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 70: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	211, // 71: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	216, // 72: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	216, // 73: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
 	12,  // 74: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
 	16,  // 75: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
 	51,  // 76: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
 	2,   // 77: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	226, // 78: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	214, // 79: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	214, // 80: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	210, // 81: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	228, // 78: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	216, // 79: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	216, // 80: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	212, // 81: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
 	12,  // 82: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
 	52,  // 83: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	226, // 84: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	225, // 85: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	228, // 84: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	227, // 85: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
 	24,  // 86: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
 	56,  // 87: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	211, // 88: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	213, // 88: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
 	55,  // 89: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	226, // 90: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	212, // 91: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	226, // 92: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	226, // 93: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	226, // 94: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	214, // 95: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	228, // 90: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	214, // 91: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	228, // 92: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	228, // 93: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	228, // 94: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	216, // 95: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
 	12,  // 96: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
 	21,  // 97: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
 	12,  // 98: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
 	21,  // 99: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	227, // 100: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	229, // 100: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
 	18,  // 101: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	222, // 102: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 103: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 104: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 105: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	214, // 106: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	224, // 102: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 103: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 104: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 105: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	216, // 106: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
 	12,  // 107: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
-	97,  // 108: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
+	99,  // 108: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
 	14,  // 109: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
 	12,  // 110: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
-	100, // 111: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
+	102, // 111: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
 	21,  // 112: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	228, // 113: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	214, // 114: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	230, // 113: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	216, // 114: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
 	12,  // 115: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
-	103, // 116: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
+	105, // 116: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
 	7,   // 117: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
 	12,  // 118: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
 	18,  // 119: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
 	12,  // 120: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
 	18,  // 121: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	229, // 122: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	222, // 123: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 124: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 125: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	231, // 122: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	224, // 123: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 124: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 125: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
 	12,  // 126: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
-	122, // 127: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
-	123, // 128: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	230, // 129: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	214, // 130: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	230, // 131: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	214, // 132: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	124, // 127: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
+	125, // 128: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
+	232, // 129: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	216, // 130: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	232, // 131: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	216, // 132: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
 	12,  // 133: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	231, // 134: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	233, // 134: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
 	12,  // 135: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	231, // 136: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	229, // 137: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	233, // 136: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	231, // 137: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
 	8,   // 138: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	232, // 139: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
-	132, // 140: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
+	234, // 139: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	134, // 140: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
 	11,  // 141: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
 	12,  // 142: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	232, // 143: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
-	232, // 144: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	234, // 143: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	234, // 144: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
 	12,  // 145: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
-	132, // 146: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
+	134, // 146: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
 	11,  // 147: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	221, // 148: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	223, // 148: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
 	12,  // 149: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	233, // 150: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
-	141, // 151: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	139, // 152: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	233, // 153: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
-	141, // 154: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	235, // 150: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	143, // 151: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	141, // 152: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
+	235, // 153: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	143, // 154: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
 	12,  // 155: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	234, // 156: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	235, // 157: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	236, // 156: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	237, // 157: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
 	13,  // 158: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
 	12,  // 159: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
-	148, // 160: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	233, // 161: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	235, // 162: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	215, // 163: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	216, // 164: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	150, // 160: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
+	235, // 161: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	237, // 162: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	217, // 163: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	218, // 164: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
 	13,  // 165: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
 	12,  // 166: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
-	151, // 167: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
-	151, // 168: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
-	151, // 169: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
+	153, // 167: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
+	153, // 168: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
+	153, // 169: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
 	13,  // 170: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
 	14,  // 171: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	233, // 172: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	235, // 172: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
 	12,  // 173: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	233, // 174: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	235, // 175: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	233, // 176: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	233, // 177: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
-	155, // 178: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
-	161, // 179: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
-	162, // 180: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
-	162, // 181: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
-	162, // 182: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
-	163, // 183: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
-	159, // 184: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
-	160, // 185: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
-	162, // 186: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
-	133, // 187: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
-	156, // 188: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
-	157, // 189: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
-	162, // 190: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
-	158, // 191: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
+	235, // 174: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	237, // 175: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	235, // 176: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	235, // 177: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	157, // 178: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
+	163, // 179: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
+	164, // 180: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
+	164, // 181: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
+	164, // 182: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
+	165, // 183: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
+	161, // 184: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
+	162, // 185: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
+	164, // 186: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
+	135, // 187: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
+	158, // 188: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
+	159, // 189: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
+	164, // 190: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
+	160, // 191: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
 	45,  // 192: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
-	162, // 193: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
+	164, // 193: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
 	12,  // 194: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
-	165, // 195: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
-	166, // 196: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
-	235, // 197: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
-	166, // 198: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
+	167, // 195: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
+	168, // 196: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
+	237, // 197: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	168, // 198: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
 	12,  // 199: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	222, // 200: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	224, // 200: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
 	12,  // 201: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	222, // 202: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 203: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	236, // 204: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	236, // 205: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	214, // 206: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	224, // 202: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 203: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	238, // 204: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	238, // 205: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	216, // 206: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
 	12,  // 207: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
-	179, // 208: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
+	181, // 208: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
 	12,  // 209: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
-	186, // 210: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
-	186, // 211: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
-	187, // 212: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
+	188, // 210: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
+	188, // 211: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
+	189, // 212: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
 	9,   // 213: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	195, // 214: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	197, // 214: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
 	12,  // 215: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
 	12,  // 216: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
 	12,  // 217: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	237, // 218: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	237, // 219: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	237, // 220: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	239, // 218: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	239, // 219: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	239, // 220: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
 	12,  // 221: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	237, // 222: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	239, // 222: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
 	25,  // 223: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
 	27,  // 224: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
 	30,  // 225: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	184, // 226: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	188, // 227: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	192, // 228: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	190, // 229: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	194, // 230: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	197, // 231: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	199, // 232: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	201, // 233: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	203, // 234: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	205, // 235: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	207, // 236: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	186, // 226: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	190, // 227: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	194, // 228: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	192, // 229: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	196, // 230: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	199, // 231: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	201, // 232: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	203, // 233: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	205, // 234: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	207, // 235: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	209, // 236: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
 	32,  // 237: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
 	34,  // 238: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
 	37,  // 239: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
@@ -14832,11 +14938,11 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	43,  // 242: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
 	45,  // 243: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
 	47,  // 244: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	173, // 245: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	175, // 246: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	177, // 247: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	180, // 248: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	182, // 249: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	175, // 245: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	177, // 246: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	179, // 247: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	182, // 248: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	184, // 249: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
 	49,  // 250: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
 	53,  // 251: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
 	57,  // 252: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
@@ -14849,123 +14955,125 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	71,  // 259: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
 	73,  // 260: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
 	75,  // 261: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	77,  // 262: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	79,  // 263: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	81,  // 264: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	83,  // 265: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	85,  // 266: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	87,  // 267: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	89,  // 268: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	91,  // 269: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	93,  // 270: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	95,  // 271: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	98,  // 272: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	101, // 273: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	104, // 274: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	106, // 275: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	108, // 276: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	110, // 277: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	112, // 278: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	114, // 279: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	116, // 280: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	118, // 281: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	120, // 282: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	124, // 283: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	126, // 284: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	128, // 285: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	130, // 286: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	133, // 287: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	135, // 288: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	137, // 289: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	139, // 290: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	142, // 291: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	144, // 292: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	146, // 293: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	149, // 294: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	152, // 295: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	154, // 296: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	167, // 297: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	169, // 298: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	171, // 299: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	26,  // 300: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	28,  // 301: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	31,  // 302: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	185, // 303: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	189, // 304: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	193, // 305: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	191, // 306: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	196, // 307: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	198, // 308: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	200, // 309: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	202, // 310: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	204, // 311: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	206, // 312: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	208, // 313: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	33,  // 314: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	35,  // 315: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	38,  // 316: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	40,  // 317: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	42,  // 318: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	44,  // 319: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	46,  // 320: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	48,  // 321: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	174, // 322: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	176, // 323: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	178, // 324: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	181, // 325: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	183, // 326: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	50,  // 327: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	54,  // 328: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	58,  // 329: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	62,  // 330: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	60,  // 331: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	64,  // 332: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	66,  // 333: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	68,  // 334: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	70,  // 335: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	72,  // 336: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	74,  // 337: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	76,  // 338: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	78,  // 339: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	80,  // 340: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	82,  // 341: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	84,  // 342: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	86,  // 343: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	88,  // 344: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	90,  // 345: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	92,  // 346: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	94,  // 347: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	96,  // 348: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	99,  // 349: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	102, // 350: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	105, // 351: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	107, // 352: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	109, // 353: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	111, // 354: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	113, // 355: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	115, // 356: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	117, // 357: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	119, // 358: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	121, // 359: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	125, // 360: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	127, // 361: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	129, // 362: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	131, // 363: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	134, // 364: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	136, // 365: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	138, // 366: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	140, // 367: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	143, // 368: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	145, // 369: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	147, // 370: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	150, // 371: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	153, // 372: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	164, // 373: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	168, // 374: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	170, // 375: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	172, // 376: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	300, // [300:377] is the sub-list for method output_type
-	223, // [223:300] is the sub-list for method input_type
+	77,  // 262: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	79,  // 263: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	81,  // 264: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	83,  // 265: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	85,  // 266: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	87,  // 267: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	89,  // 268: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	91,  // 269: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	93,  // 270: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	95,  // 271: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	97,  // 272: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	100, // 273: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	103, // 274: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	106, // 275: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	108, // 276: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	110, // 277: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	112, // 278: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	114, // 279: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	116, // 280: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	118, // 281: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	120, // 282: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	122, // 283: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	126, // 284: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	128, // 285: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	130, // 286: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	132, // 287: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	135, // 288: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	137, // 289: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	139, // 290: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	141, // 291: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	144, // 292: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	146, // 293: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	148, // 294: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	151, // 295: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	154, // 296: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	156, // 297: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	169, // 298: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	171, // 299: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	173, // 300: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	26,  // 301: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	28,  // 302: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	31,  // 303: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	187, // 304: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	191, // 305: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	195, // 306: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	193, // 307: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	198, // 308: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	200, // 309: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	202, // 310: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	204, // 311: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	206, // 312: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	208, // 313: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	210, // 314: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	33,  // 315: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	35,  // 316: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	38,  // 317: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	40,  // 318: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	42,  // 319: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	44,  // 320: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	46,  // 321: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	48,  // 322: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	176, // 323: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	178, // 324: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	180, // 325: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	183, // 326: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	185, // 327: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	50,  // 328: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	54,  // 329: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	58,  // 330: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	62,  // 331: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	60,  // 332: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	64,  // 333: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	66,  // 334: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	68,  // 335: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	70,  // 336: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	72,  // 337: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	74,  // 338: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	76,  // 339: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	78,  // 340: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	80,  // 341: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	82,  // 342: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	84,  // 343: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	86,  // 344: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	88,  // 345: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	90,  // 346: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	92,  // 347: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	94,  // 348: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	96,  // 349: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	98,  // 350: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	101, // 351: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	104, // 352: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	107, // 353: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	109, // 354: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	111, // 355: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	113, // 356: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	115, // 357: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	117, // 358: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	119, // 359: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	121, // 360: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	123, // 361: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	127, // 362: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	129, // 363: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	131, // 364: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	133, // 365: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	136, // 366: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	138, // 367: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	140, // 368: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	142, // 369: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	145, // 370: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	147, // 371: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	149, // 372: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	152, // 373: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	155, // 374: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	166, // 375: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	170, // 376: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	172, // 377: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	174, // 378: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	301, // [301:379] is the sub-list for method output_type
+	223, // [223:301] is the sub-list for method input_type
 	223, // [223:223] is the sub-list for extension type_name
 	223, // [223:223] is the sub-list for extension extendee
 	0,   // [0:223] is the sub-list for field type_name
@@ -14985,7 +15093,7 @@ func file_api_holdfast_v1_services_proto_init() {
 		(*PointSpec_ArbiterToken)(nil),
 		(*PointSpec_LockDisk)(nil),
 	}
-	file_api_holdfast_v1_services_proto_msgTypes[145].OneofWrappers = []any{
+	file_api_holdfast_v1_services_proto_msgTypes[147].OneofWrappers = []any{
 		(*SimulateStep_FailNodes)(nil),
 		(*SimulateStep_Online)(nil),
 		(*SimulateStep_Offline)(nil),
@@ -15010,7 +15118,7 @@ func file_api_holdfast_v1_services_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_services_proto_rawDesc), len(file_api_holdfast_v1_services_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   203,
+			NumMessages:   205,
 			NumExtensions: 0,
 			NumServices:   14,
 		},

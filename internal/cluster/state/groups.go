@@ -103,6 +103,9 @@ func (a *applier) forgive(c *pb.Clear) {
 }
 
 func (a *applier) flush(c *pb.Flush) *Refused {
+	if c.GetMigration() {
+		return a.cancelMigration(c.GetGroup())
+	}
 	places, err := a.places(c.GetGroup(), "", c.GetNode())
 	if err != nil {
 		return err

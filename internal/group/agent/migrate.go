@@ -36,13 +36,17 @@ func (x *resource) unreceived() bool {
 	return x.migrates(statepb.MigrationStep_MIGRATION_STEP_RECEIVE) && x.receivedBy != x.g.Intent && x.g.Intent > x.g.voidOnline
 }
 
-func (r *Runtime) maySend(x *resource) bool {
-	return x.migrates(statepb.MigrationStep_MIGRATION_STEP_SEND) && r.mayAct && !x.g.Frozen && x.g.Intent > x.g.voidOnline
+// toSend: the newest order says to move it, and is in force.
+func (x *resource) toSend() bool {
+	return x.migrates(statepb.MigrationStep_MIGRATION_STEP_SEND) && !x.g.Migration.GetCancelled() &&
+		x.g.Intent > x.g.voidOnline
 }
+
+func (r *Runtime) maySend(x *resource) bool { return x.toSend() && r.mayAct && !x.g.Frozen }
 
 // unsent: it is to be moved, and migrate has yet to be called, after a monitor that is under way for example.
 func (x *resource) unsent() bool {
-	return x.settled() && x.state == online && x.sentBy != x.g.Intent && x.g.Intent > x.g.voidOnline && x.migrates(statepb.MigrationStep_MIGRATION_STEP_SEND)
+	return x.settled() && x.state == online && x.sentBy != x.g.Intent && x.toSend()
 }
 
 func (r *Runtime) sendsNow(x *resource) bool { return x.unsent() && r.maySend(x) }

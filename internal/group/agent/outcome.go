@@ -57,6 +57,8 @@ func (r *Runtime) Done(now time.Duration, wallMs int64, d Done) {
 		x.note = d.failure(x, AttrChanged)
 	case u.entry == Info:
 		r.informed(x, now, d)
+	case u.drills() && x.typ.GetBundled():
+		r.drilled(x, now, d, u.act != nil)
 	case u.entry == Action, u.entry == Close:
 	case x.flushed && (!d.TimedOut || u.entry == Clean):
 		r.breakOff(x, now)
@@ -197,6 +199,7 @@ func (r *Runtime) monitored(x *resource, now time.Duration, res Result) {
 	} else {
 		x.note, x.doubts = "", 0
 		x.watched = x.asked && res.Watched
+		x.warning = fit(res.Warning, maxMessage)
 		r.warnUnguarded(x, now, res.Unguarded)
 	}
 	// Before what it found is acted on: that may change the state, and with it these begin anew.

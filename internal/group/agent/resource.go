@@ -224,6 +224,9 @@ type resource struct {
 	ballot uint64
 	// unguarded is the last Result.Unguarded.
 	unguarded string
+	// warning is the last Result.Warning.
+	warning string
+	drill   drillState
 }
 
 // outlook is what other resources of the group can see of a resource.

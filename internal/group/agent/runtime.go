@@ -279,6 +279,9 @@ func (r *Runtime) adapt(now time.Duration, x *resource, c *v1.Resource) {
 	}
 	x.configured = state.Attributes(c, x.typ, r.node)
 	x.attributes, x.kept = x.configured, nil
+	if !maps.Equal(attributes, x.configured) {
+		x.drillSoon(now)
+	}
 	if attributes != nil && x.managed() && x.stoppable() && (x.active() || !x.probed) && x.traces {
 		if kept := state.InForce(attributes, x.configured, x.typ); kept != nil {
 			x.attributes, x.kept = kept, &info{kept}
@@ -302,6 +305,9 @@ func (r *Runtime) adapt(now time.Duration, x *resource, c *v1.Resource) {
 		}
 		if attributes != nil && state.Corrected(attributes, x.attributes, typ, x.typ) {
 			r.corrected(x, now)
+		}
+		if x.typ.GetHandOver() && x.state == online && !maps.Equal(attributes, x.attributes) {
+			r.look(x, now) // a guest's monitor changes its CD
 		}
 		if x.limits.imfMode != before.imfMode {
 			x.unwatched = 0

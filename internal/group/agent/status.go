@@ -33,6 +33,8 @@ type status struct {
 	intentional      bool
 	untouched        bool
 	message          string
+	warning          string
+	unready, account string
 	restarts         uint32
 	changedMs        int64
 	confidence       int
@@ -101,6 +103,7 @@ func (s *status) proto() *v1.ResourceStatus {
 		Verdict: s.verdict, AdminWait: s.adminWait, Intentional: s.intentional, Info: s.info.get(), Attributes: s.attributes.get(),
 		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
 		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit, Bid: s.bid,
+		Warning: s.warning, Unready: s.unready, Account: s.account,
 	}
 }
 
@@ -112,6 +115,7 @@ func (s *status) knownAs(k *v1.ResourceStatus) bool {
 		k.GetIntentional() == s.intentional && k.GetUntouched() == s.untouched && k.GetTransit() == s.transit &&
 		maps.Equal(k.GetInfo(), s.info.get()) && proto.Equal(k.GetBid(), s.bid) &&
 		maps.Equal(k.GetAttributes(), s.attributes.get()) &&
+		k.GetWarning() == s.warning && k.GetUnready() == s.unready && k.GetAccount() == s.account &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
 }
 
@@ -126,7 +130,10 @@ func (x *resource) bareStatus(mayAct bool) status {
 		state: x.state, activity: v1.ResourceActivity_RESOURCE_ACTIVITY_NONE,
 		unable: x.unable, timedOut: x.timedOut, message: x.message, restarts: x.restarts, changedMs: x.changedMs,
 		confidence: x.confidence, adminWait: x.adminWait, intentional: x.intentional && x.state == offline, info: x.info, attributes: x.kept, monitors: x.monitors,
-		bid: x.bid,
+		bid: x.bid, unready: x.drill.unready, account: x.drill.account,
+	}
+	if x.state == online {
+		s.warning = x.warning
 	}
 	switch {
 	case x.progress != "":

@@ -163,7 +163,8 @@ func (r *Runtime) hurry(x *resource) {
 		}
 		return
 	case Action, AttrChanged:
-		if !r.mayAct {
+		ownDrill := r.calls[x.call].act == nil && x.entry == Action
+		if !r.mayAct || ownDrill && (x.again || !x.drillWanted()) {
 			r.dropCall(x)
 		}
 	default:
@@ -284,6 +285,8 @@ func (r *Runtime) next(x *resource, now time.Duration) (EntryPoint, class) {
 		return Monitor, routine
 	case x.infoWanted() && x.infoDue <= now:
 		return Info, extra
+	case x.drill.due <= now && r.mayAct && x.drillWanted():
+		return Action, extra
 	}
 	return 0, 0
 }
@@ -316,6 +319,7 @@ func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
 			c.Deep = x.deepens()
 		}
 		c.MayRepair = r.mayRepair(x)
+		c.Awaited = x.awaited() || x.unreceived()
 		x.asked = x.wantsWatch()
 		c.Watch, c.DiskGroups = x.asked, x.g.diskGroups()
 		x.urgent = false
@@ -349,9 +353,15 @@ func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
 			x.call, u.x = 0, nil
 		}
 	case Action:
-		u.act = x.acts[0]
-		x.acts = slices.Delete(x.acts, 0, 1)
-		c.Name, c.Arguments = u.act.name, u.act.arguments
+		if len(x.acts) > 0 {
+			u.act = x.acts[0]
+			x.acts = slices.Delete(x.acts, 0, 1)
+			c.Name, c.Arguments = u.act.name, u.act.arguments
+		}
+		if u.drills() {
+			x.drill.due = after(now, drillAgain) // in case it is broken off
+			r.prepareDrill(x, &c)
+		}
 	case Info:
 		x.infoDue = never
 	case AttrChanged:
@@ -489,6 +499,9 @@ func (r *Runtime) arm(x *resource, now time.Duration) {
 	if x.infoDue > now && x.infoWanted() {
 		at = min(at, x.infoDue)
 	}
+	if x.drill.due > now && x.drillWanted() {
+		at = min(at, x.drill.due)
+	}
 	if calm := x.calmAt(); calm > now {
 		at = min(at, calm)
 	}
@@ -512,6 +525,7 @@ func (r *Runtime) setState(x *resource, now time.Duration, s v1.ResourceState) {
 	x.scattered = true
 	x.unwatched, x.cycles = 0, 0
 	x.confidence, x.info, x.changed = 0, nil, nil
+	x.drillSoon(now)
 	x.infoDue = never
 	if s == online {
 		x.infoDue = now

@@ -181,11 +181,15 @@ type Call struct {
 	// MayRepair, of a monitor: the resource is online and shall stay so, and nothing forbids acting on it. The agent
 	// may restart a part of it.
 	MayRepair bool
+	// Awaited, of a monitor: it may come from another node, or has come and is yet to be received.
+	Awaited bool
 	// DiskGroups, of a monitor, are those that the group is believed to have imported on this node.
 	DiskGroups []string
 	// Name and Arguments of an action.
 	Name      string
 	Arguments []string
+	// Pending, of a drill, are the resources that would be brought online before this one.
+	Pending []Pending
 	// Changed names the attributes that have changed, of attr_changed; Attributes has the new values.
 	Changed []string
 	// Definition of the type, for agents that carry out many types (scripts, OCF).
@@ -228,6 +232,11 @@ type Result struct {
 	Mended bool
 	// Unguarded, of a monitor, says what else on this node may start the service, and how to prevent that.
 	Unguarded string
+	// Warning, of a monitor that finds it online, stands in the status until a monitor has none.
+	Warning string
+	// Unready, of a drill, is what the node lacks for a migration, wherever the resource runs. Account is the user that
+	// it runs as there, with its uid.
+	Unready, Account string
 	// Wait so long after online or offline before the first monitor.
 	Wait time.Duration
 	// Watched, of a monitor: a change of what it found will be told by a Notice, so polling may be slow.

@@ -260,24 +260,50 @@ func (c container) monitor(ctx context.Context, watch bool) agent.Result {
 	if !r.Init.running() || !r.Main.alive() {
 		return c.ended(ctx)
 	}
+	if c.layerIsGone() {
+		return faulty("its files are gone, as after podman container prune")
+	}
 	result := found(true, c.watch(watch, []process{r.Main, r.Init}), "")
+	if c.a["HealthCommand"] != "" || c.a["Image"] != "" { // nothing tells of its health, or of a prune
+		result.Watched, result.WatchedPartly = false, result.Watched
+	}
 	if c.a["HealthCommand"] == "" {
 		return result
 	}
-	result.Watched, result.WatchedPartly, result.Confidence = false, result.Watched, 100
+	result.Confidence = 100
 	if c.paused() {
 		result.Confidence, result.Message = 50, "the container is paused"
 		return result
 	}
-	switch sick, err := c.health(ctx); {
+	sick, err := c.health(ctx)
+	unstarted := c.countUnstarted(err != nil && ctx.Err() == nil)
+	switch {
 	case !r.Init.running():
 		return c.ended(ctx)
+	case unstarted >= unstartedLimit:
+		return faulty(fmt.Sprintf("HealthCommand could not be started %d times in a row: %v", unstarted, err))
 	case err != nil:
 		return failed(err)
 	case sick != nil:
 		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: sick.Error()}
 	}
 	return result
+}
+
+// unstartedLimit is how often in a row the health command may fail to start. Once may be a lack of memory on the node.
+const unstartedLimit = 3
+
+func (c container) countUnstarted(again bool) int {
+	r := c.record()
+	before := r.Unstarted
+	r.Unstarted = 0
+	if again {
+		r.Unstarted = before + 1
+	}
+	if r.Unstarted != before {
+		_ = c.save(r) // it only counts later then
+	}
+	return r.Unstarted
 }
 
 // ended is the result of a monitor that misses the first process or the runtime.

@@ -245,7 +245,7 @@ trap "echo $1 $COLOUR $PWD $(ls /written 2>/dev/null | wc -l); exit" USR1
 touch /written /data/up; sleep 1000 & wait`), 0o755))
 	b.check(exec.Command("tar", "-C", root, "-cf", store+"/image.tar", ".").Run())
 	b.a["RootFS"], b.a["Command"], b.a["Image"] = "", "", "localhost/small:1"
-	if r := b.ask(agent.Call{Entry: agent.Action, Name: drillAction}); !strings.Contains(r.Err, "load or pull") {
+	if r := b.ask(agent.Call{Entry: agent.Action, Name: agent.DrillAction}); !strings.Contains(r.Err, "load or pull") {
 		t.Errorf("drill without the image: %+v", r)
 	}
 	podman("import", "-c", `ENTRYPOINT ["/entry"]`, "-c", `CMD ["hello"]`, "-c", "ENV COLOUR=blue",
@@ -255,6 +255,12 @@ touch /written /data/up; sleep 1000 & wait`), 0o755))
 		b.succeed(agent.Offline)
 		b.logged("hello blue /etc 0")
 	}
+	b.start()
+	podman("container", "prune", "--force")
+	if r := b.ask(agent.Call{Entry: agent.Monitor}); r.State != isFaulted {
+		t.Errorf("after a prune: %+v", r)
+	}
+	b.succeed(agent.Clean)
 	if left := podman("ps", "--all", "--quiet"); left != "" {
 		t.Errorf("podman still has %s", left)
 	}

@@ -43,7 +43,7 @@ func (c container) inspectImage(ctx context.Context) (image storedImage, err err
 	return image, err
 }
 
-// layer is podman's name for the writable layer, and layerMark a file that says that there may be one.
+// layer is podman's name for the writable layer, and layerMark a file that says that there may be one, and where.
 func (c container) layer() string     { return "holdfast-" + c.h.node + "-" + c.resource }
 func (c container) layerMark() string { return filepath.Join(c.h.bundle(c.resource), "layer") }
 
@@ -59,7 +59,16 @@ func (c container) mountImage(ctx context.Context) (root string, _ imageConfig, 
 	if err == nil {
 		root, err = c.podman(ctx, "mount", c.layer())
 	}
+	if err == nil {
+		err = os.WriteFile(c.layerMark(), []byte(root), 0o600)
+	}
 	return root, image.Config, err
+}
+
+// layerIsGone: podman takes the layer for that of a stopped container, so a prune removes it.
+func (c container) layerIsGone() bool {
+	root, _ := os.ReadFile(c.layerMark())
+	return len(root) > 0 && missing(string(root))
 }
 
 func (c container) removeLayer(ctx context.Context) (err error) {

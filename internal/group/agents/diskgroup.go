@@ -235,6 +235,10 @@ func runVolume(ctx context.Context, h *Host, c agent.Call) agent.Result {
 // drillVolumes asks whether the node could import a disk group.
 func drillVolumes(ctx context.Context, a map[string]string, d *findings) {
 	name := cmp.Or(a["DiskGroup"], a["CVMDiskGroup"])
+	if d.awaits("VolumeDaemon") {
+		d.ok("its disks can be looked at only when vold runs")
+		return
+	}
 	if d.h.vold.Process == nil || d.h.vold.Process() == 0 {
 		d.missing("vold does not run here")
 		return
@@ -249,6 +253,14 @@ func drillVolumes(ctx context.Context, a map[string]string, d *findings) {
 			d.ok("the disks of group %s can be seen: %s", g.Name, strings.Join(g.Conditions, "; "))
 			return
 		}
+	}
+	if shared, _ := d.h.volumeManager().shared(ctx, name); shared != nil {
+		d.ok("the cluster shares group %s", name)
+		return
+	}
+	if d.awaits("ISCSISession") {
+		d.ok("its disks come with a session")
+		return
 	}
 	d.missing("no disk of group %s can be seen from here", name)
 }

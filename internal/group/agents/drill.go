@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,10 +17,6 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
-
-// drillAction is the action by which a resource is looked at where it is
-// offline: would it find there what it needs? It starts and changes nothing.
-const drillAction = "drill"
 
 // drills of the types that are brought online. Each tells what it found. Types that are only monitored are judged by their
 // monitor, which runs on every node.
@@ -60,10 +57,10 @@ func withDrills(list []kind) []kind {
 		if drills[k.typ.GetName()] == nil {
 			continue
 		}
-		k.typ.SupportedActions = append(k.typ.SupportedActions, drillAction)
+		k.typ.SupportedActions = append(k.typ.SupportedActions, agent.DrillAction)
 		run := k.run
 		k.run = func(ctx context.Context, h *Host, c agent.Call) agent.Result {
-			if c.Entry == agent.Action && c.Name == drillAction {
+			if c.Entry == agent.Action && c.Name == agent.DrillAction {
 				return runDrill(ctx, h, c)
 			}
 			return run(ctx, h, c)
@@ -77,26 +74,64 @@ type findings struct {
 	h         *Host
 	key       key
 	good, bad []string
+	// pending are the resources that would come online first, and nodes those that the group may run on.
+	pending []agent.Pending
+	nodes   []string
+	// See agent.Result.
+	unready, account string
 }
 
 func (d *findings) ok(format string, args ...any) {
 	d.good = append(d.good, fmt.Sprintf(format, args...))
 }
+
+// missing notes a lack, unless it names a path that comes only with a pending resource.
 func (d *findings) missing(format string, args ...any) {
-	d.bad = append(d.bad, fmt.Sprintf(format, args...))
+	text := fmt.Sprintf(format, args...)
+	for _, word := range strings.Fields(text) {
+		path := strings.TrimRight(word, ":;,")
+		if by := d.provider(path); by != "" {
+			d.ok("%s comes with %s", path, by)
+			return
+		}
+	}
+	d.bad = append(d.bad, text)
+}
+
+// deviceTypes make block devices appear.
+var deviceTypes = []string{"DiskGroup", "Volume", "CVMVolDg", "Replica", "ReplicaPrimary", "LVMVolumeGroup",
+	"MDArray", "ISCSISession"}
+
+// provider names the pending resource that brings a path; empty: none does.
+func (d *findings) provider(path string) string {
+	for _, p := range d.pending {
+		point := filepath.Clean(p.Attributes["MountPoint"])
+		switch {
+		case p.Type == "Mount" && (path == point || strings.HasPrefix(path, point+"/")):
+			return p.Name
+		case slices.Contains(deviceTypes, p.Type) && strings.HasPrefix(path, "/dev/"):
+			return p.Name
+		}
+	}
+	return ""
+}
+
+// awaits says whether a resource of a type would come online first.
+func (d *findings) awaits(typ string) bool {
+	return slices.ContainsFunc(d.pending, func(p agent.Pending) bool { return p.Type == typ })
 }
 
 // runDrill answers the action of a type that has a drill.
 func runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result {
-	d := &findings{h: h, key: key{c.Group, c.Resource}}
+	d := &findings{h: h, key: key{c.Group, c.Resource}, pending: c.Pending, nodes: c.Nodes}
 	if name := c.Attributes["Inside"]; name != "" {
 		return agent.Result{Output: "its programs are those of container " + name + ", which has a drill of its own"}
 	}
 	drills[c.Type](ctx, c.Attributes, d)
-	if len(d.bad) > 0 {
-		return agent.Result{Err: strings.Join(d.bad, "; "), Output: strings.Join(append(d.bad, d.good...), "\n")}
+	return agent.Result{
+		Err: strings.Join(d.bad, "; "), Output: strings.Join(append(d.bad, d.good...), "\n"),
+		Unready: d.unready, Account: d.account,
 	}
-	return agent.Result{Output: strings.Join(d.good, "\n")}
 }
 
 // program that a command line begins with; empty: there is none.
@@ -152,6 +187,9 @@ func (d *findings) user(name string) {
 	if _, _, err := credential(name); err != nil {
 		d.missing("User: %v", err)
 		return
+	}
+	if account, err := user.Lookup(name); err == nil {
+		d.account = fmt.Sprintf("%s has uid %s", name, account.Uid)
 	}
 	d.ok("user %s exists", name)
 }
@@ -276,6 +314,9 @@ func drillSystemdUnit(ctx context.Context, a map[string]string, d *findings) {
 	if err != nil {
 		d.missing("Unit: %v", err)
 		return
+	}
+	if dynamic, _ := s.own["DynamicUser"].Value().(bool); !dynamic {
+		d.user(word(s.own, "User"))
 	}
 	d.ok("%s is there, and may be left to the cluster", u.name)
 }

@@ -20,7 +20,8 @@ func drilled(t *testing.T, h *Host, kind string, attributes map[string]string) a
 			attributes[a.GetName()] = a.GetDefault()
 		}
 	}
-	return k.run(t.Context(), h, agent.Call{Group: "g", Resource: "r", Type: kind, Entry: agent.Action, Name: drillAction, Attributes: attributes, Timeout: time.Minute})
+	return k.run(t.Context(), h, agent.Call{Group: "g", Resource: "r", Type: kind, Entry: agent.Action,
+		Name: agent.DrillAction, Attributes: attributes, Timeout: time.Minute})
 }
 
 func TestDrills(t *testing.T) {
@@ -94,7 +95,7 @@ func TestDrillsAreKnown(t *testing.T) {
 			t.Errorf("type %s has no drill", typ.GetName())
 		}
 		for _, a := range typ.GetSupportedActions() {
-			if a == drillAction {
+			if a == agent.DrillAction {
 				known[typ.GetName()] = true
 			}
 		}
@@ -107,5 +108,25 @@ func TestDrillsAreKnown(t *testing.T) {
 	}
 	if len(known) > 0 {
 		t.Errorf("types that know the action and have no drill: %v", known)
+	}
+}
+
+// What comes with the group's own disks is not missed on a standby. Everything else is.
+func TestDrillKnowsWhatComesFirst(t *testing.T) {
+	dir := t.TempDir()
+	pending := []agent.Pending{
+		{Name: "disks", Type: "DiskGroup"},
+		{Name: "files", Type: "Mount", Attributes: map[string]string{"MountPoint": dir + "/db"}},
+	}
+	d := &findings{pending: pending}
+	d.device("/dev/holdfast/data/none")
+	d.executable("PathName", dir+"/db/bin/server")
+	if len(d.bad) > 0 {
+		t.Errorf("it misses %q", d.bad)
+	}
+	d.executable("PathName", dir+"/db2/server")
+	d.user("root")
+	if len(d.bad) != 1 || d.account != "root has uid 0" {
+		t.Errorf("it misses %q, and has the account %q", d.bad, d.account)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -146,7 +147,12 @@ func (d domain) guest() guest {
 
 func (d domain) online(ctx context.Context) error {
 	if d.process().alive() {
-		return nil
+		if state, _ := d.state(ctx); state == "running" || d.record().Stage != arriving {
+			return nil
+		}
+		if err := d.destroy(ctx); err != nil {
+			return err
+		}
 	}
 	err := d.with(ctx, func(c *virt.Domain) error {
 		if errs := c.Check(ctx); len(errs) > 0 {
@@ -234,7 +240,8 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 		}
 	}
 	r := d.judge(ctx, call, p, state, err)
-	if rec := d.record(); rec.Session != 0 && !rec.Main.alive() && d.save(record{Main: rec.Main}) == nil {
+	rec := d.record()
+	if rec.Session != 0 && !rec.Main.alive() && d.save(record{Main: rec.Main, Stage: rec.Stage}) == nil {
 		d.h.changed(d.group) // guard must forget a number that another process may get
 	}
 	if r.State != v1.ResourceState_RESOURCE_STATE_ONLINE {
@@ -252,6 +259,9 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 
 // judge what libvirt has said of the domain, given its process.
 func (d domain) judge(ctx context.Context, call agent.Call, p process, state string, err error) agent.Result {
+	if err := d.noteArrival(call, state); err != nil {
+		return failed(err)
+	}
 	ours := d.record().Main
 	switch {
 	case state == virt.Gone, errors.Is(err, virt.ErrUndefined) && ours.Pid != 0 && p.Pid == 0:
@@ -283,10 +293,28 @@ func (d domain) judge(ctx context.Context, call agent.Call, p process, state str
 		return faulty(brokenStates[state])
 	case state == "paused" && d.record().Stage == halfStarted:
 		return faulty(brokenStates["prelaunch"])
+	case state == "paused" && d.record().Stage == arriving && !call.Awaited:
+		// The source may have gone on, so this copy's memory may be older than the disks.
+		return faulty("it has arrived paused, and its migration was broken off")
 	case state == "running":
 		return d.guest().monitor(ctx, call)
 	}
 	return d.guest().paused(state)
+}
+
+// noteArrival remembers that a domain comes by a migration of the cluster, until it runs. libvirt itself tells such a
+// domain from one that a person has paused in no way.
+func (d domain) noteArrival(call agent.Call, state string) error {
+	r := d.record()
+	switch {
+	case state == "running" && r.Stage == arriving:
+		r.Stage = ""
+	case state != "running" && call.Awaited && !r.Main.alive() && r.Stage != arriving:
+		r.Stage = arriving
+	default:
+		return nil
+	}
+	return d.save(r)
 }
 
 func (d domain) offline(ctx context.Context) agent.Result {
@@ -328,4 +356,33 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *findings) {
 	} else if len(f.bad) == 0 {
 		f.ok("domain %s is defined here, and its memory, disks and bridges are here", a["Domain"])
 	}
+	for _, node := range f.nodes {
+		if node != f.h.node && f.unready == "" {
+			f.unready = sshDistrust(ctx, place{h: f.h, group: f.key.group, resource: f.key.resource}, a, node)
+		}
+	}
+	if f.unready != "" {
+		f.ok("it could start, but %s", f.unready)
+	}
+}
+
+var sshRefusal = regexp.MustCompile(`Permission denied.*|Host key verification failed|Could not resolve hostname.*`)
+
+// sshDistrust says why libvirt's ssh would be refused at another node; empty: it would not, or that node is away.
+func sshDistrust(ctx context.Context, p place, a map[string]string, node string) string {
+	u, err := url.Parse(migrateURI(a, node))
+	if err != nil || u.Scheme != "qemu+ssh" || u.RawQuery != "" { // parameters may name another key or program
+		return ""
+	}
+	ssh, err := installed("ssh")
+	if err != nil {
+		return "it can't migrate: this node has no ssh"
+	}
+	target := url.URL{Scheme: "ssh", User: u.User, Host: u.Host}
+	argv := []string{ssh, "-o", "BatchMode=yes", "-o", "ConnectTimeout=3", "--", target.String(), "true"}
+	o, _ := p.run(ctx, launch{argv: argv, output: 4096})
+	if refusal := sshRefusal.FindString(o.output); refusal != "" {
+		return fmt.Sprintf("it can't migrate to %s: root's ssh to %s says %q", node, u.Host, strings.TrimSpace(refusal))
+	}
+	return ""
 }

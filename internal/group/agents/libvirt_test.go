@@ -125,7 +125,7 @@ func TestLibvirt(t *testing.T) {
 		counterArguments)
 	a.check(errors.Join(os.WriteFile(dir+"/web.xml", fmt.Appendf(nil, testDomain, linux, disk), 0o600),
 		os.WriteFile(dir+"/bare.xml", fmt.Appendf(nil, testDomain, "", disk), 0o600)))
-	drill := agent.Call{Entry: agent.Action, Name: drillAction}
+	drill := agent.Call{Entry: agent.Action, Name: agent.DrillAction}
 	for _, n := range []*libvirtNode{a, b} {
 		n.awaitDaemon()
 		n.becomes(agent.Call{}, isOffline, 0, "no such domain")

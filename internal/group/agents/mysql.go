@@ -40,7 +40,7 @@ var mysqlServer = server{
 			argv = append(argv, "--port="+a["Port"])
 		}
 		return append(argv, "--datadir="+a["DataDir"], "--user="+a["User"], "--socket="+a["Socket"],
-			"--pid-file="+a["Socket"]+".pid")
+			"--pid-file="+mysqlStem(a)+".pid")
 	},
 	prepare: func(s served) error {
 		// Started on an empty mount point, it would make new files there.
@@ -67,6 +67,9 @@ var mysqlServer = server{
 		return mysqlHasRoom(ctx, s)
 	},
 }
+
+// mysqlStem begins the name of the pid file. Ubuntu's AppArmor profile allows only mysqld.pid beside mysqld.sock.
+func mysqlStem(a map[string]string) string { return strings.TrimSuffix(a["Socket"], ".sock") }
 
 // mysqlHasRoom is for a ping that was let in: it may have got the one connection that is kept for administrators.
 func mysqlHasRoom(ctx context.Context, s served) error {
@@ -95,7 +98,7 @@ func mysqlLogs(ctx context.Context, s served) []string {
 	}
 	options, _ := s.output(ctx, launch{argv: argv})
 	host, _ := os.Hostname()
-	names := []string{a["Socket"] + ".err", filepath.Base(a["Socket"]) + ".err", host + ".err"}
+	names := []string{mysqlStem(a) + ".err", filepath.Base(mysqlStem(a)) + ".err", host + ".err"}
 	for _, m := range mysqlLogOption.FindAllStringSubmatch(options+" "+strings.Join(listed(a["Options"]), " "), -1) {
 		names = append(names, m[1], m[1]+".err")
 	}

@@ -93,7 +93,8 @@ func (p place) marked(variable string, session int) ([]procStat, error) {
 
 func cgroupMembers(dir string) ([]procStat, error) {
 	b, err := readKernel(filepath.Join(dir, "cgroup.procs"))
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) {
+	// A threaded group has no processes of its own: a group above lists those of its threads.
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) || errors.Is(err, unix.EOPNOTSUPP) {
 		return nil, nil
 	}
 	if err != nil {

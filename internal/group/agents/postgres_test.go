@@ -180,7 +180,9 @@ func TestPostgreSQLReplication(t *testing.T) {
 	// The other one is promoted all the same. The row stays until somebody allows to discard it.
 	a.leader(agent.Online)
 	a.sql("INSERT INTO t VALUES ('4')")
-	until(t, "b knows that it has diverged", func() bool { return strings.HasPrefix(b.follower().GetRefusal(), hasDiverged) })
+	until(t, "b knows that it has diverged", func() bool {
+		return strings.HasPrefix(b.follower().GetRefusal(), hasDiverged)
+	})
 	if res := b.copy(agent.Monitor); res.State != isOnline || !strings.Contains(res.Message, "set Rewind") {
 		t.Fatalf("%+v", res)
 	}

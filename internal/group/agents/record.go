@@ -24,6 +24,8 @@ type record struct {
 	// Init is the first process of a container, and StopSignal asks it to end.
 	Init       process        `json:"init,omitzero"`
 	StopSignal syscall.Signal `json:"stopSignal,omitempty"`
+	// Unstarted counts the monitors in a row whose health command could not be started.
+	Unstarted int `json:"unstarted,omitempty"`
 	// Inside is the container in which an online is under way.
 	Inside string `json:"inside,omitempty"`
 	// Forked: the program that was started has ended and left a daemon.
@@ -47,6 +49,8 @@ const (
 	// halfStarted: whoever began its start has not ended it.
 	halfStarted stage = "starting"
 	started     stage = "started"
+	// arriving: it has come from another node, or may come, and has not run here yet.
+	arriving stage = "arriving"
 )
 
 func (h *Host) recordsDir() string { return filepath.Join(h.runDir, "agents") }

@@ -110,7 +110,8 @@ func (r *rig) serves(typ string, a map[string]string, use func()) {
 	t := r.t
 	t.Helper()
 	r.wantState(typ, a, isOffline)
-	if res := r.call(agent.Call{Type: typ, Entry: agent.Action, Name: drillAction, Attributes: a}); res.Err != "" {
+	drill := agent.Call{Type: typ, Entry: agent.Action, Name: agent.DrillAction, Attributes: a}
+	if res := r.call(drill); res.Err != "" {
 		t.Fatalf("drill: %+v", res)
 	}
 	r.slowly(typ, agent.Online, a)

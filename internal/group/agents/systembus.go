@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/godbus/dbus/v5"
@@ -35,6 +36,10 @@ type systemBus struct {
 	dial func(dbus.ConnOption) (*dbus.Conn, error)
 
 	connecting sync.Mutex
+	own        atomic.Pointer[string] // see ownService
+	// ordering lets one drop-in be written at a time, and guards loaded: the units whose drop-in systemd has read.
+	ordering sync.Mutex
+	loaded   map[string]bool
 
 	mu     sync.Mutex
 	closed bool
@@ -52,7 +57,8 @@ type systemBus struct {
 
 func newSystemBus(tell func(key, string), log *slog.Logger) *systemBus {
 	return &systemBus{
-		tell: tell, log: log, dial: func(o dbus.ConnOption) (*dbus.Conn, error) { return dbus.ConnectSystemBus(o) },
+		loaded: map[string]bool{},
+		tell:   tell, log: log, dial: func(o dbus.ConnOption) (*dbus.Conn, error) { return dbus.ConnectSystemBus(o) },
 		units: map[key]string{}, watched: map[key]dbus.ObjectPath{}, states: map[dbus.ObjectPath]string{}, ended: map[dbus.ObjectPath]string{}, news: make(chan struct{}),
 	}
 }
@@ -305,6 +311,8 @@ func (b *systemBus) job(ctx context.Context, method, unit string) (result string
 	if err := conn.Object(systemdName, systemdPath).CallWithContext(ctx, systemdManager+"."+method, 0, unit, "replace").Store(&job); err != nil {
 		return "", err
 	}
+	slow := time.NewTicker(deadlockCheck)
+	defer slow.Stop()
 	for {
 		b.mu.Lock()
 		result, over := b.ended[job]
@@ -318,6 +326,11 @@ func (b *systemBus) job(ctx context.Context, method, unit string) (result string
 		}
 		select {
 		case <-news:
+		case <-slow.C:
+			if method == "StopUnit" && b.waitsForOwnStop(ctx, job) {
+				// This merges into the job that is there, and frees it from its order.
+				_ = b.manager(ctx, method, unit, "ignore-dependencies")
+			}
 		case <-ctx.Done():
 			back, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTime)
 			defer cancel()

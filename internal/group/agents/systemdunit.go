@@ -34,7 +34,10 @@ var systemdUnitKind = kind{
 		"no, as systemd would start it again after it was killed because the node's lease had ended (a drop-in with [Service] and Restart=no; the cluster restarts it within RestartLimit); " +
 		"a socket, path or timer unit that can activate it and is enabled, is active, or would outlive it, " +
 		"unless that is a resource of the same group (each node's monitor reports it: event resource.unguarded); " +
-		"and Type=oneshot without RemainAfterExit=yes, which is never active. The cluster writes no drop-ins. A resource type with an agent systemd does the same, with an attribute Unit of its own.",
+		"and Type=oneshot without RemainAfterExit=yes, which is never active. " +
+		"The cluster orders the unit before its own by a drop-in under /run, " +
+		"so that a shutdown leaves its stop to the cluster. " +
+		"A resource type with an agent systemd does the same, with an attribute Unit of its own.",
 	check: func(a map[string]string) []error {
 		if err := checkUnit(unitName(a["Unit"])); err != nil {
 			return []error{faultOf("Unit", "%w", err)}
@@ -160,6 +163,9 @@ func (u unit) monitor(ctx context.Context, watch bool) agent.Result {
 	}
 	r := u.judge(ctx, s, watched)
 	r.Unguarded, _ = u.unguarded(ctx, s, false) // the unit's own state is known all the same
+	if err := u.outliveCluster(ctx, s); err != nil && r.Unguarded == "" {
+		r.Unguarded = fmt.Sprintf("at a shutdown, systemd may stop %s before the cluster does: %v", u.name, err)
+	}
 	return r
 }
 

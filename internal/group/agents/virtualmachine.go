@@ -22,6 +22,8 @@ type machine struct {
 	place
 	a      map[string]string
 	config qemu.Config
+	// kept are those of the attributes that the guest has brought from another node.
+	kept map[string]string
 }
 
 func (h *Host) machineOf(k key, a map[string]string) machine {
@@ -55,9 +57,9 @@ func runMachine(ctx context.Context, h *Host, call agent.Call) agent.Result {
 	case agent.Await:
 		return m.await(ctx, call)
 	case agent.Migrate:
-		return m.send(ctx, call)
+		return m.asItRuns().send(ctx, call)
 	case agent.Receive:
-		return m.receive(ctx, call)
+		return m.asItRuns().receive(ctx, call)
 	case agent.Action:
 		return agent.Result{Output: m.logTail()}
 	}
@@ -116,6 +118,13 @@ func (m machine) attach(ctx context.Context, change func(*v1.AttachVolumeRequest
 	if err := os.MkdirAll(m.dir(), 0o700); err != nil {
 		return err
 	}
+	// From here on, whoever removes the guest must know its volumes.
+	has := hardware{Kept: m.kept, ISO: m.config.ISO, CDDrive: m.config.CDDrive, KVM: m.usesKVM()}
+	if missing(m.hardwareFile()) && !m.record().Main.alive() {
+		if err := m.saveHardware(has); err != nil {
+			return err
+		}
+	}
 	for _, name := range m.config.Volumes {
 		q := &v1.AttachVolumeRequest{Volume: name, Here: true}
 		if change != nil {
@@ -135,6 +144,9 @@ func (m machine) launch(ctx context.Context, more ...string) error {
 		return err
 	}
 	site := qemu.Site{KVM: m.usesKVM(), VhostNet: qemu.HasVhostNet()}
+	if site.UEFI, err = m.config.FindFirmware(); err != nil {
+		return faultOf("Firmware", "%w", err)
+	}
 	if log, err := m.openLog(); err == nil {
 		site.Log, _ = m.logFile(), log.Close()
 	}
@@ -258,6 +270,7 @@ func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
 		return faulty(brokenStates[state])
 	case state == "running":
 		r = m.guest().monitor(ctx, call)
+		r.Warning = m.tendHardware(ctx, call)
 	default:
 		r = m.guest().paused(state)
 	}
@@ -281,7 +294,7 @@ func (m machine) ended(ctx context.Context) agent.Result {
 		return r
 	}
 	r.NothingLeft = false
-	for _, name := range m.config.Volumes {
+	for _, name := range m.asItRuns().config.Volumes {
 		// No other node could start the guest.
 		if v, err := m.volume(ctx, name); err == nil && v.Device != "" {
 			return faulty(why)
@@ -342,7 +355,7 @@ func (m machine) remove(ctx context.Context) error {
 	if missing(m.dir()) {
 		return nil
 	}
-	for _, name := range m.config.Volumes {
+	for _, name := range m.asItRuns().config.Volumes {
 		if err := m.detach(ctx, name); err != nil {
 			return faultOf("Volumes", "%s: %w", name, plain(err))
 		}

@@ -248,6 +248,7 @@ func TestVirtualMachineThatDoesNotListen(t *testing.T) {
 	})
 	g.succeed(agent.Online)
 	g.isHealthy()
+	g.changesCD()
 	if r := g.succeed(agent.Offline); r.KilledAfter != "StopWait (1s)" {
 		t.Errorf("its kill is not told: %+v", r)
 	}
@@ -262,6 +263,25 @@ func TestVirtualMachineThatDoesNotListen(t *testing.T) {
 	g.succeed(agent.Online)
 	g.check(g.machine().record().Main.signal(unix.SIGKILL))
 	g.becomes(agent.Call{}, isOffline, 0, "QEMU was killed by signal 9")
+}
+
+// changesCD inserts and ejects an image while the guest runs.
+func (g *testGuest) changesCD() {
+	iso, image := filepath.Join(g.t.TempDir(), "cd.iso"), make([]byte, 1<<20)
+	copy(image[0x8001:], "CD001")
+	g.check(os.WriteFile(iso, image, 0o600))
+	for _, want := range []string{iso, "", iso} {
+		g.a["ISO"] = want
+		r := g.ask(agent.Call{Entry: agent.Monitor, MayRepair: true})
+		if strings.Contains(r.Warning, "ISO") || strings.Contains(r.Warning, "emulated") == qemu.HasKVM() {
+			g.t.Fatalf("with ISO %q: %+v", want, r)
+		}
+		var drives any
+		g.check(must(g.machine().qmp(g.t.Context())).Execute(g.t.Context(), "query-block", nil, &drives))
+		if strings.Contains(fmt.Sprint(drives), iso) != (want != "") {
+			g.t.Fatalf("with ISO %q: %v", want, drives)
+		}
+	}
 }
 
 // What a node lacks is said by the drill, and a start changes nothing.
@@ -292,7 +312,7 @@ func TestVirtualMachineBadInput(t *testing.T) {
 	} {
 		g.a = map[string]string{"Memory": "32M", "Disks": disk}
 		maps.Copy(g.a, map[string]string{c[0]: c[1]})
-		for _, call := range []agent.Call{{Entry: agent.Action, Name: drillAction}, {Entry: agent.Online}} {
+		for _, call := range []agent.Call{{Entry: agent.Action, Name: agent.DrillAction}, {Entry: agent.Online}} {
 			if r := g.ask(call); !strings.Contains(r.Err, c[2]) || !missing(g.machine().dir()) {
 				t.Errorf("%s with %s=%s: want %q, and nothing made: %+v", call.Entry, c[0], c[1], c[2], r)
 			}

@@ -124,9 +124,11 @@ func (m machine) offer(ctx context.Context, node string) (*qmp.Client, stream, e
 	if err != nil {
 		return nil, stream{}, err
 	}
+	attributes := maps.Clone(m.a)
+	attributes["ISO"] = m.config.ISO
 	s, err := m.h.offer(ctx, node, &peerpb.GuestOffer{
 		Group: m.group, Resource: m.resource, Hardware: m.config.Hardware(), Machine: build.Machine, Kvm: build.KVM,
-		Features: build.Features, Disks: disks,
+		Features: build.Features, Disks: disks, Attributes: attributes,
 	})
 	return c, s, err
 }
@@ -161,15 +163,11 @@ func (m machine) await(ctx context.Context, call agent.Call) agent.Result {
 }
 
 func (m machine) take(ctx context.Context, s stream, ready func() error) error {
-	own := m.config.Hardware()
-	for _, name := range sortedKeys(own) {
-		if has := s.offer.GetHardware()[name]; has != own[name] {
-			return faultOf(name, "the guest runs with %q, and would get %q here: "+
-				"restart it to apply the change, or use holdfast group switch", has, own[name])
-		}
+	m, err := m.asOffered(s.offer)
+	if err != nil {
+		return err
 	}
 	// The machine type and the accelerator must be those that the guest has got, whatever they would be here.
-	m.a = maps.Clone(m.a)
 	m.a["Machine"], m.config.Machine, m.a["Accelerator"] = s.offer.GetMachine(), s.offer.GetMachine(), "tcg"
 	if s.offer.GetKvm() {
 		m.a["Accelerator"] = "kvm"

@@ -36,7 +36,8 @@ var machineKind = kind{
 					"At most 16 in all."},
 			{Name: "DiskBus", Kind: text, Default: "virtio", Words: []string{"virtio", "sata"},
 				Description: "How the guest sees its disks. Use sata, for at most 5, if it lacks virtio drivers."},
-			{Name: "ISO", Kind: path, Description: "Image in its CD drive. It boots if the first disk does not."},
+			{Name: "ISO", Kind: path, Looks: true,
+				Description: "Image in its CD drive. It boots if the first disk does not. A change applies at once."},
 			{Name: "Networks", Kind: list,
 				Description: "Up to 8 cards: `bridge=br0` or `tap=NAME`, each with optional `,mac=ADDRESS`, " +
 					"`,queues=4` and `,model=e1000`. The default address follows from the resource's name."},
@@ -47,9 +48,11 @@ var machineKind = kind{
 					"The default is x86-64-v2; name the best that all nodes have."},
 			{Name: "Accelerator", Kind: text, Default: "auto", Words: []string{"auto", "kvm", "tcg"},
 				Description: "KVM, software emulation (tcg), or KVM where the node has it."},
-			{Name: "Firmware", Kind: path, Description: "UEFI firmware, such as /usr/share/ovmf/OVMF.fd; else BIOS."},
+			{Name: "Firmware", Kind: text,
+				Description: "`uefi` for the UEFI of each node's distribution, or the path of one; else BIOS."},
 			{Name: "FirmwareVariables", Kind: path,
-				Description: "The guest's own copy of OVMF_VARS.fd, on shared storage. Firmware is then OVMF_CODE.fd."},
+				Description: "The guest's own copy of the UEFI's variables, on shared storage. " +
+					"Without it, the guest forgets its boot entries when it is switched off."},
 			{Name: "Kernel", Kind: path, Description: "A Linux kernel on the node, to boot without a boot loader."},
 			{Name: "Initrd", Kind: path, Description: "The initramfs of that kernel."},
 			{Name: "KernelArguments", Kind: text, Description: "The command line of that kernel."},
@@ -111,6 +114,10 @@ func (m machine) checkNode(ctx context.Context, output func(context.Context, ...
 	if err != nil {
 		return append(errs, faultOf("Emulator", "%w", err))
 	}
+	if slices.ContainsFunc(m.config.Disks, func(d qemu.Disk) bool { return d.Format != "raw" }) {
+		help, _ := output(ctx, emulator, "-drive", "format=help") // the next question fails too
+		errs = append(errs, m.config.CheckFormats(help)...)
+	}
 	for attribute, option := range map[string]string{"Machine": "-machine", "CPUModel": "-cpu"} {
 		name, _, _ := strings.Cut(m.a[attribute], ",")
 		help, err := output(ctx, emulator, option, "help")
@@ -158,6 +165,9 @@ func (m machine) volume(ctx context.Context, name string) (*v1.SharedVolume, err
 
 func drillMachine(ctx context.Context, a map[string]string, d *findings) {
 	m := d.h.machineOf(d.key, a)
+	if d.awaits("VolumeDaemon") {
+		m.config.Volumes = nil // only vold knows them
+	}
 	for _, err := range m.check(ctx) {
 		d.missing("%v", err)
 	}

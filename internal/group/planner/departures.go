@@ -106,10 +106,32 @@ func (w *work) leavesLive(h *spot) bool {
 	switch {
 	case w.book.GetMigratesTo() != "":
 		return true
+	case w.runningOperation().GetKind() == opMigrate && w.awaited() != nil:
+		return true // an administrator moves it already
 	case i < 0 || w.book.GetParting() != "" || w.departing(h) || w.book.GetEvacuation() == w.stops[i].op.GetId():
 		return false
 	}
 	return w.movesLive(h, w.stops[i].op.GetId())
+}
+
+// servesGuest says which guest needs this group on a node that is being stopped; empty: none does. The group must not
+// even begin to part before that guest has migrated or is being stopped: a guest that loses a child is shut down.
+func (gr *group) servesGuest(node string) string {
+	for _, d := range gr.parents {
+		p := d.parent.at(node)
+		if d.offline() || !d.matches(node, node) || p == nil || d.parent.frozen() != "" || p.held != "" {
+			continue
+		}
+		sp := p.spot(node)
+		here := sp.want() == wantOnline && p.book.GetParting() == "" && !p.leftRunning(sp)
+		if p.movable() && (here || sp.takes(await) || sp.takes(sent)) {
+			return fmt.Sprintf("%s, which requires %s, leaves %s first", p.g.GetName(), gr.g.GetName(), node)
+		}
+		if why := d.parent.servesGuest(node); here && why != "" {
+			return why
+		}
+	}
+	return ""
 }
 
 // movable: the group is one resource that can move while it runs, and others that run on any node.

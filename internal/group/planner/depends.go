@@ -302,7 +302,7 @@ func (w *work) relied(sp *spot) string {
 				if len(at.stuck) > 0 {
 					return p.stuckSentence(at)
 				}
-				if !d.soft() || at.want() == wantOffline || p.book.GetParting() != "" {
+				if !d.soft() || at.want() == wantOffline || p.book.GetParting() != "" || p.stopsWithNode(at) {
 					return fmt.Sprintf("%s, which requires %s, goes offline on %s first", d.parent.g.GetName(), w.g.GetName(), at.node)
 				}
 			}
@@ -312,6 +312,12 @@ func (w *work) relied(sp *spot) string {
 		}
 	}
 	return ""
+}
+
+// stopsWithNode: the node is being stopped, and the instance is about to be taken off it.
+func (w *work) stopsWithNode(sp *spot) bool {
+	l, leaving := w.leaving[sp.node]
+	return leaving && !l.stays && !l.detach && !w.attr.leftRunning && w.held == ""
 }
 
 // part lets the instance keep running where it is until those who depend on it

@@ -70,7 +70,7 @@ func (w *work) immovable(to *spot) string {
 }
 
 func (w *work) refuseMigrate(op *v1.Operation) string {
-	if why := w.refuseSwitch(op); why != "" {
+	if why := w.refuseSwitch(op); why != "" && w.book.GetMigratesTo() == "" {
 		return why
 	}
 	h, to := w.home(), w.spot(op.GetNode())
@@ -78,7 +78,8 @@ func (w *work) refuseMigrate(op *v1.Operation) string {
 	case to == nil:
 		return "say where it shall go, with --to"
 	case w.book.GetMigratesTo() != "":
-		return fmt.Sprintf("%s is being moved to %s: wait until that has ended", w.g.GetName(), w.book.GetMigratesTo())
+		return fmt.Sprintf("%s is being moved to %s: wait until that has ended, or run holdfast group "+
+			"cancel-migration %[1]s", w.g.GetName(), w.book.GetMigratesTo())
 	case op.GetBandwidth() != 0 && w.immovable(to) == "" && !w.handsOver():
 		return fmt.Sprintf("the agent of %s takes no bandwidth: leave out --bandwidth", w.res[w.mover()].name)
 	case !w.complete(h) || h.takes(send):
@@ -188,6 +189,9 @@ func (w *work) migrating(h *spot) bool {
 		w.decided("let go of "+g+" on "+h.node, h.node, nil, "it has left for "+peer+" while it ran")
 	default:
 		w.stayed = fmt.Sprintf("%s stays on %s: %s", g, h.node, or(w.status(h, w.mover()).GetMessage(), "it has not been moved"))
+		if h.migration().GetCancelled() {
+			w.stayed = fmt.Sprintf("%s stays on %s: %s", g, h.node, state.Cancelled)
+		}
 		if gone {
 			w.stayed = fmt.Sprintf("%s has left %s for %s, which is lost", g, h.node, peer)
 		}
@@ -268,8 +272,14 @@ func (w *work) inherit() bool {
 	}
 	g := w.g.GetName()
 	l, leaving := w.leaving[to.node]
-	untenable := leaving && !l.stays || !to.listed || w.faults(to).group || w.unmet(to) != "" // even if it has come already
-	if no := w.reject(to, true); no != nil && !no.room && (untenable || len(to.online) == 0) {
+	// The source has let go of it. That node may have left the cluster since.
+	from := to.migration().GetPeer()
+	src := w.spot(from)
+	come := w.book.GetActive() == to.node || src != nil && src.takes(sent)
+	stops := leaving && !l.stays
+	untenable := stops && !come || !to.listed || w.faults(to).group || w.unmet(to) != ""
+	there := len(to.online) > 0 || stops && come // it then leaves that node like any other guest
+	if no := w.reject(to, true); no != nil && !no.room && (untenable || !there) {
 		w.land(to, no.text())
 		return false
 	}
@@ -282,8 +292,7 @@ func (w *work) inherit() bool {
 		w.book.Waiting = why
 		return true
 	}
-	from := to.migration().GetPeer()
-	if src := w.spot(from); src != nil && src.takes(sent) {
+	if come {
 		w.bring(to, nil, fmt.Sprintf("an administrator moved %s there from %s while it ran", g, from))
 		to.order.Migration = &statepb.Migration{Step: receive, Peer: from}
 		w.book.FailedOver = false

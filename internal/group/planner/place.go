@@ -192,7 +192,8 @@ func (w *work) relax() (relaxed *spot) {
 	return relaxed
 }
 
-const notSeeded = "too few nodes have been seen together since the cluster started: groups start by themselves once seedNodes of them have"
+const notSeeded = "too few nodes have been seen together since the cluster started (seedNodes): " +
+	"start the missing nodes, or go on without them by holdfast cluster seed"
 
 // startsItself: the group starts by itself, on its AutoStartList.
 func (w *work) startsItself() bool {

@@ -435,6 +435,9 @@ func (w *work) leave(h *spot, l leave) {
 		return
 	case l.evacuate && w.attr.evacuate && w.leavesLive(h):
 		return
+	case w.servesGuest(h.node) != "":
+		b.Waiting = w.servesGuest(h.node)
+		return
 	case !w.mayGoOff(h, "stop"):
 		return
 	case l.evacuate && w.attr.evacuate && !w.g.GetParallel():

@@ -26,6 +26,8 @@ type Site struct {
 	Log string
 	// Devices are the block devices of the volumes, in their order.
 	Devices []string
+	// UEFI is this node's firmware, for a guest that asks for any.
+	UEFI Firmware
 }
 
 // escape a value in a list of options.
@@ -70,14 +72,20 @@ func (c Config) Arguments(s Site) []string {
 	l.add("-chardev", "socket,id=agent,path=%s,server=on,wait=off", AgentSocket)
 	l = append(l, "-device", "virtio-serial-pci", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0")
 	l.add("-device", "virtio-rng-pci")
-	c.addBoot(&l)
+	c.addBoot(&l, s)
 	c.addCards(&l, s)
 	c.addDisks(&l, s)
 	return append(l, c.Extra...)
 }
 
-func (c Config) addBoot(l *commandLine) {
+func (c Config) addBoot(l *commandLine, s Site) {
+	if c.Firmware == UEFI {
+		c.Firmware = s.UEFI.Code
+	}
 	switch {
+	case c.FirmwareVariables == "" && s.UEFI.Code != "": // its variables last until it is switched off
+		l.add("-drive", "if=pflash,format=raw,readonly=on,file=%s", escape(c.Firmware))
+		l.add("-drive", "if=pflash,format=raw,snapshot=on,file=%s", escape(s.UEFI.Variables))
 	case c.FirmwareVariables != "":
 		l.add("-drive", "if=pflash,format=raw,readonly=on,file=%s", escape(c.Firmware))
 		l.add("-drive", "if=pflash,format=raw,file=%s", escape(c.FirmwareVariables))
@@ -131,13 +139,8 @@ func (c Config) addDisks(l *commandLine, s Site) {
 		// A disk that fails stops the guest before its file systems see the error.
 		l.add("-device", "%s,id=drive%d,drive=disk%[2]d,serial=disk%[2]d,werror=stop,rerror=stop", device, i)
 	}
-	if c.ISO != "" {
-		port := 1
-		if c.q35() {
-			port = maxSATA
-		}
-		l.add("-blockdev", "%s", Disk{Path: c.ISO, Format: "raw", ReadOnly: true}.node("cd"))
-		l.add("-device", "ide-cd,bus=ide.%d,drive=cd,bootindex=2", port)
+	if c.CDDrive {
+		c.addCD(l)
 	}
 }
 

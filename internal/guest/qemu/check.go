@@ -80,6 +80,11 @@ func (c Config) Check(ctx context.Context) (errs []error) {
 	for _, d := range c.Disks {
 		note("Disks", d.Check(ctx))
 	}
+	uefi, err := c.FindFirmware()
+	note("Firmware", err)
+	if c.Firmware == UEFI {
+		c.Firmware = uefi.Code
+	}
 	for _, f := range [][2]string{
 		{"Firmware", c.Firmware}, {"FirmwareVariables", c.FirmwareVariables},
 		{"Kernel", c.Kernel}, {"Initrd", c.Initrd},
@@ -205,6 +210,19 @@ func (c Card) Plug() error {
 		}
 	}
 	return netlink.LinkSetUp(tap)
+}
+
+// CheckFormats takes the output of -drive format=help. Red Hat's QEMU only reads most formats.
+func (c Config) CheckFormats(help string) (errs []error) {
+	_, written, found := strings.Cut(help, "Supported formats:")
+	written, _, _ = strings.Cut(written, "\n")
+	for _, d := range c.Disks {
+		if found && !d.ReadOnly && !slices.Contains(strings.Fields(written), d.Format) {
+			errs = append(errs, fmt.Errorf("Disks: this node's QEMU can't write the format %s: convert %s with "+
+				"qemu-img convert -O qcow2, or with holdfast guest import", d.Format, d.Path))
+		}
+	}
+	return errs
 }
 
 // Lists says whether the output of -machine help or -cpu help has a name.

@@ -42,6 +42,8 @@ type Config struct {
 	Machine, CPUModel, DiskBus, ISO string
 	Firmware, FirmwareVariables     string
 	Kernel, Initrd, KernelArguments string
+	// CDDrive: the guest has one, with the ISO or empty.
+	CDDrive bool
 }
 
 // Disk is a file, a block device or an export of an NBD server.
@@ -104,6 +106,7 @@ func Parse(name string, a map[string]string, split func(string) ([]string, error
 		DiskBus: a["DiskBus"], ISO: a["ISO"], Firmware: a["Firmware"], FirmwareVariables: a["FirmwareVariables"],
 		Kernel: a["Kernel"], Initrd: a["Initrd"], KernelArguments: a["KernelArguments"],
 	}
+	c.CDDrive = c.ISO != "" || !slices.ContainsFunc(c.Extra, takesCDPlace.MatchString)
 	c.Memory = Size(a["Memory"])
 	c.CPUs, _ = strconv.Atoi(a["CPUs"]) // what is no number is out of range
 	expect("Memory", c.Memory >= 32<<20, "a size of at least 32M, such as 512M or 4G")
@@ -139,6 +142,9 @@ func Parse(name string, a map[string]string, split func(string) ([]string, error
 	return c, append(errs, c.conflicts()...)
 }
 
+// takesCDPlace matches arguments that an empty CD drive might collide with.
+var takesCDPlace = regexp.MustCompile(`\bide\b|cdrom|bootindex|^-+(drive|hd[a-d]|readconfig)$`)
+
 // conflicts between attributes that are right by themselves.
 func (c Config) conflicts() (errs []error) {
 	refuse := func(wrong bool, format string, args ...any) {
@@ -152,6 +158,8 @@ func (c Config) conflicts() (errs []error) {
 	refuse(disks > maxDisks, "Disks: a guest has at most %d disks and volumes, not %d", maxDisks, disks)
 	refuse(len(c.Cards) > maxCards, "Networks: a guest has at most %d cards, not %d", maxCards, len(c.Cards))
 	refuse(c.Kernel == "" && c.Initrd+c.KernelArguments != "", "Initrd and KernelArguments need Kernel")
+	refuse(c.Firmware != "" && c.Firmware != UEFI && !filepath.IsAbs(c.Firmware),
+		"Firmware: %q is neither uefi nor an absolute path", c.Firmware)
 	refuse(c.Firmware == "" && c.FirmwareVariables != "", "FirmwareVariables needs Firmware")
 	if c.DiskBus == "sata" {
 		refuse(disks > maxSATA || !c.q35(), "DiskBus: sata needs a machine of type q35, and takes %d disks", maxSATA)

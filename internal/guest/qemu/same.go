@@ -31,11 +31,18 @@ func (c Config) Hardware() map[string]string {
 		cards = append(cards, fmt.Sprintf("%s %s queues=%d", card.Model, card.MAC, card.Queues))
 	}
 	set := func(path string) string { return map[bool]string{true: "set", false: "unset"}[path != ""] }
+	drive, firmware := "unset", set(c.Firmware)
+	if c.CDDrive {
+		drive = "set"
+	}
+	if c.Firmware == UEFI {
+		firmware = UEFI
+	}
 	return map[string]string{
 		"Memory": fmt.Sprintf("%dM", c.Memory>>20), "CPUs": fmt.Sprint(c.CPUs), "CPUModel": c.CPUModel,
 		"Volumes": strings.Join(c.Volumes, " "), "Disks": strings.Join(disks, ", "), "DiskBus": c.DiskBus,
-		"Networks": strings.Join(cards, ", "), "Arguments": strings.Join(c.Extra, " "), "ISO": set(c.ISO),
-		"Firmware": set(c.Firmware), "FirmwareVariables": set(c.FirmwareVariables), "Kernel": set(c.Kernel),
+		"Networks": strings.Join(cards, ", "), "Arguments": strings.Join(c.Extra, " "), "ISO": drive,
+		"Firmware": firmware, "FirmwareVariables": set(c.FirmwareVariables), "Kernel": set(c.Kernel),
 	}
 }
 

@@ -238,8 +238,9 @@ var Table = []Code{
 	{"resource.unable-to-offline", one(failure),
 		"A resource can't be taken offline: something of it may still run, so its group is started nowhere else.",
 		"End it by hand, then `holdfast resource clear RESOURCE`."},
-	{"resource.unguarded", one(warning), "systemd may start a unit on a node without the cluster, as a second copy.",
-		"Run the command in the message on that node. Until then the cluster refuses to start the unit there."},
+	{"resource.unguarded", one(warning),
+		"systemd may start a unit on a node without the cluster, as a second copy, or stop it too early.",
+		"Do what the message says on that node. The cluster refuses to start a unit that systemd could start too."},
 	{"resource.unknown", one(warning), "A resource's state on a node is unknown.",
 		"Its monitor fails or takes too long: the message says how."},
 

@@ -1677,7 +1677,9 @@ type GuestOffer struct {
 	Features map[string]uint32 `protobuf:"bytes,6,rep,name=features,proto3" json:"features,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// One for each file or device that the guest writes, in the order of the attributes: the name of a mark that the
 	// source has put beside the file, or the identity of the device.
-	Disks         []string `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
+	Disks []string `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
+	// The attributes with which the guest runs. The target takes those that give it other hardware than its own would.
+	Attributes    map[string]string `protobuf:"bytes,8,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1757,6 +1759,13 @@ func (x *GuestOffer) GetFeatures() map[string]uint32 {
 func (x *GuestOffer) GetDisks() []string {
 	if x != nil {
 		return x.Disks
+	}
+	return nil
+}
+
+func (x *GuestOffer) GetAttributes() map[string]string {
+	if x != nil {
+		return x.Attributes
 	}
 	return nil
 }
@@ -1940,7 +1949,7 @@ const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12'\n" +
 	"\x0fconfig_revision\x18\x03 \x01(\x04R\x0econfigRevision\x12'\n" +
-	"\x0ftimers_revision\x18\x04 \x01(\x04R\x0etimersRevision\"\x8a\x03\n" +
+	"\x0ftimers_revision\x18\x04 \x01(\x04R\x0etimersRevision\"\x97\x04\n" +
 	"\n" +
 	"GuestOffer\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
@@ -1949,13 +1958,19 @@ const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\amachine\x18\x04 \x01(\tR\amachine\x12\x10\n" +
 	"\x03kvm\x18\x05 \x01(\bR\x03kvm\x12F\n" +
 	"\bfeatures\x18\x06 \x03(\v2*.holdfast.peer.v1.GuestOffer.FeaturesEntryR\bfeatures\x12\x14\n" +
-	"\x05disks\x18\a \x03(\tR\x05disks\x1a;\n" +
+	"\x05disks\x18\a \x03(\tR\x05disks\x12L\n" +
+	"\n" +
+	"attributes\x18\b \x03(\v2,.holdfast.peer.v1.GuestOffer.AttributesEntryR\n" +
+	"attributes\x1a;\n" +
 	"\rHardwareEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
 	"\rFeaturesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"'\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a=\n" +
+	"\x0fAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"'\n" +
 	"\vGuestAnswer\x12\x18\n" +
 	"\arefused\x18\x01 \x01(\tR\arefused*c\n" +
 	"\n" +
@@ -1977,7 +1992,7 @@ func file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_peer_peerpb_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_internal_cluster_peer_peerpb_peer_proto_goTypes = []any{
 	(SecretKind)(0),           // 0: holdfast.peer.v1.SecretKind
 	(*Message)(nil),           // 1: holdfast.peer.v1.Message
@@ -2004,7 +2019,8 @@ var file_internal_cluster_peer_peerpb_peer_proto_goTypes = []any{
 	nil,                       // 22: holdfast.peer.v1.Troubles.MessagesEntry
 	nil,                       // 23: holdfast.peer.v1.GuestOffer.HardwareEntry
 	nil,                       // 24: holdfast.peer.v1.GuestOffer.FeaturesEntry
-	(*statepb.Statement)(nil), // 25: holdfast.state.v1.Statement
+	nil,                       // 25: holdfast.peer.v1.GuestOffer.AttributesEntry
+	(*statepb.Statement)(nil), // 26: holdfast.state.v1.Statement
 }
 var file_internal_cluster_peer_peerpb_peer_proto_depIdxs = []int32{
 	3,  // 0: holdfast.peer.v1.Message.hello:type_name -> holdfast.peer.v1.Hello
@@ -2025,14 +2041,15 @@ var file_internal_cluster_peer_peerpb_peer_proto_depIdxs = []int32{
 	0,  // 15: holdfast.peer.v1.SecretReply.kind:type_name -> holdfast.peer.v1.SecretKind
 	8,  // 16: holdfast.peer.v1.EnrollRequest.probe:type_name -> holdfast.peer.v1.Probe
 	9,  // 17: holdfast.peer.v1.EnrollReply.probe:type_name -> holdfast.peer.v1.ProbeReply
-	25, // 18: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
+	26, // 18: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
 	23, // 19: holdfast.peer.v1.GuestOffer.hardware:type_name -> holdfast.peer.v1.GuestOffer.HardwareEntry
 	24, // 20: holdfast.peer.v1.GuestOffer.features:type_name -> holdfast.peer.v1.GuestOffer.FeaturesEntry
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	25, // 21: holdfast.peer.v1.GuestOffer.attributes:type_name -> holdfast.peer.v1.GuestOffer.AttributesEntry
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_peer_peerpb_peer_proto_init() }
@@ -2062,7 +2079,7 @@ func file_internal_cluster_peer_peerpb_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_peer_peerpb_peer_proto_rawDesc), len(file_internal_cluster_peer_peerpb_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

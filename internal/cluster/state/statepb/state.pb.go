@@ -6513,7 +6513,9 @@ type Migration struct {
 	// It arrives paused, and the source keeps its copy until the target runs it (ResourceType.hand_over).
 	HandOver bool `protobuf:"varint,3,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`
 	// With SEND: most bytes per second. 0: as the resource says.
-	Bandwidth     uint64 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
+	Bandwidth uint64 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
+	// With SEND: the source breaks it off, or does not begin. Its monitors then tell where it is.
+	Cancelled     bool `protobuf:"varint,5,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6574,6 +6576,13 @@ func (x *Migration) GetBandwidth() uint64 {
 		return x.Bandwidth
 	}
 	return 0
+}
+
+func (x *Migration) GetCancelled() bool {
+	if x != nil {
+		return x.Cancelled
+	}
+	return false
 }
 
 // GroupChange replaces the planner's notebook about one instance of a group.
@@ -7717,7 +7726,9 @@ type Flush struct {
 	// Empty: everywhere.
 	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	// Cleans that fail are given up, too: the next monitor says what has become of the resources.
-	Force         bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	// Only the group's migration is cancelled. From protocol 3 on.
+	Migration     bool `protobuf:"varint,4,opt,name=migration,proto3" json:"migration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7769,6 +7780,13 @@ func (x *Flush) GetNode() string {
 func (x *Flush) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *Flush) GetMigration() bool {
+	if x != nil {
+		return x.Migration
 	}
 	return false
 }
@@ -9812,12 +9830,13 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\tmigration\x18\x06 \x01(\v2\x1c.holdfast.state.v1.MigrationR\tmigration\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\x90\x01\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xae\x01\n" +
 	"\tMigration\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x124\n" +
 	"\x04step\x18\x02 \x01(\x0e2 .holdfast.state.v1.MigrationStepR\x04step\x12\x1b\n" +
 	"\thand_over\x18\x03 \x01(\bR\bhandOver\x12\x1c\n" +
-	"\tbandwidth\x18\x04 \x01(\x04R\tbandwidth\"\xcd\x01\n" +
+	"\tbandwidth\x18\x04 \x01(\x04R\tbandwidth\x12\x1c\n" +
+	"\tcancelled\x18\x05 \x01(\bR\tcancelled\"\xcd\x01\n" +
 	"\vGroupChange\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\binstance\x18\x0f \x01(\tR\binstance\x12/\n" +
@@ -9905,11 +9924,12 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05Clear\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"G\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"e\n" +
 	"\x05Flush\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x14\n" +
-	"\x05force\x18\x03 \x01(\bR\x05force\"M\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\x12\x1c\n" +
+	"\tmigration\x18\x04 \x01(\bR\tmigration\"M\n" +
 	"\x05Probe\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +

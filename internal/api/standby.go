@@ -1,0 +1,80 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+)
+
+// Each node runs the drills of its resources by itself, and reports what it lacks. Status and group drill read that.
+
+// otherAccount says that a resource would run with another uid on a node than where the group is online, although it
+// takes its files along; empty: it would not.
+func (l *look) otherAccount(g *v1.Group, r *v1.Resource, node string) string {
+	bringsFiles := func(other *v1.Resource) bool {
+		return other.GetType() == "Mount" && other.GetAttributes()["FSType"] != "tmpfs"
+	}
+	if g.GetParallel() || !slices.ContainsFunc(g.GetResources(), bringsFiles) {
+		return ""
+	}
+	nodes := l.GetGroupStatus()[g.GetName()].GetNodes()
+	active := l.orderedOn(g.GetName())
+	here := nodes[node].GetResources()[r.GetName()].GetAccount()
+	there := nodes[active].GetResources()[r.GetName()].GetAccount()
+	if here == "" || there == "" || here == there {
+		return ""
+	}
+	return fmt.Sprintf("user %s here, but %s on %s, where it owns the group's files", here, there, active)
+}
+
+// unready says the first thing that a member lacks for a group; empty: nothing that is known.
+func (l *look) unready(g *v1.Group, node string) string {
+	if state.MemberOf(l.State, node) == nil {
+		return ""
+	}
+	on := l.GetGroupStatus()[g.GetName()].GetNodes()[node]
+	for _, r := range g.GetResources() {
+		if why := on.GetResources()[r.GetName()].GetUnready(); why != "" {
+			return r.GetName() + ": " + why
+		}
+		if why := l.otherAccount(g, r, node); why != "" {
+			return r.GetName() + ": " + why
+		}
+	}
+	return ""
+}
+
+// judgeStandbys finds the nodes that are not ready for a group that runs. A group that nobody has started may simply
+// not be installed yet.
+func (l *look) judgeStandbys() (found []finding) {
+	for _, name := range state.SortedKeys(l.GetGroups()) {
+		g := l.GetGroups()[name]
+		if g.GetParallel() || l.orderedOn(name) == "" {
+			continue
+		}
+		for _, node := range g.GetSystemList() {
+			if why := l.unready(g, node); why != "" {
+				found = append(found, finding{text: fmt.Sprintf("%s is not ready for %s: %s", node, name, why)})
+			}
+		}
+	}
+	return found
+}
+
+// resourceWarnings are those of the monitors.
+func (l *look) resourceWarnings() (out []*v1.Condition) {
+	for _, group := range state.SortedKeys(l.GetGroupStatus()) {
+		nodes := l.GetGroupStatus()[group].GetNodes()
+		for _, node := range state.SortedKeys(nodes) {
+			for _, r := range l.GetGroups()[group].GetResources() {
+				if text := nodes[node].GetResources()[r.GetName()].GetWarning(); text != "" {
+					out = append(out, &v1.Condition{Code: "resource-warning", Severity: v1.Severity_SEVERITY_WARNING,
+						Node: node, Message: fmt.Sprintf("%s on %s: %s", r.GetName(), node, text)})
+				}
+			}
+		}
+	}
+	return out
+}

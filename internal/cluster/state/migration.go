@@ -1,0 +1,58 @@
+package state
+
+import pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+
+// CancelProtocol is the first in which all members can cancel a migration.
+const CancelProtocol = 3
+
+// Cancelled is the reason of a migration that was cancelled.
+const Cancelled = "an administrator has cancelled it"
+
+// Migrates says that a group is on its way to another node while it runs, or waits for its turn to go.
+func Migrates(gs *pb.GroupStatus) bool {
+	for _, book := range gs.GetInstances() {
+		if book.GetMigratesTo() != "" {
+			return true
+		}
+	}
+	for _, on := range gs.GetNodes() {
+		switch on.GetMigration().GetStep() {
+		case pb.MigrationStep_MIGRATION_STEP_AWAIT, pb.MigrationStep_MIGRATION_STEP_SEND,
+			pb.MigrationStep_MIGRATION_STEP_SENT:
+			return true
+		}
+	}
+	return false
+}
+
+// cancelMigration leaves the orders in force, so that the migration ends as after any other failure: by what the
+// monitors of both nodes find. Only one that has not been sent yet is simply dropped.
+func (a *applier) cancelMigration(group string) *Refused {
+	gs := a.s.GroupStatus[group]
+	if gs == nil {
+		return noGroup(group)
+	}
+	for _, node := range SortedKeys(gs.GetNodes()) {
+		on := gs.Nodes[node]
+		if on.GetMigration().GetStep() != pb.MigrationStep_MIGRATION_STEP_SEND {
+			continue
+		}
+		if !on.Migration.Cancelled {
+			a.s.NextIntent++
+			on.Intent, on.Migration.Cancelled = a.s.NextIntent, true
+			a.planChanged()
+		}
+		return nil
+	}
+	for _, key := range SortedKeys(gs.GetInstances()) {
+		if book := gs.Instances[key]; book.GetMigratesTo() != "" {
+			book.MigratesTo, book.Stayed, book.Waiting = "", Cancelled, ""
+			a.planChanged()
+			return nil
+		}
+	}
+	if Migrates(gs) {
+		return refuse(CodeConflict, "the migration of %s is just beginning or ending: try again in a moment", group)
+	}
+	return refuse(CodeConflict, "group %s does not migrate", group)
+}

@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// A node runs the drills of bundled types by itself: soon after a change, and then once an hour. What it lacks becomes
+// a part of the resource's status, so that people learn of it before a failover does.
+
+// DrillAction checks whether a resource would find what it needs on this node. It starts and changes nothing.
+const DrillAction = "drill"
+
+const (
+	// drillDelay keeps drills out of the way of the change that has caused them.
+	drillDelay = 3 * time.Second
+	drillEvery = time.Hour
+	// drillAgain is the time after a first failure. It grows up to drillAgainAtMost, so that a repair shows soon.
+	drillAgain, drillAgainAtMost = 5 * time.Second, time.Minute
+)
+
+// Pending is a resource that another one needs, and that is not online on this node.
+type Pending struct {
+	Name, Type string
+	Attributes map[string]string
+}
+
+// drillState is what a resource remembers of its drills.
+type drillState struct {
+	due time.Duration
+	// failures in a row. One alone may have met a daemon that was still starting.
+	failures         int
+	unready, account string
+}
+
+// drillSoon forgets the last result, which was about other attributes or another state.
+func (x *resource) drillSoon(now time.Duration) {
+	x.drill = drillState{due: now + drillDelay, account: x.drill.account}
+}
+
+// drillWanted: the resource is at rest, and so is its group.
+func (x *resource) drillWanted() bool {
+	return x.typ.GetBundled() && x.managed() && !x.forgotten && x.stoppable() && x.settled() && x.probed &&
+		(x.state == online || x.state == offline && x.want != v1.Want_WANT_ONLINE) && !x.g.adrift() &&
+		!x.config.GetMonitorOnly() && slices.Contains(x.typ.GetSupportedActions(), DrillAction)
+}
+
+// pending returns what x needs and lacks here, in its own group and in those that it depends on locally.
+func (r *Runtime) pending(x *resource) (all []*resource) {
+	var visit func(*resource)
+	visit = func(needed *resource) {
+		if needed == nil || needed.state == online || slices.Contains(all, needed) {
+			return
+		}
+		all = append(all, needed)
+		for _, name := range needed.config.GetRequires() {
+			visit(needed.g.byName[name])
+		}
+	}
+	for _, name := range x.config.GetRequires() {
+		visit(x.g.byName[name])
+	}
+	for _, d := range x.g.Config.GetDependsOn() {
+		if child := r.groups[d.GetGroup()]; child != nil && d.GetCategory() != v1.GroupDependency_OFFLINE {
+			for _, needed := range child.resources {
+				visit(needed)
+			}
+		}
+	}
+	return all
+}
+
+// prepareDrill completes the call of a drill.
+func (r *Runtime) prepareDrill(x *resource, c *Call) {
+	c.Name = DrillAction
+	for _, needed := range r.pending(x) {
+		c.Pending = append(c.Pending, Pending{needed.name, needed.config.GetType(), needed.attributes})
+	}
+}
+
+// drilled takes in the result of a drill; asked: by a person, whose result counts at once.
+func (r *Runtime) drilled(x *resource, now time.Duration, d Done, asked bool) {
+	// Nobody knows what a script or an OCF agent would provide first.
+	opaque := slices.ContainsFunc(r.pending(x), func(p *resource) bool { return !p.typ.GetBundled() })
+	lacks := d.Unready
+	if x.state == offline && !opaque && !d.TimedOut {
+		lacks = cmp.Or(d.Err, lacks)
+	}
+	x.drill.account = fit(d.Account, maxMessage)
+	if lacks == "" {
+		x.drill.failures, x.drill.unready = 0, ""
+		x.drill.due = after(now, drillEvery)
+		return
+	}
+	x.drill.failures++
+	if asked || x.drill.failures > 1 {
+		x.drill.unready = fit(lacks, maxMessage)
+	}
+	x.drill.due = after(now, min(time.Duration(x.drill.failures)*drillAgain, drillAgainAtMost))
+}
+
+// drills says whether a call is a drill, of the node's own accord or not.
+func (u *underWay) drills() bool {
+	return u.entry == Action && (u.act == nil || u.act.name == DrillAction)
+}

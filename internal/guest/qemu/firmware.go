@@ -1,0 +1,97 @@
+package qemu
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// UEFI as a guest's firmware stands for whatever each node has. Distributions give the files different names, and
+// describe them in JSON (docs/interop/firmware.json of QEMU).
+const UEFI = "uefi"
+
+// descriptorDirs in rising order of precedence.
+var descriptorDirs = []string{"/usr/share/qemu/firmware", "/etc/qemu/firmware"}
+
+// Firmware is the code of a UEFI, and the template of its variables.
+type Firmware struct{ Code, Variables string }
+
+type flashFile struct{ Filename, Format string }
+
+type descriptor struct {
+	Interfaces []string `json:"interface-types"`
+	Mapping    struct {
+		Device     string
+		Executable flashFile
+		Template   flashFile `json:"nvram-template"`
+	}
+	Targets  []firmwareTarget
+	Features []string
+}
+
+type firmwareTarget struct {
+	Architecture string
+	// Machines are patterns of versioned machine types.
+	Machines []string
+}
+
+// descriptors in the order of their file names. A file hides one of the same name, also if it is empty.
+func descriptors() (all []descriptor) {
+	paths := map[string]string{}
+	for _, dir := range descriptorDirs {
+		files, _ := filepath.Glob(filepath.Join(dir, "*.json"))
+		for _, file := range files {
+			paths[filepath.Base(file)] = file
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(paths)) {
+		var d descriptor
+		if text, err := os.ReadFile(paths[name]); err == nil && json.Unmarshal(text, &d) == nil {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// suits says whether a machine can boot from it as it is. Secure Boot would need SMM, and signed guests.
+func (d descriptor) suits(machine string) bool {
+	forMachine := func(t firmwareTarget) bool {
+		return t.Architecture == "x86_64" && slices.ContainsFunc(t.Machines, func(pattern string) bool {
+			matches, _ := filepath.Match(pattern, machine)
+			return matches
+		})
+	}
+	special := slices.Contains(d.Features, "requires-smm") || slices.Contains(d.Features, "enrolled-keys")
+	raw := d.Mapping.Device == "flash" && d.Mapping.Executable.Format == "raw" && d.Mapping.Template.Format == "raw"
+	return slices.Contains(d.Interfaces, "uefi") && raw && !special && slices.ContainsFunc(d.Targets, forMachine)
+}
+
+// FindFirmware returns this node's UEFI for a guest that asks for any; zero: it does not ask.
+func (c Config) FindFirmware() (Firmware, error) {
+	if c.Firmware != UEFI {
+		return Firmware{}, nil
+	}
+	machine := c.Machine
+	if versioned := map[string]string{"q35": "pc-q35-0", "pc": "pc-i440fx-0"}[machine]; versioned != "" {
+		machine = versioned
+	}
+	own, ownErr := os.Stat(c.FirmwareVariables)
+	missing := errors.New("this node has no UEFI firmware for QEMU: install ovmf or edk2-ovmf")
+	for _, d := range descriptors() {
+		f := Firmware{d.Mapping.Executable.Filename, d.Mapping.Template.Filename}
+		template, err := os.Stat(f.Variables)
+		switch {
+		case err != nil || !d.suits(machine):
+		case ownErr == nil && own.Mode().IsRegular() && own.Size() != template.Size():
+			missing = fmt.Errorf("%s is for a firmware of another size than this node's, whose variables are like %s",
+				c.FirmwareVariables, f.Variables)
+		default:
+			return f, nil
+		}
+	}
+	return Firmware{}, missing
+}

@@ -1,0 +1,50 @@
+package qemu
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestFindFirmware(t *testing.T) {
+	dir, usual := t.TempDir(), descriptorDirs
+	descriptorDirs = []string{dir}
+	t.Cleanup(func() { descriptorDirs = usual })
+	write := func(name, text string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	describe := func(name, variables, feature string) {
+		write(name+".json", fmt.Sprintf(`{"interface-types": ["uefi"], "features": [%q],
+			"targets": [{"architecture": "x86_64", "machines": ["pc-q35-*"]}], "mapping": {"device": "flash",
+			"executable": {"filename": %q, "format": "raw"}, "nvram-template": {"filename": %q, "format": "raw"}}}`,
+			feature, name, write(name+".fd", variables)))
+	}
+	describe("40-secure", "4444", "requires-smm")
+	describe("60-large", "4444", "acpi-s3")
+	describe("70-small", "22", "acpi-s3")
+	for _, c := range []struct{ machine, variables, want string }{
+		{"q35", "", "60-large"},
+		{"pc-q35-7.2", write("own.fd", "xx"), "70-small"},
+		{"q35", write("odd.fd", "x"), "another size"},
+		{"pc", "", "install ovmf"},
+	} {
+		f, err := Config{Firmware: UEFI, Machine: c.machine, FirmwareVariables: c.variables}.FindFirmware()
+		if f.Code != c.want && !strings.Contains(fmt.Sprint(err), c.want) || (err == nil) != (f.Code != "") {
+			t.Errorf("%+v: %+v, %v", c, f, err)
+		}
+	}
+}
+
+func TestFormatsThatAreOnlyRead(t *testing.T) {
+	const help = "Supported formats: file qcow2 raw\nSupported formats (read-only): file qcow2 raw vmdk\n"
+	c := Config{Disks: []Disk{{Format: "qcow2"}, {Format: "vmdk", ReadOnly: true}, {Path: "a.vmdk", Format: "vmdk"}}}
+	if errs := c.CheckFormats(help); len(errs) != 1 || !strings.Contains(errs[0].Error(), "a.vmdk") {
+		t.Error(errs)
+	}
+}
