@@ -3,7 +3,6 @@
 package installtest
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"log"
 	"os"
@@ -29,7 +28,7 @@ func TestMain(m *testing.M) {
 	}
 	defer os.RemoveAll(work)
 	var early sync.WaitGroup
-	early.Go(func() { _, _ = image() }) // mostly waits, so it runs beside the compiler
+	early.Go(func() { _, _ = debian12.image() }) // mostly waits, so it runs beside the compiler
 	m.Run()
 	early.Wait()
 }
@@ -58,33 +57,6 @@ func check(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// image is a fresh Debian system, kept in the user's cache. Machines reach no mirror, so it has PostgreSQL already.
-var image = sync.OnceValues(func() (string, error) {
-	const script = `[ ! -d "$1" ] || exit 0
-		mkdir -p "$(dirname "$1")"
-		new=$(mktemp -d "$1.new-XXXXXX")
-		chmod 755 "$new"
-		mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | head -1)
-		LC_ALL=C unshare --mount mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --aptopt='Acquire::Retries "5"' \
-			--include=systemd-sysv,dbus,iproute2,procps,e2fsprogs,postgresql,rpm bookworm "$new" $mirror
-		rm -f "$new"/etc/systemd/system/timers.target.wants/* "$new"/etc/systemd/system/*/e2scrub*
-		ln -s /dev/null "$new/etc/systemd/system/console-getty.service"
-		mv -T "$new" "$1"`
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		cache = work
-	}
-	dir := filepath.Join(cache, "holdfast", fmt.Sprintf("debian-%.4x", sha256.Sum256([]byte(script))))
-	_, err = host(script, dir)
-	return dir, err
-})
-
-func TestImage(t *testing.T) {
-	root, err := image()
-	check(t, err)
-	onHost(t, `test -x "$1/lib/systemd/systemd"`, root)
 }
 
 // packages is the directory with what make package builds.

@@ -14,7 +14,7 @@ func (s *site) relax() {
 
 func TestDatabase(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newSite(t, debian12)
 	s.follow("install.md", "Install")
 	s.follow("first-cluster.md", "Two nodes and an arbiter", "Without questions")
 	s.relax()
@@ -42,7 +42,7 @@ func TestDatabase(t *testing.T) {
 
 func TestUnattended(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newSite(t, debian12)
 	s.follow("install.md", "Install")
 	s.n3.run("holdfast arbiter init --address 10.0.1.3:7947; systemctl enable --now holdfast-arbiter")
 	s.n3.refuses("holdfast status", "it is an arbiter: run holdfast arbiter status…")
@@ -66,7 +66,7 @@ func TestUnattended(t *testing.T) {
 
 func TestThreeNodes(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newSite(t, debian12)
 	s.follow("install.md", "Install")
 	if out := s.n1.run("systemd-analyze verify --man=no /usr/lib/systemd/system/holdfast*"); out != "" {
 		t.Error(out)
@@ -102,10 +102,14 @@ func TestThreeNodes(t *testing.T) {
 	s.n1.await("holdfast node list", "n1 …running…")
 	s.n1.await("mount /dev/holdfast/own/files /mnt")
 
-	t.Log("a shutdown flushes what was mounted by hand")
+	t.Log("a shutdown leaves units to the cluster, and flushes what was mounted by hand")
+	s.n1.run(slowUnits)
+	s.n1.run(unitsGroup("n1"))
+	s.n1.await("holdfast group online units")
 	s.n1.run("echo unflushed >>/mnt/note")
 	s.n1.do(&step{command: "poweroff"})
 	s.n1.powerOn()
+	s.n1.shutDownCleanly()
 	s.n1.await("mount /dev/holdfast/own/files /mnt")
 	s.n1.run("cat /mnt/note; umount /mnt", "before", "after", "unflushed")
 	s.n1.run("rpm -V --nodeps holdfast; rpm -e holdfast; ! pgrep -a holdfast", "Holdfast is removed. …")

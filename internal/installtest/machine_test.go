@@ -26,6 +26,9 @@ const patience = 3 * time.Minute
 type site struct {
 	t          *testing.T
 	n1, n2, n3 *machine
+	// image is the root directory that each machine begins with.
+	image    string
+	postgres string
 	// domain tells this site's control groups and loop devices from those of others.
 	domain string
 	// switches is the process whose network namespace has the bridges.
@@ -49,12 +52,13 @@ type machine struct {
 func (s *site) machines() []*machine { return []*machine{s.n1, s.n2, s.n3} }
 
 // newSite boots three fresh machines that have the packages in root's home.
-func newSite(t *testing.T) *site {
+func newSite(t *testing.T, system *system) *site {
 	dist, err := packages()
 	check(t, err)
-	_, err = image()
+	image, err := system.image()
 	check(t, err)
-	s := &site{t: t, domain: fmt.Sprintf("install%d", time.Now().UnixNano()), begun: time.Now()}
+	s := &site{t: t, image: image, postgres: system.postgres,
+		domain: fmt.Sprintf("install%d", time.Now().UnixNano()), begun: time.Now()}
 	holder := exec.Command("sleep", "infinity")
 	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	check(t, holder.Start())
@@ -102,12 +106,11 @@ func (m *machine) path(name string) string { return filepath.Join("/proc", m.pid
 
 func (m *machine) powerOn() {
 	t := m.t
-	root, _ := image()
 	check(t, os.Mkdir(m.cgroup, 0o755))
 	cgroup, err := os.Open(m.cgroup)
 	check(t, err)
 	defer cgroup.Close()
-	boot := exec.Command("unshare", "--cgroup", "testdata/boot", root, m.dir, m.name, m.domain, m.disk)
+	boot := exec.Command("unshare", "--cgroup", "testdata/boot", m.image, m.dir, m.name, m.domain, m.disk)
 	boot.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS |
 			syscall.CLONE_NEWIPC,

@@ -92,7 +92,9 @@ func (s *site) follow(page string, headings ...string) {
 // take each step on the machines of its prompt.
 func (s *site) take(steps []*step) {
 	s.t.Helper()
+	versions := strings.NewReplacer("postgresql/15/", "postgresql/"+s.postgres+"/", "@15-", "@"+s.postgres+"-")
 	for _, step := range steps {
+		step.command = versions.Replace(step.command)
 		for _, m := range s.machines() {
 			if strings.Contains(step.on, m.name) {
 				m.do(step)

@@ -48,7 +48,7 @@ func program(t *testing.T, commit string) string {
 
 func upgradeFrom(t *testing.T, commit string) {
 	old := program(t, commit)
-	s := newSite(t)
+	s := newSite(t, debian12)
 	s.setUpByHand(old)
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
 	load := s.startLoad()

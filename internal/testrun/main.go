@@ -135,7 +135,8 @@ func steps(simTime time.Duration) []step {
 
 		{name: "tests", run: raced},
 		{name: "alone", run: test(append([]string{"-count=1", "-p=1", "-timeout=30m"}, existing(alone)...)...)},
-		{name: "install", when: withAll, run: installtest("-timeout=20m", "-parallel=4", "-skip=^TestBuild")},
+		{name: "install", when: withAll,
+			run: installtest("-timeout=20m", "-parallel=4", "-skip=^TestBuild|^TestReboots")},
 		{name: "vm", when: withAll, run: tool("run", "./internal/vmtest")},
 
 		{name: "peers", when: ifNamed, run: func(ctx context.Context) error { return install(ctx, peers) }},

@@ -45,7 +45,8 @@ func TestChoose(t *testing.T) {
 		want string
 	}{
 		{"", false, "needs npm postgresql rules vet staticcheck cores models sim tests alone"},
-		{"", true, "needs npm postgresql images rules vet staticcheck packages cores models sim tests alone install vm"},
+		{"", true, "needs npm postgresql images rules vet staticcheck " +
+			"packages cores models sim tests alone install vm"},
 		{"peers,vm", false, "vm peers"},
 		{"vet,nothing", false, ""},
 	} {

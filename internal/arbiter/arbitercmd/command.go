@@ -54,7 +54,8 @@ clusters that it serves, best at a site of its own. One process serves thousands
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.PersistentFlags().StringVar(&l.dir, "dir", defaultDir, "directory of the arbiter")
-	root.AddCommand(l.init(), l.set(), l.serve(), l.token(), l.list(), l.show(), l.status(), l.forget(), l.backup(), l.restore(), l.moved(), l.bench())
+	root.AddCommand(l.init(), l.set(), l.serve(), l.token(), l.list(), l.show(), l.status(), l.forget(),
+		l.backup(), l.restore(), l.moved(), l.bench())
 	return root
 }
 

@@ -1,0 +1,59 @@
+//go:build machines
+
+package installtest
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+)
+
+// A system is a release of Debian. Machines reach no mirror, so its image has all the packages that tests use.
+type system struct {
+	// image returns the root directory of a fresh installation, which is kept in the user's cache.
+	image func() (string, error)
+	// postgres is its version of PostgreSQL. The pages name that of Debian 12.
+	postgres string
+}
+
+const basePackages = "systemd-sysv,dbus,iproute2,procps,e2fsprogs,postgresql,rpm"
+
+const guestPackages = "qemu-system-x86,qemu-utils,ovmf,libnbd-bin,libvirt-daemon-system,libvirt-clients," +
+	"openssh-server,openssh-client,netcat-openbsd,podman,crun,busybox-static"
+
+var (
+	debian12 = newSystem("bookworm", "15", basePackages)
+	debian13 = newSystem("trixie", "17", basePackages+","+guestPackages)
+)
+
+func newSystem(suite, postgres, packages string) *system {
+	const script = `[ ! -d "$1" ] || exit 0
+		mkdir -p "$(dirname "$1")"
+		new=$(mktemp -d "$1.new-XXXXXX")
+		chmod 755 "$new"
+		mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | head -1)
+		LC_ALL=C unshare --mount mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --aptopt='Acquire::Retries "5"' \
+			--include="$3" "$2" "$new" $mirror
+		rm -f "$new"/etc/systemd/system/timers.target.wants/* "$new"/etc/systemd/system/*/e2scrub*
+		ln -s /dev/null "$new/etc/systemd/system/console-getty.service"
+		mv -T "$new" "$1"`
+	return &system{postgres: postgres, image: sync.OnceValues(func() (string, error) {
+		cache, err := os.UserCacheDir()
+		if err != nil {
+			cache = work
+		}
+		recipe := sha256.Sum256([]byte(script + packages))
+		dir := filepath.Join(cache, "holdfast", fmt.Sprintf("%s-%.4x", suite, recipe))
+		_, err = host(script, dir, suite, packages)
+		return dir, err
+	})}
+}
+
+func TestImage(t *testing.T) {
+	root, err := debian12.image()
+	check(t, err)
+	onHost(t, `test -x "$1/lib/systemd/systemd"`, root)
+}
