@@ -2,7 +2,6 @@ package lab
 
 import (
 	"errors"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -307,7 +306,7 @@ func TestHalfTheNodesReturn(t *testing.T) {
 	}
 	s.must(s.Start("n2"))
 	for _, verdict := range []string{"failed: groups are not started", "degraded: node n1 has failed"} {
-		s.must(stage{io.Discard, s.Lab}.awaitOutput(s.ctx, "n2", verdict, 1, s.rec.Binary, "status"))
+		s.must(s.awaitOutput(s.ctx, "n2", verdict, 1, s.rec.Binary, "status"))
 	}
 	if s.steady() != "n2" {
 		t.Error("n2 does not serve")
