@@ -83,7 +83,7 @@ func (r *Runtime) Done(now time.Duration, wallMs int64, d Done) {
 	if x.again && x.phase != cleaning && x.tolerated == 0 {
 		r.look(x, now)
 	}
-	x.again = false
+	x.again, x.flushed = false, false
 	r.mark(x)
 	r.settle(now)
 }

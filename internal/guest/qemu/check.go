@@ -218,7 +218,7 @@ func (c Config) CheckFormats(help string) (errs []error) {
 	written, _, _ = strings.Cut(written, "\n")
 	for _, d := range c.Disks {
 		if found && !d.ReadOnly && !slices.Contains(strings.Fields(written), d.Format) {
-			errs = append(errs, fmt.Errorf("Disks: this node's QEMU can't write the format %s: convert %s with "+
+			errs = append(errs, fmt.Errorf("this node's QEMU can't write the format %s: convert %s with "+
 				"qemu-img convert -O qcow2, or with holdfast guest import", d.Format, d.Path))
 		}
 	}

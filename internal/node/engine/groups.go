@@ -479,7 +479,8 @@ func (e *Engine) appliedCommand(c *statepb.Command, repeated bool) {
 	case *statepb.Command_SetSignal, *statepb.Command_RemoveNode:
 		e.signalsOn()
 	case *statepb.Command_Flush:
-		if here(c.Flush.GetNode()) {
+		// The cancel of a migration leaves the orders in force. It reaches the runtime as a new order.
+		if here(c.Flush.GetNode()) && !c.Flush.GetMigration() {
 			rt.Flush(e.now, c.Flush.GetGroup(), c.Flush.GetForce())
 		}
 	case *statepb.Command_ClearAdminWait:
