@@ -142,6 +142,9 @@ func (v *vold) hear() {
 		Epoch:    s.GetView().GetEpoch(), Cluster: clusterID.String(), Node: v.name, Lease: v.w.m.Lease(v.i),
 		Records: s.GetDiskGroups()[v.w.group.String()].GetVersion(),
 	}
+	if view.Lease {
+		v.unleased = 0 // a pause can hide a short lease from watchLease
+	}
 	view.Stopping = !view.Lease && v.iod != nil && v.iod.follow != nil
 	for _, m := range s.GetView().GetMembers() {
 		view.Members = append(view.Members, &v1.ClusterMember{Node: m.GetNode()})

@@ -227,13 +227,17 @@ func (p *Path) Died(asker int) (names []string) {
 }
 
 // renew the tables of those volumes that use a disk which is back as another device: what has no other copy goes on
-// with that one. A volume that vold is just changing gets it with its new table. After a failure each volume tries
-// alone, so that one which lacks other disks does not hold up the rest.
+// with that one. A volume that vold is just changing is looked at again, as that change may be given up. After a
+// failure each volume tries alone, so that one which lacks other disks does not hold up the rest.
 func (p *Path) renew(old Disk, volumes []*Volume) {
 	q := &iodpb.PrepareRequest{HoldLimit: uint32(renewLimit.Milliseconds())}
 	var all []*Volume
 	for _, v := range volumes {
-		if p.volumes[v.ID] == v && v.batch == nil && !v.leaving && v.Table != nil && v.Uses(old) {
+		switch {
+		case p.volumes[v.ID] != v || v.leaving || v.Table == nil || !v.Uses(old):
+		case v.batch != nil:
+			p.renewLater(old, v)
+		default:
 			q.Tables = append(q.Tables, v.Table)
 			all = append(all, v)
 		}
@@ -241,12 +245,9 @@ func (p *Path) renew(old Disk, volumes []*Volume) {
 	ready := func(err error) {
 		if err != nil {
 			p.Note("volumes do not go on with a disk that is back yet", "path", old.Path(), "error", err)
-			again := &block.Timer{Fire: func() {
-				for i := range all {
-					p.renew(old, all[i:i+1])
-				}
-			}}
-			p.Loop.Set(again, p.Loop.Now()+renewAgain)
+			for _, v := range all {
+				p.renewLater(old, v)
+			}
 			return
 		}
 		for _, v := range all {
@@ -259,4 +260,9 @@ func (p *Path) renew(old Disk, volumes []*Volume) {
 	if err := p.Prepare(q, 0, ready); err != nil {
 		ready(err)
 	}
+}
+
+func (p *Path) renewLater(old Disk, v *Volume) {
+	again := &block.Timer{Fire: func() { p.renew(old, []*Volume{v}) }}
+	p.Loop.Set(again, p.Loop.Now()+renewAgain)
 }
