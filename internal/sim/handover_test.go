@@ -11,7 +11,10 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
-var handOverSeeds = flag.Uint64("handovers", 4, "seeds of TestHandOversInChaos")
+var (
+	handOverSeeds = flag.Uint64("handovers", 4, "seeds of TestHandOversInChaos")
+	firstHandOver = flag.Uint64("first-handover", 0, "the first of them")
+)
 
 // guestCluster has guests g1 … on n1, and n3 leads.
 func guestCluster(t *testing.T, seed uint64, guests int) *script {
@@ -73,6 +76,33 @@ func TestDeathAtEachStepOfAHandOver(t *testing.T) {
 	}
 }
 
+// A cancel leaves the guest running at whichever step it comes, and the next migration works.
+func TestCancelAtEachStepOfAHandOver(t *testing.T) {
+	for i, step := range []string{"awaiting", "copying", "paused", "loaded", "completed", "committed", "running"} {
+		t.Run(step, func(t *testing.T) {
+			defer useSeed(uint64(i))()
+			s := guestCluster(t, uint64(i), 1)
+			c, struck := s.c, false
+			c.atStep = func(at string) {
+				if at == step && !struck {
+					struck = true
+					c.after(0, func() { _ = c.do("cancel g1") })
+				}
+			}
+			s.do(t, "agents n1 slow=200ms\nmigrate g1 n2\nwait 10s\nmigrate g1 n3\nwait 10s")
+			story := s.told()
+			switch why := c.check.settled(); {
+			case c.failed != nil || why != "" || !struck:
+				t.Fatalf("struck %v, broken: %v, unsettled: %s\n%s", struck, c.failed, why, story)
+			case strings.Contains(story, "g1-a runs (online)"):
+				t.Fatalf("the guest was started anew\n%s", story)
+			case !strings.Contains(story, "to n3 while it ran"):
+				t.Fatalf("the second migration has failed\n%s", story)
+			}
+		})
+	}
+}
+
 func leaderOf(c *cluster) string {
 	return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.engine != nil && n.engine.IsLeader() })].name
 }
@@ -105,12 +135,15 @@ func TestEvacuationMigrates(t *testing.T) {
 // Guests are moved several times a second, slowly, while everything else goes wrong.
 func TestHandOversInChaos(t *testing.T) {
 	seen := 0
-	for seed := range *handOverSeeds {
+	for seed := *firstHandOver; seed < *firstHandOver+*handOverSeeds; seed++ {
 		o := Swarm(seed)
 		o.Guests, o.HandOver = true, true
 		r := newRand(seed, "more moves")
 		for at := 2 * time.Second; at < o.Chaos; at += between(r, 50*time.Millisecond, 500*time.Millisecond) {
 			o.Schedule = append(o.Schedule, Fault{at, fmt.Sprintf("migrate %s %s", aGroup(&o, r), aNode(&o, r))})
+			if r.IntN(4) == 0 {
+				o.Schedule = append(o.Schedule, Fault{at, "cancel " + aGroup(&o, r)})
+			}
 		}
 		result := Run(o, nil)
 		if result.Failure != nil {

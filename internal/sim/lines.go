@@ -439,6 +439,8 @@ func (c *cluster) doAdmin(verb string, args []string) error {
 		return c.ask(&pb.Command{Change: &pb.Command_Clear{Clear: &pb.Clear{Group: arg(0)}}})
 	case "flush":
 		return c.ask(&pb.Command{Change: &pb.Command_Flush{Flush: &pb.Flush{Group: arg(0)}}})
+	case "cancel":
+		return c.ask(&pb.Command{Change: &pb.Command_Flush{Flush: &pb.Flush{Group: arg(0), Migration: true}}})
 	case "probe":
 		return c.ask(&pb.Command{Change: &pb.Command_Probe{Probe: &pb.Probe{Group: arg(0), Node: arg(1)}}})
 	case "silence":
