@@ -60,6 +60,13 @@ find that out, unless it has written the file itself last time.`,
 		case err != nil:
 			return err
 		case *stream:
+			second, err := findImaged(ctx, v, group+"/"+q.To)
+			if err != nil {
+				return err
+			}
+			if second.flaw != "" {
+				fmt.Fprintln(a.Err, "warning:", second.flaw)
+			}
 			return a.streamDiff(ctx, m, data)
 		case *into != "":
 			return a.updateImage(ctx, v, group+"/"+q.From, group+"/"+q.To, *into, m, data)

@@ -37,7 +37,7 @@ func TestDiffIntoTakesOnlyFiles(t *testing.T) {
 
 func TestDiffIntoRefusesAnotherImage(t *testing.T) {
 	a, path := &app{}, filepath.Join(t.TempDir(), "image")
-	night := func(name string, size int64) imaged { return imaged{name, name, size} }
+	night := func(name string, size int64) imaged { return imaged{name: name, identity: name, size: size} }
 	patch := func(from, to imaged, content string, at, length int64) error {
 		m := &v1.DiffSnapshotsResponse{Size: to.size, Ranges: []*v1.ChangedRange{{Offset: at, Length: length}}}
 		return a.patchImage(t.Context(), from, to, path, m, strings.NewReader(content))

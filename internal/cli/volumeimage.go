@@ -22,6 +22,8 @@ const imageAttribute = "user.holdfast.snapshot"
 type imaged struct {
 	name, identity string
 	size           int64
+	// flaw says why it is no good backup; "": it is one.
+	flaw string
 }
 
 func findImaged(ctx context.Context, v *volumes, name string) (imaged, error) {
@@ -35,7 +37,12 @@ func findImaged(ctx context.Context, v *volumes, name string) (imaged, error) {
 	}
 	for _, s := range m.Snapshots {
 		if s.Name == shown.Volume.GetName() {
-			return imaged{name, fmt.Sprintf("%s %d", shown.Volume.Id, s.Taken.AsTime().UnixNano()), s.Size}, nil
+			identity := fmt.Sprintf("%s %d", shown.Volume.Id, s.Taken.AsTime().UnixNano())
+			found := imaged{name: name, identity: identity, size: s.Size}
+			if s.State == "torn" {
+				found.flaw = fmt.Sprintf("snapshot %s is torn: %s", name, s.Reason)
+			}
+			return found, nil
 		}
 	}
 	return imaged{}, usage("%s is no snapshot", name)
@@ -51,6 +58,10 @@ func (a *app) updateImage(
 	second, err := findImaged(ctx, v, to)
 	if err != nil {
 		return err
+	}
+	if second.flaw != "" {
+		return &failure{code: errcode.Conflict, message: second.flaw + "; the image stays as it is",
+			next: "to keep that snapshot too, copy all of it to another file"}
 	}
 	if err := a.patchImage(ctx, first, second, path, m, data); err != nil {
 		return err
