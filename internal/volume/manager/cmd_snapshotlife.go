@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
 // A snapshotsRequest names snapshots of one group.
@@ -140,7 +141,11 @@ func (s snapshotService) Refresh(
 ) (*v1.RefreshSnapshotsResponse, error) {
 	m := &v1.RefreshSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "refresh", func(g *group, list []*recordpb.Volume, why cause) error {
+		state := s.look(ctx, g).state
 		equip := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+			if err := g.worthRefreshing(v, state); err != nil {
+				return err
+			}
 			if v.Snapshot.Kind == layout.BrokenOff {
 				return refused("snapshot %s is a mirror: holdfast snapshot reattach %s/%[1]s, and break it off again",
 					v.Name, next.Name)
@@ -158,6 +163,25 @@ func (s snapshotService) Refresh(
 		m.Snapshots = g.snapshotInfos(ctx, list)
 		return stuck.err(list)
 	})
+}
+
+// worthRefreshing refuses to give up a ready snapshot for content that is known to be bad.
+func (g *group) worthRefreshing(v *recordpb.Volume, state *iodpb.StateResponse) error {
+	c := g.Config()
+	source := layout.SourceOf(c, v)
+	var flaw string
+	switch {
+	case g.judgeSnapshot(v, state).State != snapshot.Ready:
+		return nil
+	case lostBlocks(source, state) > 0:
+		flaw = "has blocks that are damaged on all copies"
+	case tornNow(c, source, state, true):
+		flaw = "is torn"
+	default:
+		return nil
+	}
+	return refused("volume %s %s, and snapshot %s may be the last good copy: restore from it, or take another snapshot",
+		source.Name, flaw, v.Name)
 }
 
 func (g *group) refresh(next *recordpb.Group, v *recordpb.Volume) error {

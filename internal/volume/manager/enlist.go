@@ -48,9 +48,11 @@ func (o *outfit) advised() []string {
 }
 
 // outfitted tries a plan with some mirrors, then with fewer, and returns the first outfit that has room, or the last.
+// Rules that name their mirrors or a layout are taken as they are.
 func (g *group) outfitted(next *recordpb.Group, rules *recordpb.Rules, mirrors uint32, plan func(*outfit)) *outfit {
-	for mirrors = min(max(mirrors, 1), layout.MaxMirrors); rules == nil; mirrors-- {
-		trial := &outfit{g: g, next: proto.CloneOf(next), rules: &recordpb.Rules{Mirrors: mirrors}}
+	mirrors = min(max(mirrors, 1), layout.MaxMirrors)
+	for ; rules.GetMirrors() == 0 && rules.GetLayout() == ""; mirrors-- {
+		trial := &outfit{g: g, next: proto.CloneOf(next), rules: withMirrors(rules, mirrors)}
 		if plan(trial); !trial.cramped || mirrors == 1 {
 			rules = trial.rules
 		}
@@ -58,6 +60,26 @@ func (g *group) outfitted(next *recordpb.Group, rules *recordpb.Rules, mirrors u
 	o := &outfit{g: g, next: next, rules: rules}
 	plan(o)
 	return o
+}
+
+func withMirrors(rules *recordpb.Rules, mirrors uint32) *recordpb.Rules {
+	rules = proto.CloneOf(cmp.Or(rules, &recordpb.Rules{}))
+	rules.Mirrors = mirrors
+	return rules
+}
+
+// logRules give a log that has disks of its own as many mirrors as the volumes, or as fit on those disks.
+func (o *outfit) logRules(spec layout.Spec, wish *recordpb.Rules) *recordpb.Rules {
+	if wish == nil || wish.Mirrors > 0 {
+		return wish
+	}
+	for mirrors := o.rules.Mirrors; mirrors > 1; mirrors-- {
+		spec.Rules = withMirrors(wish, mirrors)
+		if _, err := layout.Create(o.g.without(o.next, nil), spec, o.g.m.newID); err == nil {
+			return spec.Rules
+		}
+	}
+	return wish
 }
 
 func (o *outfit) create(kind string, spec layout.Spec) *recordpb.Volume {
@@ -259,10 +281,7 @@ func (g *group) enlisted(next *recordpb.Group, sponsor string, q *sitepb.EnlistR
 			}
 		}
 		spec := layout.Spec{Name: layout.FreeName(o.next, want.Name, "srl"), Length: want.LogSize, NoChecksums: true}
-		if logRules != nil {
-			spec.Rules = proto.CloneOf(logRules)
-			spec.Rules.Mirrors = cmp.Or(logRules.Mirrors, o.rules.Mirrors)
-		}
+		spec.Rules = o.logRules(spec, logRules)
 		log := o.create("log", spec)
 		if log == nil { // the volumes may have more to object
 			log = &recordpb.Volume{Id: g.m.newID(), Length: want.LogSize}

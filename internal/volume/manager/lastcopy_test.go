@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -148,6 +150,41 @@ func TestOlderRecordsNameWhatHasMovedOn(t *testing.T) {
 	}
 }
 
+func TestOlderRecordsMustFitTheLogOfAReplica(t *testing.T) {
+	_, east, west := apart(t, nil)
+	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "wal", Size: mib})
+	for _, change := range []proto.Message{
+		&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}},
+		&v1.ResizeReplicaRequest{Volume: "wal", Size: 2 * mib},
+		&v1.RemoveReplicaVolumesRequest{Volumes: []string{"wal"}},
+	} {
+		before := map[*rigSite]*recordpb.Group{east: east.config(), west: west.config()}
+		east.do(change)
+		east.settles()
+		for s, old := range before {
+			if _, err := markOutdated(old, s.config(), true); !strings.Contains(fmt.Sprint(err), "too old for replica") {
+				t.Errorf("UNSAFE: after %T: %v", change, err)
+			}
+		}
+	}
+}
+
+func TestChosenDisksKeepTheMirrorsOfASecondary(t *testing.T) {
+	for _, wish := range []*v1.NewSecondary{
+		{LogRules: &v1.VolumeRules{Disks: []string{"data03"}}},
+		{Rules: &v1.VolumeRules{Disks: []string{"!data03"}}},
+	} {
+		c := newCountry(t)
+		east, west := c.site("east", false, 3), c.site("west", false, 3)
+		east.pair(west)
+		east.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib, Rules: &v1.VolumeRules{Mirrors: 2}})
+		east.do(replicating(wish))
+		if got := len(layout.Find(west.config(), "db").Plexes); got != 2 {
+			t.Errorf("with %v the Secondary has %d copies", wish, got)
+		}
+	}
+}
+
 // rotSecondMiB of all copies of a volume, which no write has changed, and let a scrub find that.
 func (s *rigSite) rotSecondMiB(volume string) {
 	for i := range layout.Find(s.config(), volume).Plexes {
@@ -165,6 +202,7 @@ func TestCopiesMendKnownDamage(t *testing.T) {
 	if got := s.statesOfSnapshots()["late"]; got != "damaged" {
 		t.Errorf("UNSAFE: a snapshot of a damaged volume is %s", got)
 	}
+	s.refuses(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"s"}}, "the last good copy")
 	s.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"s"}})
 	s.idles()
 	s.has("db", "aa")

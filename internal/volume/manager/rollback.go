@@ -52,6 +52,12 @@ func (s groupService) saved(group ondisk.ID, generation uint64) (*recordpb.Group
 // markOutdated calls volumes of older records torn if they would read other data than they had. Only snapshots get the
 // mark without force. A replicated volume never does: its log and its other sites would not know.
 func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, error) {
+	for _, log := range layout.ReplicaLogs(old) {
+		if !slices.Equal(replicated(old, log), replicated(newest, log)) {
+			return nil, refused("generation %d is too old for replica %s, whose volumes or log have changed since: "+
+				"choose a later one", old.Generation, log.Replica.Config.GetName())
+		}
+	}
 	old = proto.CloneOf(old)
 	for _, v := range old.Volumes {
 		now := volumeByID(newest, v.Id)
@@ -72,6 +78,18 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 		}
 	}
 	return old, nil
+}
+
+// replicated describes the volumes of a replica's log. The log knows them, and takes their data for present.
+func replicated(c *recordpb.Group, log *recordpb.Volume) (volumes []string) {
+	for _, v := range layout.Bound(c, log) {
+		volumes = append(volumes, fmt.Sprint(v.Id, v.Binding.Number, v.Length))
+	}
+	if now := volumeByID(c, log.Id); now.GetReplica() != nil {
+		volumes = append(volumes, fmt.Sprint(now.Id, now.Length))
+	}
+	slices.Sort(volumes)
+	return volumes
 }
 
 // markReaders calls a volume torn, and all that read through it.

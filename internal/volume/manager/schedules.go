@@ -13,6 +13,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
 // Bounds of schedules.
@@ -161,7 +162,9 @@ func (g *group) tendSchedules(ctx context.Context) error {
 				m.announce("snapshot.missed", "schedule %s/%s takes no snapshots: %v", g.Config().Name, r.Name, err)
 			}
 		}
-		for _, v := range expired(g.Config(), r) { // one that is in use waits for a later turn
+		state := m.look(ctx, g).state
+		ready := func(v *recordpb.Volume) bool { return g.judgeSnapshot(v, state).State == snapshot.Ready }
+		for _, v := range expired(g.Config(), r, ready) { // one that is in use waits for a later turn
 			one := []*recordpb.Volume{v}
 			p := snapshotPlan{why: cause{"vold", progress}, apply: eachOf(one, deleteSnapshot), evicted: one}
 			faults = append(faults, g.carryOut(ctx, p))
@@ -183,17 +186,23 @@ func (g *group) takeTurn(ctx context.Context, r *recordpb.Schedule, turn time.Ti
 	return t.onSchedule(ctx, cause{"vold", progress}, r, turn)
 }
 
-// expired snapshots of a schedule. Broken ones have, and never push out one that is whole.
-func expired(c *recordpb.Group, r *recordpb.Schedule) (list []*recordpb.Volume) {
+// expired snapshots of a schedule. Broken ones have, and never push out one that is whole. The newest ready one stays
+// in any case: all after it may be damaged or torn.
+func expired(c *recordpb.Group, r *recordpb.Schedule, ready func(*recordpb.Volume) bool) (list []*recordpb.Volume) {
 	kept := map[string]uint32{}
+	hasReady := map[string]bool{}
 	for _, v := range slices.Backward(layout.Snapshots(c)) {
-		switch s := v.Snapshot; {
-		case s.Schedule != r.Name:
-		case s.Broken != "" || kept[string(s.Source)] == r.Keep:
-			list = append(list, v)
-		default:
-			kept[string(s.Source)]++
+		if v.Snapshot.Schedule != r.Name {
+			continue
 		}
+		source := string(v.Snapshot.Source)
+		lastReady := !hasReady[source] && ready(v)
+		if v.Snapshot.Broken != "" || kept[source] >= r.Keep && !lastReady {
+			list = append(list, v)
+			continue
+		}
+		kept[source]++
+		hasReady[source] = hasReady[source] || lastReady
 	}
 	return list
 }

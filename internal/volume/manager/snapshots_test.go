@@ -44,9 +44,12 @@ func TestRetention(t *testing.T) {
 		s := &recordpb.Snapshot{Generation: uint64(i), Source: []byte(x[1]), Schedule: x[2], Broken: x[3]}
 		c.Volumes = append(c.Volumes, &recordpb.Volume{Name: x[0], Snapshot: s})
 	}
-	got := volumeNames(expired(c, &recordpb.Schedule{Name: "h", Keep: 1}))
-	if !slices.Equal(got, []string{"broken", "old"}) {
-		t.Errorf("expired: %v", got)
+	for damaged, want := range map[string][]string{"": {"broken", "old"}, "new": {"broken"}} {
+		ready := func(v *recordpb.Volume) bool { return v.Name != damaged }
+		got := volumeNames(expired(c, &recordpb.Schedule{Name: "h", Keep: 1}, ready))
+		if !slices.Equal(got, want) {
+			t.Errorf("with %q damaged, these expire: %v", damaged, got)
+		}
 	}
 }
 
