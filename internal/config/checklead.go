@@ -60,8 +60,7 @@ func (c *checker) leader(p protoyaml.Path, g *v1.Group, r *v1.Resource) {
 	case !c.types[led.GetType()].GetPromotable():
 		c.fault(at, fmt.Sprintf("%s is of type %s, which is not promotable", name, led.GetType()),
 			"write promotable: true in the type if its agent can promote and demote")
-	case led.GetType() == "PostgreSQL" && c.given["PostgreSQL"] && led.GetAttributes()["LeaderHosts"] == "" &&
-		len(led.GetNodeAttributes()) == 0:
+	case led.GetType() == "PostgreSQL" && c.given["PostgreSQL"] && !hasEverywhere(copies, led, "LeaderHosts"):
 		c.fault(at, name+" would start as a primary on every node", "set its attribute LeaderHosts")
 	case !copies.GetParallel():
 		c.fault(at, fmt.Sprintf("%s has no followers, as group %s runs on one node", name, copies.GetName()),
@@ -78,6 +77,13 @@ func (c *checker) leader(p protoyaml.Path, g *v1.Group, r *v1.Resource) {
 			}
 		}
 	}
+}
+
+// hasEverywhere: a resource has an attribute on each node of its group.
+func hasEverywhere(g *v1.Group, r *v1.Resource, attribute string) bool {
+	return !slices.ContainsFunc(g.GetSystemList(), func(node string) bool {
+		return state.Attributes(r, nil, node)[attribute] == ""
+	})
 }
 
 // election checks the attributes of a Leader that say who may be promoted.

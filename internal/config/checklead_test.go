@@ -26,6 +26,11 @@ func TestLeaderGroupsAndChecks(t *testing.T) {
 			db.Resources[0] = &v1.Resource{Name: "pg", Type: "Phantom"}
 		},
 		"as a primary on every node": func(db, _ group) { delete(db.Resources[0].Attributes, "LeaderHosts") },
+		"would start as a primary": func(db, _ group) {
+			pg := db.Resources[0]
+			delete(pg.Attributes, "LeaderHosts")
+			pg.NodeAttributes = map[string]*v1.Values{"n1": {Values: map[string]string{"LeaderHosts": "n2"}}}
+		},
 		"is not between 1 and the 2": func(_, lead group) { lead.Resources[0].Attributes["MinCandidates"] = "3" },
 		"is no mode of replication":  func(_, lead group) { lead.Resources[0].Attributes["Replication"] = "sync" },
 		"is not a size":              func(_, lead group) { lead.Resources[0].Attributes["LossLimit"] = "little" },

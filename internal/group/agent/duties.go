@@ -23,7 +23,19 @@ type Duties struct {
 	Generation uint64
 	// Commits is set on the node that is ordered to lead.
 	Commits Commits
+	// Last is what the cluster remembers of its last leader. It is unset before the first one.
+	Last Last
 }
+
+// Last is the leader that the cluster has chosen last. Any other one was started or promoted by hand.
+type Last struct {
+	Node string
+	// Generation is the one that it has reported, and Issued the highest that any promotion was ordered to begin.
+	Generation, Issued uint64
+}
+
+// Bars says whether the copy on a node has no right to lead.
+func (l Last) Bars(node string) bool { return l.Node != "" && l.Node != node }
 
 // Source is the copy with the newest data of a ballot.
 type Source struct {
@@ -61,7 +73,11 @@ func DutiesOn(s *statepb.State, node string) map[string]Duties {
 		if c := book.GetCatchUp(); c != nil && c.GetNode() != node {
 			d.Source = Source{Node: c.GetNode(), Generation: c.GetGeneration(), Position: c.GetPosition()}
 		}
-		if l := book.GetLead(); l.GetNode() == node {
+		l := book.GetLead()
+		if l.GetNode() != "" {
+			d.Last = Last{Node: l.GetNode(), Generation: l.GetGeneration(), Issued: l.GetIssuedGeneration()}
+		}
+		if l.GetNode() == node {
 			d.Generation = l.GetIssuedGeneration()
 			d.Commits = Commits{Step: l.GetStep(), Confirmed: l.GetConfirmed(),
 				Acknowledgers: slices.Clone(l.GetAcknowledgers())}

@@ -59,9 +59,12 @@ func (p postgres) psql(ctx context.Context, connection string, statements ...str
 	return rows, nil
 }
 
-// ownSession keeps the agent's statements from the user's time limits, and from waiting for a standby.
-const ownSession = "options='-c statement_timeout=0 -c synchronous_commit=local -c client_min_messages=error " +
-	"-c default_transaction_read_only=off'"
+// plainOptions undo what users set for their own sessions. A standby refuses serializable transactions.
+const plainOptions = `-c statement_timeout=0 -c lock_timeout=0 -c client_min_messages=error ` +
+	`-c default_transaction_isolation=read\\ committed`
+
+// ownSession also keeps the agent's statements from waiting for a standby.
+const ownSession = "options='" + plainOptions + " -c synchronous_commit=local -c default_transaction_read_only=off'"
 
 // query runs SQL on this server. Wal senders have connections of their own, so it gets in when clients have taken all
 // others. The statements must bear being run twice.

@@ -171,7 +171,7 @@ func (p postgres) findRole(ctx context.Context, c agent.Call) agent.Result {
 		return role(c, false, nil)
 	}
 	bid := &v1.Bid{Generation: s.timeline, Position: s.position, Identity: p.controlHead().System}
-	if p.diverged(s) {
+	if p.diverged(s) && !p.onNewestTimeline(s) {
 		bid.Refusal = hasDiverged + ", by the newest history file in " + p.inData("pg_wal")
 	}
 	if s.standby && p.memory().foreign {

@@ -276,7 +276,7 @@ func (p postgres) abandonedSlots(slots []slot) error {
 
 // tendPrimary does the regular work on a primary. promoted: just now, so no standby has found it yet.
 func (p postgres) tendPrimary(ctx context.Context, promoted bool) error {
-	if err := p.forgetFollowed(); err != nil {
+	if err := p.acceptAsPrimary(); err != nil {
 		return err
 	}
 	slots, err := p.slots(ctx)

@@ -91,7 +91,7 @@ func (p postgres) shutDown(ctx context.Context) (killed bool, err error) {
 	var known map[int]walSender
 	primary := p.controlHead().State == pgInProduction
 	if primary {
-		_ = p.forgetFollowed() // else it counts as strayed, and bids too little
+		_ = p.acceptAsPrimary() // else it counts as strayed, and bids too little
 		known = p.prepareShutdown(ctx)
 	}
 	if err := procs[0].signal(unix.SIGINT); err != nil {

@@ -98,6 +98,37 @@ func (p postgres) forgetFollowed() error {
 	})
 }
 
+// acceptAsPrimary forgets how far the copy has followed, unless somebody else has made it a primary.
+func (p postgres) acceptAsPrimary() error {
+	if p.duties.Last.Bars(p.h.node) {
+		return nil
+	}
+	return p.forgetFollowed()
+}
+
+// notTheLeader says why a primary is not the one that the cluster has chosen; nil: it is. No copy may be rewound or
+// made anew from another one, which may lack any number of commits.
+func (p postgres) notTheLeader(ctx context.Context, primary primaryServer) error {
+	last := p.duties.Last
+	if last.Node == "" {
+		return nil
+	}
+	rows, err := p.askReplication(ctx, primary.endpoint, "SHOW cluster_name")
+	if err != nil {
+		return err
+	}
+	otherCopy := len(rows) == 1 && slices.Contains(p.nodes, rows[0][0]) && last.Bars(rows[0][0])
+	if otherCopy || primary.timeline < last.Generation {
+		return fmt.Errorf("the primary at %s is not the leader that the cluster has chosen", primary.endpoint)
+	}
+	return nil
+}
+
+// onNewestTimeline: no promotion of the cluster has begun a later one, whatever history files the copy has fetched.
+func (p postgres) onNewestTimeline(s standing) bool {
+	return p.duties.Last.Issued != 0 && s.timeline >= p.duties.Last.Issued
+}
+
 // beforeStandby finds out whether the stopped copy has strayed, and returns the options that its start then needs.
 func (p postgres) beforeStandby() (options []string, err error) {
 	head := p.controlHead()

@@ -49,6 +49,8 @@ type syncSender struct {
 	Flushed, Applied uint64
 	// Counts: the consumer may acknowledge commits. Copy: it takes the physical log, as a standby does.
 	Counts, Copy bool
+	// Foreign: it confirms log, and is no standby, but a subscriber or a backup.
+	Foreign bool
 }
 
 const syncQuery = `SELECT jsonb_build_object('Names', setting, 'Source', source,
@@ -60,12 +62,13 @@ const syncQuery = `SELECT jsonb_build_object('Names', setting, 'Source', source,
 	'Position', CASE WHEN pg_is_in_recovery() THEN 0 ELSE pg_current_wal_flush_lsn() - '0/0' END,
 	'Senders', (SELECT jsonb_agg(jsonb_build_object('Name', r.application_name, 'Flushed', flush_lsn - '0/0',
 			'Applied', least(coalesce(replay_lsn, '0/0'), flush_lsn) - '0/0',
-			'Counts', sync_priority > 0, 'Copy', a.datname IS NULL AND r.state IN ('catchup', 'streaming')))
+			'Counts', sync_priority > 0, 'Copy', a.datname IS NULL AND r.state IN ('catchup', 'streaming'),
+			'Foreign', flush_lsn IS NOT NULL AND (a.datname IS NOT NULL OR replay_lsn IS NULL)))
 		FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid) WHERE pid <> pg_backend_pid()))
 	FROM pg_settings WHERE name = 'synchronous_standby_names'`
 
 // usersSession leaves synchronous_commit as the user has set it.
-const usersSession = "options='-c statement_timeout=0 -c client_min_messages=error'"
+const usersSession = "options='" + plainOptions + "'"
 
 func (p postgres) syncView(ctx context.Context) (v syncView, err error) {
 	rows, err := p.queryIn(ctx, usersSession, syncQuery)
@@ -174,8 +177,13 @@ func (p postgres) hazard(v syncView) string {
 // unprotected says why commits may not wait as the cluster has ordered; empty: they do.
 func (p postgres) unprotected(v syncView) string {
 	orders := p.duties.Commits
+	acknowledgers := standbyNames{names: orders.Acknowledgers}
+	namesake := slices.IndexFunc(v.Senders, func(s syncSender) bool { return s.Foreign && acknowledgers.has(s.Name) })
 	switch {
 	case len(orders.Acknowledgers) == 0:
+	case namesake >= 0:
+		return fmt.Sprintf("a subscriber or backup calls itself %s, so it acknowledges commits that no copy has; "+
+			"give it another application_name", v.Senders[namesake].Name)
 	case v.fixed():
 		return "Holdfast can't set synchronous_standby_names; remove it from Options, and restart the copy"
 	case !v.commitsWait():
@@ -283,7 +291,7 @@ func (p postgres) describeLead(ctx context.Context, bid *v1.Bid) error {
 // still be listed beside its successor.
 func (v syncView) senderTo(node string) (best syncSender) {
 	for _, s := range v.Senders {
-		if s.Copy && s.Name == node && s.Flushed > best.Flushed {
+		if s.Copy && !s.Foreign && s.Name == node && s.Flushed > best.Flushed {
 			best = s
 		}
 	}

@@ -2,6 +2,7 @@ package agents
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -80,6 +81,16 @@ func TestPostgreSQLAcknowledgers(t *testing.T) {
 	a.sql("SELECT pg_reload_conf()")
 	a.bids("has been unprotected", func(b *v1.Bid) bool { return b.GetUnprotected() != "" })
 	a.bids("is protected again", func(b *v1.Bid) bool { return b.GetConfirmedStep() == 1 })
+
+	// So is a backup that has the name of an acknowledger.
+	backup := exec.Command(filepath.Join(filepath.Dir(must(locatePostgres(a.a))), "pg_receivewal"), "--synchronous",
+		"-D", t.TempDir(), "-d", "host=127.0.0.1 port=5501 user=copier application_name=N2")
+	if err := backup.Start(); err != nil {
+		t.Fatal(err)
+	}
+	a.bids("names it", func(b *v1.Bid) bool { return strings.Contains(b.GetUnprotected(), "calls itself N2") })
+	_ = backup.Process.Kill()
+	_ = backup.Wait()
 
 	// A follower that lacks earlier commits confirms no step.
 	a.orders(2, "n3")
@@ -216,4 +227,34 @@ func TestPostgreSQLStrayedCopy(t *testing.T) {
 	}
 	a.must(agent.Promote)
 	b.has("0 1 2")
+}
+
+// A follower that lacks commits is promoted by hand. The copy that has them keeps them, and may still lead.
+func TestPostgreSQLPromotionByHand(t *testing.T) {
+	copies := newPGCopies(t, 2, "default_transaction_isolation = serializable", "Rewind", "true")
+	if copies == nil {
+		return
+	}
+	a, b := copies[0], copies[1]
+	b.must(agent.Offline)
+	a.sql("INSERT INTO t VALUES ('1')")
+	led := a.must(agent.Role).Bid
+	for _, c := range copies {
+		c.duties.Last = agent.Last{Node: "n1", Generation: led.GetGeneration(), Issued: led.GetGeneration()}
+	}
+	a.must(agent.Offline)
+	b.must(agent.Online)
+	b.program("pg_ctl", "promote", "-D", b.a["DataDir"])
+	b.must(agent.Monitor)
+	a.must(agent.Online)
+	a.says(hasDiverged)
+	a.restart()
+	a.refuses(agent.Action, "not the leader that the cluster has chosen")
+	b.must(agent.Demote)
+	good, stray := a.must(agent.Role).Bid, b.must(agent.Role).Bid
+	if good.GetRefusal() != "" || good.GetPosition() < led.GetPosition() || stray.GetHazard() != hasStrayed {
+		t.Fatalf("UNSAFE: the last leader bids %v, the other one %v", good, stray)
+	}
+	a.must(agent.Promote)
+	a.has("1")
 }

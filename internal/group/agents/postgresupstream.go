@@ -198,6 +198,9 @@ func (p postgres) findPrimary(ctx context.Context) (primaryServer, error) {
 	for _, endpoint := range living {
 		primary, err := p.identify(ctx, endpoint)
 		if err == nil {
+			err = p.notTheLeader(ctx, primary)
+		}
+		if err == nil {
 			return primary, nil
 		}
 		if !strings.Contains(why.Error(), "FATAL") { // a refused login says more than a standby does

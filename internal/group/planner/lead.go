@@ -105,10 +105,27 @@ func (w *work) lastBid(node string) *v1.Bid {
 
 // leaderless says why what runs of a leader group on a node is no reason to start the rest there; empty: it is.
 func (w *work) leaderless(sp *spot) string {
-	if w.election == nil || w.leads(sp) {
+	switch {
+	case w.election == nil:
 		return ""
+	case !w.leads(sp):
+		return fmt.Sprintf("%s does not lead on %s, and only a ballot may promote it", w.election.Promotes, sp.node)
+	case w.usurps(sp):
+		return fmt.Sprintf("%s was made a leader on %s without the cluster, and may lack commits that %s has "+
+			"acknowledged", w.election.Promotes, sp.node, w.book.GetLead().GetNode())
 	}
-	return fmt.Sprintf("%s does not lead on %s, and only a ballot may promote it", w.election.Promotes, sp.node)
+	return ""
+}
+
+// usurps: the copy on a node leads without an order, and is not the last leader with its data. Only agents that tell
+// positions leave a record by which to judge that.
+func (w *work) usurps(sp *spot) bool {
+	last, b := w.book.GetLead(), w.leaderStatus(sp).GetBid()
+	if sp == w.home() || !w.leads(sp) || last.GetNode() == "" || last.GetGeneration() == 0 {
+		return false
+	}
+	wentBack := tellsData(b) && (&tally{lead: last}).gap(b) > crashSlack
+	return sp.node != last.GetNode() || foreign(b, last) || wentBack
 }
 
 // poll keeps a ballot open, and says what it waits for; empty: a node of r can be chosen by w.tally, or none will be.
@@ -253,7 +270,7 @@ func (w *work) byBids(r ranking) ranking {
 // outbid says why the copy on a node may not be promoted; empty: it may. Before bids are counted it tells only what
 // is known to speak against the node.
 func (w *work) outbid(sp *spot) string {
-	if w.election == nil || sp == w.home() || w.leads(sp) {
+	if w.election == nil || sp == w.home() || w.leads(sp) && !w.usurps(sp) {
 		return ""
 	}
 	resource, b := w.election.Promotes, w.lastBid(sp.node)

@@ -75,6 +75,9 @@ func (w *work) found() bool {
 	}
 	switch {
 	case w.leaderless(best) != "":
+		if w.usurps(best) {
+			w.violated(best, w.leaderless(best))
+		}
 		w.takeOff(best, why, w.leaderless(best))
 		return false
 	case !mayVeto(w.g) || w.wholly(best):
