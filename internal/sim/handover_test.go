@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	handOverSeeds = flag.Uint64("handovers", 4, "seeds of TestHandOversInChaos")
+	handOverSeeds = flag.Uint64("handovers", 3, "seeds of TestHandOversInChaos")
 	firstHandOver = flag.Uint64("first-handover", 0, "the first of them")
 )
 
@@ -135,7 +135,11 @@ func TestEvacuationMigrates(t *testing.T) {
 // Guests are moved several times a second, slowly, while everything else goes wrong.
 func TestHandOversInChaos(t *testing.T) {
 	seen := 0
-	for seed := *firstHandOver; seed < *firstHandOver+*handOverSeeds; seed++ {
+	seeds := []uint64{16} // an await was cancelled while it waited for guard
+	for i := range *handOverSeeds {
+		seeds = append(seeds, *firstHandOver+i)
+	}
+	for _, seed := range seeds {
 		o := Swarm(seed)
 		o.Guests, o.HandOver = true, true
 		r := newRand(seed, "more moves")

@@ -322,7 +322,13 @@ func (e *Engine) takeActions() time.Duration {
 			e.start(c)
 		}
 	}
-	e.out.Cancel = append(e.out.Cancel, a.Cancel...)
+	for _, token := range a.Cancel {
+		if e.dropHeld(token) {
+			a.Wake = e.now
+		} else {
+			e.out.Cancel = append(e.out.Cancel, token)
+		}
+	}
 	if len(g.reports) == 0 {
 		g.reportsSince = e.now
 	}
@@ -402,6 +408,20 @@ func (e *Engine) protected(group, err string) {
 			e.start(c)
 		}
 	}
+}
+
+// dropHeld ends a call that still waits for guard, and says whether there was one. The agents don't know it yet, so a
+// cancel would miss it.
+func (e *Engine) dropHeld(token uint64) bool {
+	g := &e.groups
+	for name, calls := range g.held { // in any order: one group has it at most
+		if i := slices.IndexFunc(calls, func(c agent.Call) bool { return c.Token == token }); i >= 0 {
+			g.held[name] = slices.Delete(calls, i, i+1)
+			g.runtime.Done(e.now, e.wall, agent.Done{Token: token, Result: agent.Result{Err: "cancelled"}})
+			return true
+		}
+	}
+	return false
 }
 
 // cancelStarts ends what could still start something: the lease is over.

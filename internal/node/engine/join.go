@@ -63,8 +63,8 @@ func (e *Engine) notMember(from string, m *peerpb.NotMember) {
 // does not count: a node that was started again is wanted in.
 func (e *Engine) leaving() bool {
 	m := state.MemberOf(e.s, e.node)
-	if m.GetGuardIncarnation() == e.guard.incarnation && m != nil && e.s.GetNodeStatus()[e.node].GetPhase() == statepb.NodePhase_NODE_PHASE_LEAVING {
-		e.guard.sawLeaving = true
+	if m != nil && m.GetGuardIncarnation() == e.guard.incarnation { // a stop that is refused takes the wish back
+		e.guard.sawLeaving = e.s.GetNodeStatus()[e.node].GetPhase() == statepb.NodePhase_NODE_PHASE_LEAVING
 	}
 	return e.guard.sawLeaving
 }
