@@ -176,11 +176,12 @@ func (b *systemBus) signal(conn *dbus.Conn, s *dbus.Signal) {
 			b.announce()
 		}
 		b.mu.Unlock()
-	case systemdManager + ".UnitNew", systemdManager + ".UnitRemoved":
+	case systemdManager + ".UnitRemoved":
+		// systemd loads an inactive unit for each question, and removes it again. Only the first time may be news.
 		var name string
 		var unit dbus.ObjectPath
 		if dbus.Store(s.Body, &name, &unit) == nil {
-			b.changed(unit, "")
+			b.changed(unit, "inactive (dead)")
 		}
 	case systemdManager + ".Reloading":
 		// Units may have become others.
@@ -233,18 +234,14 @@ func (b *systemBus) changed(unit dbus.ObjectPath, state string) {
 			keys = append(keys, k)
 		}
 	}
-	if len(keys) > 0 && state != "" {
+	if len(keys) > 0 {
 		if b.states[unit] == state {
 			keys = nil
 		}
 		b.states[unit] = state
 	}
 	b.mu.Unlock()
-	what := ""
-	if state != "" {
-		what = "the unit is now " + state
-	}
-	b.tellAll(keys, what)
+	b.tellAll(keys, "the unit is now "+state)
 }
 
 // watch has changes of a unit told.

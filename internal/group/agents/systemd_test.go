@@ -389,6 +389,25 @@ func TestSystemdUnit(t *testing.T) {
 	r.do("SystemdUnit", agent.Clean, none)
 }
 
+// A monitor must not cause the next one: systemd loads and removes an inactive unit whenever it is asked.
+func TestSystemdUnloadsAreNoNews(t *testing.T) {
+	f := newFakeSystemd(t, map[string]*fakeUnit{"web.service": {}})
+	r := newSystemdRig(t, f)
+	r.call(agent.Call{Type: "SystemdUnit", Entry: agent.Monitor, Attributes: map[string]string{"Unit": "web"},
+		Watch: true})
+	loadAndRemove := func() {
+		f.emit(systemdPath, systemdManager+".UnitNew", "web.service", unitPath("web.service"))
+		f.emit(systemdPath, systemdManager+".UnitRemoved", "web.service", unitPath("web.service"))
+	}
+	loadAndRemove()
+	r.notice()
+	loadAndRemove()
+	f.turn("web.service", "active", "running", "success")
+	if n := r.notice(); n.What != "the unit is now active (running)" {
+		t.Errorf("%+v", n)
+	}
+}
+
 // What each state of systemd means.
 func TestSystemdStates(t *testing.T) {
 	f := newFakeSystemd(t, map[string]*fakeUnit{"u.service": {}})
