@@ -109,6 +109,8 @@ func (s *operationServer) Watch(ctx context.Context, req *connect.Request[v1.Wat
 		done := op.GetState() != v1.OperationState_OPERATION_STATE_RUNNING
 		if done {
 			msg.Progress = op.GetMessage()
+		} else if why := l.notSeeded(); why != "" && l.quorum() {
+			msg.Progress = why
 		}
 		if proto.Equal(msg, last) {
 			return false, nil

@@ -397,7 +397,7 @@ func (l *look) conditions(nodes []*v1.NodeInfo, groups []*v1.GroupInfo) (out []*
 	out = append(out, l.versionConditions()...)
 	out = append(out, l.quorumConditions()...)
 	out = append(out, l.fenceConditions()...)
-	if l.notSeeded() != "" {
+	if l.notSeeded() != "" && l.quorum() { // without it, seeding starts nothing
 		warn("not-seeded", l.local.Node, "%s", l.notSeeded())
 	}
 	return out

@@ -196,6 +196,9 @@ func (w *work) reasons(latest []*v1.Decision) []string {
 	h := w.home()
 	if h == nil {
 		why := whyOffline(w.g, w.book)
+		if !w.env.Seeded && !w.book.GetHeldOffline() { // no plan is made meanwhile, so the notebook is out of date
+			why = notSeeded
+		}
 		if t := w.title(); t != "" {
 			why = t + ": " + why
 		}
