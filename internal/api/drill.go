@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
@@ -68,6 +69,7 @@ func (s *groupServer) Drill(ctx context.Context, req *connect.Request[v1.DrillGr
 			return nil, err
 		}
 		d.accounts(ctx)
+		d.sender(ctx)
 	}
 	return connect.NewResponse(d.report()), nil
 }
@@ -81,6 +83,33 @@ func (d *drill) accounts(ctx context.Context) {
 	for _, r := range d.g.GetResources() {
 		if why := l.otherAccount(d.g, r, d.node); why != "" {
 			d.found("account", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
+		}
+	}
+}
+
+// sender asks the node that runs a domain of libvirt whether it could send it: that end needs the trust of the other.
+func (d *drill) sender(ctx context.Context) {
+	group := d.g.GetName()
+	active := d.orderedOn(group)
+	if active == "" || active == d.node || !d.anyMember([]string{active}) {
+		return
+	}
+	for _, r := range d.g.GetResources() {
+		if r.GetType() != "Libvirt" || !slices.Contains(d.actions(r), agent.DrillAction) {
+			continue
+		}
+		op, err := d.operate(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_RESOURCE_ACTION, Group: group,
+			Resource: r.GetName(), Node: active, Action: agent.DrillAction})
+		if err != nil {
+			continue // it is busy; what the target lacks is known all the same
+		}
+		_, _ = d.await(ctx, []uint64{op.GetId()}) // else its last result counts
+		l, err := d.server.look(ctx)
+		if err != nil {
+			l = d.look
+		}
+		if why := l.GetGroupStatus()[group].GetNodes()[active].GetResources()[r.GetName()].GetUnready(); why != "" {
+			d.found("sender", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, "on "+active+", "+why)
 		}
 	}
 }

@@ -139,6 +139,18 @@ func TestLibvirt(t *testing.T) {
 		t.Errorf("the drill without the disk: %+v", r)
 	}
 	a.check(os.Rename(disk+".away", disk))
+	lacking := strings.Replace(fmt.Sprintf(testDomain, "<kernel>/no/kernel</kernel>", disk), "<channel",
+		`<interface type="network"><source network="lan"/></interface>
+		<disk type="volume"><source pool="images" volume="x"/><target dev="vdc"/></disk><channel`, 1)
+	a.check(os.WriteFile(dir+"/lacking.xml", []byte(lacking), 0o600))
+	a.virsh("define", dir+"/lacking.xml")
+	lacks := a.ask(drill).Err
+	for _, want := range []string{"no /no/kernel", "no network lan", "no pool images"} {
+		if !strings.Contains(lacks, want) {
+			t.Errorf("the drill does not say %q: %s", want, lacks)
+		}
+	}
+	a.virsh("define", dir+"/web.xml")
 	b.virsh("autostart", "web")
 	if r := b.becomes(agent.Call{}, isOffline, 0, "shut off"); !strings.Contains(r.Unguarded, "autostart") {
 		t.Errorf("autostart is not warned of: %+v", r)

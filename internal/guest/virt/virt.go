@@ -8,10 +8,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"encoding/xml"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -20,7 +18,6 @@ import (
 	"github.com/digitalocean/go-libvirt"
 	"github.com/digitalocean/go-libvirt/socket/dialers"
 
-	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 )
 
@@ -215,69 +212,4 @@ func (d *Domain) Follow(ctx context.Context, changed, rebooted func()) error {
 		}
 	}
 	return err
-}
-
-// definition is what Check reads of a domain's XML.
-type definition struct {
-	Type string `xml:"type,attr"`
-	// Memory is in KiB, whatever its author wrote.
-	Memory int64 `xml:"currentMemory"`
-	OS     struct {
-		Arch    string `xml:"arch,attr"`
-		Machine string `xml:"machine,attr"`
-	} `xml:"os>type"`
-	Emulator string `xml:"devices>emulator"`
-	Disks    []struct {
-		Device string `xml:"device,attr"`
-		Driver struct {
-			Type string `xml:"type,attr"`
-		} `xml:"driver"`
-		Source struct {
-			File   string `xml:"file,attr"`
-			Dev    string `xml:"dev,attr"`
-			Policy string `xml:"startupPolicy,attr"`
-		} `xml:"source"`
-	} `xml:"devices>disk"`
-	Cards []struct {
-		Bridge string `xml:"bridge,attr"`
-	} `xml:"devices>interface>source"`
-}
-
-// Check returns what this node lacks to start the domain. It changes nothing.
-func (d *Domain) Check(ctx context.Context) (errs []error) {
-	var def definition
-	text, err := d.l.DomainGetXMLDesc(d.id, libvirt.DomainXMLInactive)
-	if err == nil {
-		err = xml.Unmarshal([]byte(text), &def)
-	}
-	if err != nil {
-		return []error{err}
-	}
-	note := func(err error) {
-		if err != nil {
-			errs = append(errs, err)
-		}
-	}
-	note(qemu.CheckRoom(def.Memory << 10))
-	_, err = d.l.ConnectGetDomainCapabilities(libvirt.OptString{def.Emulator}, libvirt.OptString{def.OS.Arch},
-		libvirt.OptString{def.OS.Machine}, libvirt.OptString{def.Type}, 0)
-	note(err)
-	for _, disk := range def.Disks {
-		switch path := disk.Source.File + disk.Source.Dev; {
-		case path == "" || disk.Source.Policy == "optional":
-		case disk.Device == "disk" && (disk.Driver.Type == "raw" || disk.Driver.Type == "qcow2"):
-			note(qemu.Disk{Path: path, Format: disk.Driver.Type}.Check(ctx))
-		default:
-			if _, err := os.Stat(path); err != nil {
-				note(fmt.Errorf("this node has no %s", path))
-			}
-		}
-	}
-	for _, card := range def.Cards {
-		// It may be a bridge of Open vSwitch.
-		if _, err := net.InterfaceByName(card.Bridge); card.Bridge != "" && err != nil {
-			note(fmt.Errorf("this node has no bridge %s", card.Bridge))
-		}
-	}
-	return errs
 }

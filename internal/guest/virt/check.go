@@ -1,0 +1,115 @@
+package virt
+
+import (
+	"context"
+	"encoding/xml"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/digitalocean/go-libvirt"
+
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+)
+
+// definition is what Check reads of a domain's XML.
+type definition struct {
+	Type string `xml:"type,attr"`
+	// Memory is in KiB, whatever its author wrote.
+	Memory int64 `xml:"currentMemory"`
+	OS     struct {
+		Arch    string `xml:"arch,attr"`
+		Machine string `xml:"machine,attr"`
+	} `xml:"os>type"`
+	Kernel   string `xml:"os>kernel"`
+	Initrd   string `xml:"os>initrd"`
+	Loader   string `xml:"os>loader"`
+	Emulator string `xml:"devices>emulator"`
+	Disks    []disk `xml:"devices>disk"`
+	Cards    []card `xml:"devices>interface>source"`
+}
+
+type disk struct {
+	Device string `xml:"device,attr"`
+	Driver struct {
+		Type string `xml:"type,attr"`
+	} `xml:"driver"`
+	Source struct {
+		File   string `xml:"file,attr"`
+		Dev    string `xml:"dev,attr"`
+		Pool   string `xml:"pool,attr"`
+		Policy string `xml:"startupPolicy,attr"`
+	} `xml:"source"`
+}
+
+type card struct {
+	Bridge  string `xml:"bridge,attr"`
+	Network string `xml:"network,attr"`
+}
+
+// Check returns what this node lacks to start the domain. It changes nothing.
+func (d *Domain) Check(ctx context.Context) []error {
+	var def definition
+	text, err := d.l.DomainGetXMLDesc(d.id, libvirt.DomainXMLInactive)
+	if err == nil {
+		err = xml.Unmarshal([]byte(text), &def)
+	}
+	if err != nil {
+		return []error{err}
+	}
+	_, err = d.l.ConnectGetDomainCapabilities(libvirt.OptString{def.Emulator}, libvirt.OptString{def.OS.Arch},
+		libvirt.OptString{def.OS.Machine}, libvirt.OptString{def.Type}, 0)
+	errs := []error{qemu.CheckRoom(def.Memory << 10), err,
+		checkFile(def.Kernel), checkFile(def.Initrd), checkFile(def.Loader)}
+	for _, disk := range def.Disks {
+		errs = append(errs, d.checkDisk(ctx, disk))
+	}
+	for _, card := range def.Cards {
+		errs = append(errs, d.checkCard(card))
+	}
+	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+}
+
+func checkFile(path string) error {
+	if _, err := os.Stat(path); path != "" && err != nil {
+		return fmt.Errorf("this node has no %s", path)
+	}
+	return nil
+}
+
+func (d *Domain) checkDisk(ctx context.Context, disk disk) error {
+	source, format := disk.Source, disk.Driver.Type
+	switch path := source.File + source.Dev; {
+	case source.Policy == "optional":
+		return nil
+	case source.Pool != "":
+		// Its volumes may come only with a mount of the group.
+		if _, err := d.l.StoragePoolLookupByName(source.Pool); err != nil {
+			return fmt.Errorf("libvirt on this node has no pool %s", source.Pool)
+		}
+		return nil
+	case path != "" && disk.Device == "disk" && (format == "raw" || format == "qcow2"):
+		return qemu.Disk{Path: path, Format: format}.Check(ctx)
+	default:
+		return checkFile(path)
+	}
+}
+
+func (d *Domain) checkCard(c card) error {
+	if c.Network != "" {
+		network, err := d.l.NetworkLookupByName(c.Network)
+		if err != nil {
+			return fmt.Errorf("libvirt on this node has no network %s", c.Network)
+		}
+		if active, err := d.l.NetworkIsActive(network); err == nil && active == 0 {
+			return fmt.Errorf("the network %s of libvirt is not active: run virsh net-start %[1]s", c.Network)
+		}
+		return nil
+	}
+	// It may be a bridge of Open vSwitch.
+	if _, err := net.InterfaceByName(c.Bridge); c.Bridge != "" && err != nil {
+		return fmt.Errorf("this node has no bridge %s", c.Bridge)
+	}
+	return nil
+}
