@@ -255,7 +255,7 @@ that only those disks hold are lost.`,
 	f.BoolVar(&q.Force, "force", false, "continue without disks that are lost for good")
 	f.StringVar(&q.Side, "side", "",
 		"if the group was used in two places: name or identity of a disk on the side to keep")
-	f.BoolVar(&q.NoStart, "no-start", false, "leave the volumes stopped")
+	f.BoolVar(&q.NoStart, "no-start", false, "leave the volumes stopped, except those of replicas")
 	f.BoolVar(&q.Adopt, "adopt", false, "accept restored or copied disks; the originals must be gone for good")
 	f.Uint64Var(&q.Restore, "restore", 0, "restore this saved generation of the configuration (holdfast dg history)")
 	return c

@@ -126,7 +126,7 @@ func changeReplicas(old, next *recordpb.Group) error {
 	for _, was := range old.Volumes {
 		v, log := ByID(next, was.Id), LogOf(old, was)
 		if s := was.Snapshot; s.GetMark() != "" && v.GetSnapshot() != nil &&
-			(v.Snapshot.Moment != s.Moment || v.Snapshot.Use != 0 && (!v.ReadOnly || v.Stopped)) {
+			(v.Snapshot.Moment != s.Moment || v.Snapshot.Use != 0 && (!v.ReadOnly || v.Stopped && !was.Stopped)) {
 			return fmt.Errorf("%w: snapshot %s stays as its replica has taken it: take another one", ErrInvalid, v.Name)
 		}
 		if log == nil || renewed(next, log) {
@@ -150,7 +150,7 @@ func misuse(next *recordpb.Group, was, v *recordpb.Volume, r *recordpb.Replica) 
 		return "be deleted"
 	case v.Name != was.Name && !followsNames(next, v):
 		return "be renamed"
-	case v.Stopped:
+	case v.Stopped && !was.Stopped:
 		return "be stopped"
 	case v.ReadOnly:
 		return "be made read-only"

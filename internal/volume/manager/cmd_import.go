@@ -138,7 +138,8 @@ func (s groupService) importFound(
 		defer s.Lock(&g.change)()
 		next := proto.CloneOf(g.Config())
 		for _, v := range next.Volumes {
-			v.Stopped = offered(next, v) == nil
+			replicaNeeds := v.Binding != nil || v.Snapshot.GetMark() != "" && v.Snapshot.Use != 0
+			v.Stopped = offered(next, v) == nil && !replicaNeeds
 		}
 		if err := g.commit(ctx, next, byCaller(ctx, "dg import --no-start")); err != nil {
 			return nil, refused("disk group %s is imported, and its volumes are not stopped for good: %v",

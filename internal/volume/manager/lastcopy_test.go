@@ -152,7 +152,11 @@ func TestOlderRecordsNameWhatHasMovedOn(t *testing.T) {
 
 func TestOlderRecordsMustFitTheLogOfAReplica(t *testing.T) {
 	_, east, west := apart(t, nil)
+	before := east.config()
 	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "wal", Size: mib})
+	if _, err := markOutdated(before, east.config(), false); err != nil {
+		t.Errorf("a change beside the replica: %v", err)
+	}
 	for _, change := range []proto.Message{
 		&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}},
 		&v1.ResizeReplicaRequest{Volume: "wal", Size: 2 * mib},
@@ -162,11 +166,35 @@ func TestOlderRecordsMustFitTheLogOfAReplica(t *testing.T) {
 		east.do(change)
 		east.settles()
 		for s, old := range before {
-			if _, err := markOutdated(old, s.config(), true); !strings.Contains(fmt.Sprint(err), "too old for replica") {
+			if _, err := markOutdated(old, s.config(), true); !strings.Contains(fmt.Sprint(err), "part of a replica") {
 				t.Errorf("UNSAFE: after %T: %v", change, err)
 			}
 		}
 	}
+}
+
+func TestOlderRecordsMustKnowOfAReplica(t *testing.T) {
+	c := newCountry(t)
+	east, west := c.site("east", false, 3), c.site("west", false, 3)
+	east.pair(west)
+	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib})
+	before := east.config()
+	east.do(replicating(&v1.NewSecondary{}))
+	if _, err := markOutdated(before, east.config(), true); !strings.Contains(fmt.Sprint(err), "part of a replica") {
+		t.Errorf("UNSAFE: the log may have writes that the volume lacks: %v", err)
+	}
+}
+
+func TestImportWithoutStartKeepsAReplicaGoing(t *testing.T) {
+	_, east, _ := apart(t, nil)
+	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "own", Size: mib})
+	east.do(&v1.DeportDiskGroupRequest{Name: "data"})
+	east.do(&v1.ImportDiskGroupRequest{Group: "data", NoStart: true})
+	east.settles()
+	if c := east.config(); layout.Find(c, "db").Stopped || !layout.Find(c, "own").Stopped {
+		t.Errorf("the volumes are %v", c.Volumes)
+	}
+	east.do(&v1.StartVolumeRequest{Volume: "data/own"})
 }
 
 func TestChosenDisksKeepTheMirrorsOfASecondary(t *testing.T) {

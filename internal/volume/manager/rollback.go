@@ -52,11 +52,9 @@ func (s groupService) saved(group ondisk.ID, generation uint64) (*recordpb.Group
 // markOutdated calls volumes of older records torn if they would read other data than they had. Only snapshots get the
 // mark without force. A replicated volume never does: its log and its other sites would not know.
 func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, error) {
-	for _, log := range layout.ReplicaLogs(old) {
-		if !slices.Equal(replicated(old, log), replicated(newest, log)) {
-			return nil, refused("generation %d is too old for replica %s, whose volumes or log have changed since: "+
-				"choose a later one", old.Generation, log.Replica.Config.GetName())
-		}
+	if v := changedInReplica(old, newest); v != nil {
+		return nil, refused("generation %d is too old for volume %s, which is part of a replica and has changed since: "+
+			"choose a later one", old.Generation, v.Name)
 	}
 	old = proto.CloneOf(old)
 	for _, v := range old.Volumes {
@@ -67,9 +65,6 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 		why := whyOutdated(v, now)
 		switch {
 		case why == "":
-		case v.Binding != nil || v.Replica != nil:
-			return nil, refused("generation %d is too old for volume %s, which is part of a replica and %s: choose a "+
-				"later one", old.Generation, v.Name, why)
 		case !force:
 			return nil, refused("generation %d is too old for volume %s, which %s and would read old data: choose a "+
 				"later one, or use --force and restore that volume from a backup", old.Generation, v.Name, why)
@@ -80,16 +75,16 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 	return old, nil
 }
 
-// replicated describes the volumes of a replica's log. The log knows them, and takes their data for present.
-func replicated(c *recordpb.Group, log *recordpb.Volume) (volumes []string) {
-	for _, v := range layout.Bound(c, log) {
-		volumes = append(volumes, fmt.Sprint(v.Id, v.Binding.Number, v.Length))
+// changedInReplica returns a replicated volume or a log whose record differs between two configurations; nil: none does.
+// The log and the other sites go on from the newer record, and each field of it may say where data is.
+func changedInReplica(a, b *recordpb.Group) *recordpb.Volume {
+	for _, v := range slices.Concat(a.Volumes, b.Volumes) {
+		replicated := v.Binding != nil || v.Replica != nil
+		if replicated && !proto.Equal(volumeByID(a, v.Id), volumeByID(b, v.Id)) {
+			return v
+		}
 	}
-	if now := volumeByID(c, log.Id); now.GetReplica() != nil {
-		volumes = append(volumes, fmt.Sprint(now.Id, now.Length))
-	}
-	slices.Sort(volumes)
-	return volumes
+	return nil
 }
 
 // markReaders calls a volume torn, and all that read through it.
