@@ -13,7 +13,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest
-.PHONY: package install test-all test-install test-reboots test-import test-upgrade tidy-check test-vm-agents
+.PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
 .PHONY: console console-pictures bench-console
 
 build: ## bin/holdfast
@@ -60,11 +60,19 @@ INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/insta
 
 test-install: ## as root: the pages on install, set-up, a database and an upgrade, on three booted Debian systems
 	$(GO) run ./internal/testrun -only needs
-	$(INSTALLTEST) -timeout 20m -skip TestReboots
+	$(INSTALLTEST) -timeout 20m -skip 'TestReboots|TestAppArmor|TestArm64'
 
 test-reboots: ## as root, on Debian 13: REBOOTS=N of the node with a unit, a database, two guests and a container
 	$(GO) run ./internal/testrun -only needs
 	$(INSTALLTEST) -timeout 0 -run TestReboots -reboots $(or $(REBOOTS),20)
+
+test-apparmor: ## as root: Debian 13 on its own kernel in QEMU, with a confined domain of libvirt, a volume and a reboot
+	$(GO) run ./internal/testrun -only needs
+	$(INSTALLTEST) -timeout 45m -run TestAppArmor
+
+test-arm64: ## as root: builds the arm64 package, and runs it and the tests of the formats under emulation
+	$(GO) run ./internal/testrun -only emulator
+	$(INSTALLTEST) -timeout 45m -run TestArm64
 
 test-import: ## as root: imports nine sample clusters, runs each in a lab, and kills a node
 	$(GO) run ./internal/testrun -only needs

@@ -21,12 +21,15 @@ type system struct {
 
 const basePackages = "systemd-sysv,dbus,iproute2,procps,e2fsprogs,postgresql,rpm"
 
+const nbdClients = "qemu-utils,libnbd-bin"
+
 const guestPackages = "qemu-system-x86,qemu-utils,ovmf,libnbd-bin,libvirt-daemon-system,libvirt-clients," +
 	"openssh-server,openssh-client,netcat-openbsd,podman,crun,busybox-static"
 
 var (
-	debian12 = newSystem("bookworm", "15", basePackages)
-	debian13 = newSystem("trixie", "17", basePackages+","+guestPackages)
+	debian12           = newSystem("bookworm", "15", basePackages)
+	debian13           = newSystem("trixie", "17", "systemd-sysv,dbus,iproute2,netbase,procps,e2fsprogs,rpm,"+nbdClients)
+	debian13WithGuests = newSystem("trixie", "17", basePackages+","+guestPackages)
 )
 
 func newSystem(suite, postgres, packages string) *system {
@@ -53,7 +56,9 @@ func newSystem(suite, postgres, packages string) *system {
 }
 
 func TestImage(t *testing.T) {
-	root, err := debian12.image()
-	check(t, err)
-	onHost(t, `test -x "$1/lib/systemd/systemd"`, root)
+	for _, s := range []*system{debian13, debian12} {
+		root, err := s.image()
+		check(t, err)
+		onHost(t, `test -x "$1/lib/systemd/systemd"`, root)
+	}
 }

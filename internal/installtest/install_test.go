@@ -66,7 +66,7 @@ func TestUnattended(t *testing.T) {
 
 func TestThreeNodes(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, debian12)
+	s := newSite(t, debian13)
 	s.follow("install.md", "Install")
 	if out := s.n1.run("systemd-analyze verify --man=no /usr/lib/systemd/system/holdfast*"); out != "" {
 		t.Error(out)
@@ -92,6 +92,7 @@ func TestThreeNodes(t *testing.T) {
 	s.upgradeInPlace()
 	s.failedMove()
 	s.n3.activation()
+	s.n1.serveNBDClients()
 
 	t.Log("a removal refuses under a mounted volume, and leaves no process")
 	s.n1.refuses("apt-get remove -y holdfast", "/dev/holdfast/own/files is mounted at /mnt…")
@@ -107,12 +108,22 @@ func TestThreeNodes(t *testing.T) {
 	s.n1.run(unitsGroup("n1"))
 	s.n1.await("holdfast group online units")
 	s.n1.run("echo unflushed >>/mnt/note")
-	s.n1.do(&step{command: "poweroff"})
+	s.n1.do(&step{command: "reboot"})
 	s.n1.powerOn()
 	s.n1.shutDownCleanly()
 	s.n1.await("mount /dev/holdfast/own/files /mnt")
 	s.n1.run("cat /mnt/note; umount /mnt", "before", "after", "unflushed")
 	s.n1.run("rpm -V --nodeps holdfast; rpm -e holdfast; ! pgrep -a holdfast", "Holdfast is removed. …")
+}
+
+// serveNBDClients has the system's QEMU and libnbd write to a volume, and read what the other one has written.
+func (m *machine) serveNBDClients() {
+	m.run(`holdfast volume create own/raw --size 4M; holdfast volume attach own/raw
+		volume='nbd+unix:///?socket=/run/holdfast/nbd/own/raw'
+		head -c 4M /dev/urandom >first; head -c 2M /dev/urandom >second; truncate -s 4M second
+		qemu-img convert -n -f raw -O raw first "$volume"; nbdcopy "$volume" - | cmp - first
+		nbdcopy --flush second "$volume"; qemu-img compare -f raw -F raw second "$volume"
+		holdfast volume detach own/raw`, "Images are identical.")
 }
 
 // blockedJoin tries n2's token where it must not work. It stays good.

@@ -71,7 +71,7 @@ func newSite(t *testing.T, system *system) *site {
 	s.n1, s.n2, s.n3 = s.newMachine("n1"), s.newMachine("n2"), s.newMachine("n3")
 	for _, m := range s.machines() {
 		m.powerOn()
-		onHost(t, `cp "$1"/*.deb "$1"/*.rpm internal/installtest/testdata/* "$2"`, dist, m.path("/root"))
+		onHost(t, `cp -r "$1"/*.deb "$1"/*.rpm internal/installtest/testdata/* "$2"`, dist, m.path("/root"))
 	}
 	t.Cleanup(s.report)
 	return s

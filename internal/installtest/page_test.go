@@ -112,7 +112,7 @@ func (m *machine) do(s *step) {
 	first, _, _ := strings.Cut(s.command, "\n")
 	m.t.Logf("%4.0fs %s# %s", time.Since(m.begun).Seconds(), m.name, first)
 	switch {
-	case strings.HasPrefix(first, "poweroff"):
+	case strings.HasPrefix(first, "poweroff"), first == "reboot": // it stays off until the test switches it on
 		_, _ = m.try(s.command) // the shell goes down with the machine
 		m.awaitOff()
 		return

@@ -91,7 +91,7 @@ func (s *site) prepareGuests() {
 
 // TestReboots reboots the node that runs a unit, a database, two guests and a container, again and again.
 func TestReboots(t *testing.T) {
-	s := newSite(t, debian13)
+	s := newSite(t, debian13WithGuests)
 	s.follow("install.md", "Install")
 	s.follow("first-cluster.md", "Two nodes and an arbiter", "Without questions")
 	s.relax()
@@ -111,7 +111,7 @@ func TestReboots(t *testing.T) {
 	active, standby := s.n1, s.n2
 	for i := range *reboots {
 		standby.await("holdfast status", "healthy: all 2 nodes up, 6 of 6 groups online…")
-		active.do(&step{command: "poweroff"})
+		active.do(&step{command: []string{"reboot", "poweroff"}[i/2%2]})
 		load.goesOn()
 		// A guest that has booted there has no -incoming.
 		standby.await("pgrep -cf '^[^ ]*qemu-system.* -incoming'; virsh -c qemu:///system domstate erp", "2", "running")

@@ -20,6 +20,7 @@
 // Steps with a star run with -all. These run only if -only names them:
 //
 //	peers        Debian packages of what benches compare with
+//	emulator     the Debian package that runs programs for arm64
 //	explore      fresh seeds for the property tests and the simulator: what they find was there before
 //	             the change, and becomes a test of its own
 //
@@ -136,10 +137,11 @@ func steps(simTime time.Duration) []step {
 		{name: "tests", run: raced},
 		{name: "alone", run: test(append([]string{"-count=1", "-p=1", "-timeout=30m"}, existing(alone)...)...)},
 		{name: "install", when: withAll,
-			run: installtest("-timeout=20m", "-parallel=4", "-skip=^TestBuild|^TestReboots")},
+			run: installtest("-timeout=20m", "-parallel=4", "-skip=^TestBuild|^TestReboots|^TestAppArmor|^TestArm64")},
 		{name: "vm", when: withAll, run: tool("run", "./internal/vmtest")},
 
 		{name: "peers", when: ifNamed, run: func(ctx context.Context) error { return install(ctx, peers) }},
+		{name: "emulator", when: ifNamed, run: func(ctx context.Context) error { return install(ctx, emulator) }},
 		{name: "explore", when: ifNamed, run: func(ctx context.Context) error { return explore(ctx, simTime) }},
 	}
 }

@@ -64,6 +64,9 @@ var programs = []need{
 	{"xz", "xz-utils"},                        // for its kernels' modules
 }
 
+// emulator runs programs for arm64.
+var emulator = []need{{"qemu-aarch64", "qemu-user"}}
+
 // peers are what benches compare Holdfast with.
 var peers = []need{
 	{"corosync", "corosync"},
