@@ -23,6 +23,11 @@ func (s *groupServer) CancelMigration(
 		return nil, fail(CodeConflict, "finish the upgrade, or end the migration with holdfast group flush "+group,
 			"some nodes can't cancel a migration yet")
 	}
+	gs := l.GetGroupStatus()[group]
+	if state.Migrates(gs) && (l.GetGroups()[group].GetFrozen() || gs.GetFreeze() != nil) {
+		return nil, fail(CodeConflict, "run holdfast group unfreeze "+group,
+			"group %s is frozen, so its migration neither goes on nor ends", group)
+	}
 	from := l.orderedOn(group)
 	cancel := &statepb.Command{Change: &statepb.Command_Flush{Flush: &statepb.Flush{Group: group, Migration: true}}}
 	if err := s.onGroup(ctx, group, "", cancel); err != nil {

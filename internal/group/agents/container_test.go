@@ -244,6 +244,12 @@ func TestContainerFromAnImage(t *testing.T) {
 trap "echo $1 $COLOUR $PWD $(ls /written 2>/dev/null | wc -l); exit" USR1
 touch /written /data/up; sleep 1000 & wait`), 0o755))
 	b.check(exec.Command("tar", "-C", root, "-cf", store+"/image.tar", ".").Run())
+	for command, lacks := range map[string]bool{"/entry": false, "/other": true} {
+		b.a["Command"] = command
+		if r := b.ask(agent.Call{Entry: agent.Action, Name: agent.DrillAction}); (r.Err != "") != lacks {
+			t.Errorf("drill with %s: %+v", command, r)
+		}
+	}
 	b.a["RootFS"], b.a["Command"], b.a["Image"] = "", "", "localhost/small:1"
 	if r := b.ask(agent.Call{Entry: agent.Action, Name: agent.DrillAction}); !strings.Contains(r.Err, "load or pull") {
 		t.Errorf("drill without the image: %+v", r)

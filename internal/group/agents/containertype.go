@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -150,5 +151,27 @@ func drillContainer(ctx context.Context, a map[string]string, d *findings) {
 		if _, err := os.Stat(m.Source); err != nil {
 			d.missing("Mounts: %v", err)
 		}
+	}
+	if a["RootFS"] != "" && len(config.Args) > 0 {
+		drillCommand(a["RootFS"], config, d)
+	}
+}
+
+// drillCommand looks for a container's first program in its root. It finds out nothing about one that comes with a
+// mount, from the PATH, or through an absolute link.
+func drillCommand(dir string, config oci.Config, d *findings) {
+	program := config.Args[0]
+	for _, m := range config.Mounts {
+		if strings.HasPrefix(program+"/", strings.TrimSuffix(m.Destination, "/")+"/") {
+			return
+		}
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil || !filepath.IsAbs(program) {
+		return
+	}
+	defer root.Close()
+	if _, err := root.Lstat("." + program); errors.Is(err, os.ErrNotExist) {
+		d.missing("Command: there is no %s", filepath.Join(dir, program))
 	}
 }
