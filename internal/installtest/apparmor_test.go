@@ -23,6 +23,7 @@ func TestAppArmor(t *testing.T) {
 		cd "$3"
 		mv root/root/check.service root/etc/systemd/system
 		systemctl --root root enable check.service
+		find root/etc/apparmor.d -maxdepth 1 -type f ! -name '*virt*' -delete # emulation takes minutes to load them
 		echo n1 >root/etc/hostname
 		echo '127.0.0.1 localhost n1' >root/etc/hosts
 		mkfs.ext4 -q -d root disk 4G
@@ -31,7 +32,7 @@ func TestAppArmor(t *testing.T) {
 			-append 'root=/dev/vda rw console=ttyS0 quiet systemd.show_status=no systemd.mask=serial-getty@ttyS0.service' ||
 			true`, image, dist, dir)
 	console := onHost(t, `cat "$1"`, filepath.Join(dir, "console"))
-	if !strings.Contains(console, "\nall checks have passed") {
+	if !strings.Contains(console, "\nall checks have passed") || strings.Contains(console, "I/O error") {
 		t.Fatal(console)
 	}
 }

@@ -32,10 +32,29 @@ type Last struct {
 	Node string
 	// Generation is the one that it has reported, and Issued the highest that any promotion was ordered to begin.
 	Generation, Issued uint64
+	// Gone: it leads no more, and no successor is ordered. Ended: it has even told where its data ends.
+	Gone, Ended bool
 }
 
 // Bars says whether the copy on a node has no right to lead.
-func (l Last) Bars(node string) bool { return l.Node != "" && l.Node != node }
+func (l Last) Bars(node string) bool { return l.Gone || l.Node != "" && l.Node != node }
+
+func lastLeader(s *statepb.State, group string, e *state.Election) Last {
+	status := s.GetGroupStatus()[group]
+	l := state.Book(status, "").GetLead()
+	if l.GetNode() == "" {
+		return Last{}
+	}
+	ordered := false
+	for _, on := range status.GetNodes() { // in any order: one is enough
+		ordered = ordered || on.GetWant() == v1.Want_WANT_ONLINE
+	}
+	// One that is being demoted still sends the rest of its log.
+	role := status.GetNodes()[l.GetNode()].GetResources()[e.Leader]
+	leads := state.MemberOf(s, l.GetNode()) != nil && role.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE
+	return Last{Node: l.GetNode(), Generation: l.GetGeneration(), Issued: l.GetIssuedGeneration(),
+		Gone: !ordered && (l.GetEnded() || !leads), Ended: l.GetEnded()}
+}
 
 // Source is the copy with the newest data of a ballot.
 type Source struct {
@@ -57,7 +76,8 @@ type Commits struct {
 
 // asksTheSame: no monitor is needed to carry out the other duties, or to answer them.
 func (d Duties) asksTheSame(other Duties) bool {
-	return d.Ballot == other.Ballot && d.Source == other.Source && d.Commits.Step == other.Commits.Step
+	return d.Ballot == other.Ballot && d.Source == other.Source && d.Commits.Step == other.Commits.Step &&
+		d.Last.Gone == other.Last.Gone
 }
 
 // DutiesOn returns the duties of a node's copies, under the names of both of their groups.
@@ -69,15 +89,11 @@ func DutiesOn(s *statepb.State, node string) map[string]Duties {
 			continue
 		}
 		book := state.Book(s.GetGroupStatus()[name], "")
-		d := Duties{Resource: e.Promotes, Ballot: book.GetBallot()}
+		d := Duties{Resource: e.Promotes, Ballot: book.GetBallot(), Last: lastLeader(s, name, e)}
 		if c := book.GetCatchUp(); c != nil && c.GetNode() != node {
 			d.Source = Source{Node: c.GetNode(), Generation: c.GetGeneration(), Position: c.GetPosition()}
 		}
-		l := book.GetLead()
-		if l.GetNode() != "" {
-			d.Last = Last{Node: l.GetNode(), Generation: l.GetGeneration(), Issued: l.GetIssuedGeneration()}
-		}
-		if l.GetNode() == node {
+		if l := book.GetLead(); l.GetNode() == node {
 			d.Generation = l.GetIssuedGeneration()
 			d.Commits = Commits{Step: l.GetStep(), Confirmed: l.GetConfirmed(),
 				Acknowledgers: slices.Clone(l.GetAcknowledgers())}

@@ -118,7 +118,7 @@ func (p postgres) notTheLeader(ctx context.Context, primary primaryServer) error
 		return err
 	}
 	otherCopy := len(rows) == 1 && slices.Contains(p.nodes, rows[0][0]) && last.Bars(rows[0][0])
-	if otherCopy || primary.timeline < last.Generation {
+	if last.Gone || otherCopy || primary.timeline < last.Generation {
 		return fmt.Errorf("the primary at %s is not the leader that the cluster has chosen", primary.endpoint)
 	}
 	return nil
@@ -138,6 +138,10 @@ func (p postgres) beforeStandby() (options []string, err error) {
 	switch {
 	case !missing(p.inData("backup_label")): // new data, with the pg_control of the primary that it came from
 		return nil, p.forgetFollowed()
+	case !noted && primary && p.duties.Last.Ended && p.duties.Last.Node == p.h.node:
+		// The cluster has left it as a standby, with a note. So somebody has put other data here, and has run that.
+		text := fmt.Appendf(nil, followedFormat, p.duties.Last.Generation, 0, 0, 0)
+		err = p.changeNotes(func(root *os.Root) error { return root.WriteFile(strayedFile, text, 0o644) })
 	case noted && primary && changed:
 		err = p.changeNotes(func(root *os.Root) error { return root.Rename(followedFile, strayedFile) })
 	default:

@@ -240,21 +240,36 @@ func TestPostgreSQLPromotionByHand(t *testing.T) {
 	a.sql("INSERT INTO t VALUES ('1')")
 	led := a.must(agent.Role).Bid
 	for _, c := range copies {
-		c.duties.Last = agent.Last{Node: "n1", Generation: led.GetGeneration(), Issued: led.GetGeneration()}
+		c.duties.Last = agent.Last{Node: "n1", Generation: led.GetGeneration(), Issued: led.GetGeneration(), Gone: true}
 	}
 	a.must(agent.Offline)
 	b.must(agent.Online)
 	b.program("pg_ctl", "promote", "-D", b.a["DataDir"])
 	b.must(agent.Monitor)
 	a.must(agent.Online)
-	a.says(hasDiverged)
-	a.restart()
+	if got := a.sql("SHOW primary_conninfo"); !strings.HasSuffix(got, nowhere) {
+		t.Fatalf("UNSAFE: it would receive from %s", got)
+	}
 	a.refuses(agent.Action, "not the leader that the cluster has chosen")
 	b.must(agent.Demote)
 	good, stray := a.must(agent.Role).Bid, b.must(agent.Role).Bid
 	if good.GetRefusal() != "" || good.GetPosition() < led.GetPosition() || stray.GetHazard() != hasStrayed {
 		t.Fatalf("UNSAFE: the last leader bids %v, the other one %v", good, stray)
 	}
+	a.duties.Last.Gone = false
 	a.must(agent.Promote)
 	a.has("1")
+
+	// The last leader's data is replaced after its demotion, and run by hand. Its position proves nothing.
+	a.must(agent.Demote)
+	a.duties.Last.Gone, a.duties.Last.Ended = true, true
+	a.must(agent.Offline)
+	data, sockets := a.a["DataDir"], filepath.Dir(a.a["DataDir"])
+	runAs(t, "postgres", "rm", filepath.Join(data, standbySignal), filepath.Join(data, followedFile))
+	a.program("pg_ctl", "start", "-D", data, "-l", sockets+"/by-hand.log", "-o", "-F -p 5599 -k "+sockets)
+	a.program("pg_ctl", "stop", "-D", data)
+	a.must(agent.Online)
+	if bid := a.must(agent.Role).Bid; bid.GetPosition() > 1 {
+		t.Fatalf("UNSAFE: it bids %v", bid)
+	}
 }

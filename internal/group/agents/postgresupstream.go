@@ -56,11 +56,19 @@ func (p postgres) connectionTo(endpoints ...string) string {
 // upstream is the primary_conninfo of a server that has these options. The standby's name is not in it but in
 // cluster_name: a restored backup has this file, too, and must not acknowledge commits in the name of a copy.
 func (p postgres) upstream(endpoints, options []string) string {
+	connection := p.connectionTo(endpoints...)
 	if slices.Contains(options, syncSlotsOption) {
-		return p.connectionTo(endpoints...) + " dbname=postgres"
+		connection += " dbname=postgres"
 	}
-	return p.connectionTo(endpoints...)
+	if p.duties.Last.Gone {
+		connection += nowhere
+	}
+	return connection
 }
+
+// nowhere overrides the hosts while the cluster has no leader. A primary that answers then was made by hand, and its
+// log would overwrite the standby's. With no connection at all, a standby would not tell where its log ends.
+const nowhere = " host=/no-leader port=5432"
 
 var hostsAndPorts = regexp.MustCompile(`^'host=(\S+) port=(\S+) `)
 

@@ -111,21 +111,21 @@ func (w *work) leaderless(sp *spot) string {
 	case !w.leads(sp):
 		return fmt.Sprintf("%s does not lead on %s, and only a ballot may promote it", w.election.Promotes, sp.node)
 	case w.usurps(sp):
-		return fmt.Sprintf("%s was made a leader on %s without the cluster, and may lack commits that %s has "+
-			"acknowledged", w.election.Promotes, sp.node, w.book.GetLead().GetNode())
+		return fmt.Sprintf("%s was made a leader on %s without the cluster, and may lack commits",
+			w.election.Promotes, sp.node)
 	}
 	return ""
 }
 
-// usurps: the copy on a node leads without an order, and is not the last leader with its data. Only agents that tell
+// usurps: the copy on a node leads without an order, and not by the cluster's last promotion. Only agents that tell
 // positions leave a record by which to judge that.
 func (w *work) usurps(sp *spot) bool {
 	last, b := w.book.GetLead(), w.leaderStatus(sp).GetBid()
 	if sp == w.home() || !w.leads(sp) || last.GetNode() == "" || last.GetGeneration() == 0 {
 		return false
 	}
-	wentBack := tellsData(b) && (&tally{lead: last}).gap(b) > crashSlack
-	return sp.node != last.GetNode() || foreign(b, last) || wentBack
+	otherData := tellsData(b) && (b.GetGeneration() != last.GetGeneration() || (&tally{lead: last}).gap(b) > crashSlack)
+	return sp.node != last.GetNode() || last.GetEnded() || foreign(b, last) || otherData
 }
 
 // poll keeps a ballot open, and says what it waits for; empty: a node of r can be chosen by w.tally, or none will be.

@@ -59,6 +59,11 @@ func (w *work) found() bool {
 		b.Waiting = fmt.Sprintf("%s runs on %s in part, or faulted, since it was flushed: holdfast group online %s, or holdfast group offline %s", g, best.node, g, g)
 		return true
 	}
+	if w.byPeople() != "" && w.election != nil && w.usurps(best) {
+		b.Waiting = fmt.Sprintf("%s; no copy follows it, and holdfast group online %s demotes it", w.leaderless(best), g)
+		b.LeftInPart = true
+		return true
+	}
 	if by := w.byPeople(); by != "" && !w.wholly(best) {
 		b.Waiting = fmt.Sprintf("%s, and nothing else is started (%s): holdfast group online %s brings up the rest, "+
 			"holdfast group offline %s takes it down", why, by, g, g)
