@@ -22,7 +22,13 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 				"run holdfast replica repair %[2]s, or holdfast replica delete %[2]s --force --abandon first",
 				v.Name, g.replicaOf(log))
 		}
-		return nil
+		state, err := g.m.iod.state(ctx)
+		if err == nil && volumeState(state, v.Id).GetSnapshots().GetError() != "" {
+			return refused("volume %s belongs to replica %s, whose other sites would not know that it has lost writes: "+
+				"run holdfast replica repair %[2]s %[1]s, or holdfast replica delete %[2]s --force --abandon first",
+				v.Name, g.replicaOf(log))
+		}
+		return err
 	}
 	whole := g.startVolume(next, v, false) == nil
 	if !whole && v.Cache != nil && len(layout.Cached(next, v)) > 0 {

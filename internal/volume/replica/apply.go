@@ -15,7 +15,7 @@ const (
 	// roundUnits of the log are applied together. A shorter round waits for gather, so that it may grow.
 	roundUnits = 4
 	gather     = 200 * time.Millisecond
-	// boundUnits is how far a Secondary lets its volumes go with one write of the header.
+	// boundUnits is how far a member lets its volumes go with one write of the header.
 	boundUnits = 32
 	// appliedAtOnce writes are on their way to the volumes.
 	appliedAtOnce = 32
@@ -75,7 +75,7 @@ func (r *replica) keepApplying() {
 		if r.waitFor(gather, pressing); !due() || !r.secure(r.applicable()) || !due() {
 			continue
 		}
-		if !r.primary() && r.header.Bound <= r.applied.offset {
+		if r.header.Bound <= r.applied.offset {
 			r.raiseBound()
 			continue
 		}
@@ -100,7 +100,8 @@ func (r *replica) keepApplying() {
 	}
 }
 
-// raiseBound notes how far a Secondary's volumes may get, so that it knows after a crash where they are consistent.
+// raiseBound notes how far the volumes may get. After a crash a member then knows where they are consistent, and takes
+// no damaged batch that they have for a torn one.
 func (r *replica) raiseBound() {
 	bound, limit := r.applied.offset, min(r.applicable(), r.durable)
 	for _, b := range r.batches {
@@ -118,10 +119,7 @@ func (r *replica) raiseBound() {
 
 // nextRound returns durable batches that may be applied at once: writes, or one note.
 func (r *replica) nextRound() (round []*batch) {
-	limit := min(r.durable, r.applied.offset+roundUnits*r.unit, r.halt())
-	if !r.primary() {
-		limit = min(limit, r.header.Bound)
-	}
+	limit := min(r.durable, r.applied.offset+roundUnits*r.unit, r.halt(), r.header.Bound)
 	for _, b := range r.batches {
 		if b.end.offset > limit || len(round) > 0 && b.note != nil {
 			break

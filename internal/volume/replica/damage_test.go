@@ -198,6 +198,24 @@ func TestOneFlushOfTheLogAtATime(t *testing.T) {
 	}
 }
 
+// The Primary's volumes have its last batch, which then rots. To drop it as torn would leave the members different.
+func TestDamageToAPrimarysLastBatch(t *testing.T) {
+	w, a, b := synchronised(t, options{})
+	w.disconnect(a, b)
+	place := a.state().End.Offset + page
+	if err := a.put(0, block.FUA); err != nil {
+		t.Fatal(err)
+	}
+	w.await("the volume has it", func() bool { return a.core().applied.offset > place })
+	a.rotLog(place)
+	a.crash(false)
+	a.start()
+	w.await("a has read its log", func() bool { return a.core().open })
+	if !a.saw("replica.damaged") {
+		t.Fatal("UNSAFE: it goes on with a write that no other member will get")
+	}
+}
+
 // Damage to the last batch looks like a torn write. The Secondary then lacks a flush, and does not know it.
 func TestDamageToASecondarysLastBatch(t *testing.T) {
 	for _, then := range []string{"catches up", "pauses", "takes over"} {

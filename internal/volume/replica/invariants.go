@@ -21,8 +21,7 @@ func (r *replica) checkRound(round []*batch) {
 	end := round[len(round)-1].end.offset
 	invariant.Check(round[0].from == r.applied.offset, "L1: the volumes get the log in its order")
 	invariant.Check(end <= r.durable, "L2: the volumes get only what the log durably has")
-	invariant.Check(r.primary() || r.header.Role == primary || end <= r.header.Bound,
-		"L5: a Secondary's volumes get nothing beyond its durable bound")
+	invariant.Check(end <= r.header.Bound, "L5: the volumes get nothing beyond the durable bound")
 }
 
 // checkFlush before a flush up to an offset is answered.
