@@ -184,6 +184,17 @@ func (a application) monitor(ctx context.Context, watch bool) agent.Result {
 		}
 		procs = append(procs, more...)
 	}
+	warning, err := a.guardLogins(procs)
+	if err != nil {
+		return failed(err)
+	}
+	r := a.askProgram(ctx, watch, procs)
+	r.Warning = warning
+	return r
+}
+
+// askProgram gives MonitorProgram the last word on an application whose processes run.
+func (a application) askProgram(ctx context.Context, watch bool, procs []process) agent.Result {
 	l, err := a.launch("MonitorProgram")
 	if err != nil {
 		return failed(err)

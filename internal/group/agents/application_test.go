@@ -244,3 +244,39 @@ func TestUserAndEnvironment(t *testing.T) {
 		}
 	})
 }
+
+// The start program moves its daemon as pam_systemd does for su. Guard must be able to kill it all the same.
+func TestApplicationInALoginSession(t *testing.T) {
+	r := newRig(t, "cgroups")
+	login, pidFile := filepath.Join(r.opts.CgroupRoot, "session-c7.scope"), filepath.Join(t.TempDir(), "pid")
+	a := map[string]string{"PidFiles": pidFile, "StartProgram": script(t, "mkdir "+login, "sleep 1000 &",
+		"echo $! | tee "+pidFile+" >"+login+"/cgroup.procs")}
+	group := &v1.Group{Name: "web", Resources: []*v1.Resource{{Name: "app", Type: "Application", Attributes: a}}}
+	r.do("Application", agent.Online, a)
+	if res := r.wantState("Application", a, isOnline); !strings.Contains(res.Warning, "session-c7.scope") {
+		t.Errorf("%+v", res)
+	}
+	r.reopen()
+	if got := must(r.h.Protect(group, nil)).GetOtherCgroups(); len(got) != 1 || got[0] != login {
+		t.Errorf("UNSAFE: guard is told of %q", got)
+	}
+	r.do("Application", agent.Offline, a)
+	if got := must(r.h.Protect(group, nil)).GetOtherCgroups(); len(got) != 0 {
+		t.Errorf("guard is still told of %q", got)
+	}
+}
+
+func TestDrillLooksForTheInterpreter(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "serve")
+	for first, lacks := range map[string]bool{
+		"#!/bin/sh -e": false, "#! /no/python": true, "#!/usr/bin/env sh": false, "#!/bin/sh\r": true,
+	} {
+		if err := os.WriteFile(program, []byte(first+"\nexit\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		d := &findings{}
+		if d.executable("PathName", program); (len(d.bad) > 0) != lacks {
+			t.Errorf("%q: %v", first, d.bad)
+		}
+	}
+}

@@ -155,6 +155,11 @@ func drillContainer(ctx context.Context, a map[string]string, d *findings) {
 	if a["RootFS"] != "" && len(config.Args) > 0 {
 		drillCommand(a["RootFS"], config, d)
 	}
+	if files, _ := os.ReadDir(a["RootFS"]); len(files) > 0 {
+		if _, err := oci.LookupUser(a["RootFS"], a["User"]); err != nil {
+			d.missing("User: %v", err)
+		}
+	}
 }
 
 // drillCommand looks for a container's first program in its root. It finds out nothing about one that comes with a

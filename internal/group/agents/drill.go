@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -158,9 +159,28 @@ func (d *findings) executable(what, name string) {
 		d.missing("%s: %s is a directory", what, name)
 	case st.Mode()&0o111 == 0:
 		d.missing("%s: %s is not executable", what, name)
+	case interpreterOf(name) != "" && missing(interpreterOf(name)):
+		d.missing("%s: its first line names the interpreter %s, which is not there", what, interpreterOf(name))
 	default:
 		d.ok("%s is there and executable", name)
 	}
+}
+
+var firstLine = regexp.MustCompile(`^#![ \t]*([^ \t\n]+)`)
+
+// interpreterOf a script; empty: the program is none.
+func interpreterOf(program string) string {
+	f, err := os.Open(program)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	head := make([]byte, 256) // as much as the kernel reads
+	n, _ := f.Read(head)
+	if m := firstLine.FindSubmatch(head[:n]); m != nil {
+		return string(m[1])
+	}
+	return ""
 }
 
 func (d *findings) directory(what, name string) {
@@ -317,6 +337,13 @@ func drillSystemdUnit(ctx context.Context, a map[string]string, d *findings) {
 	}
 	if dynamic, _ := s.own["DynamicUser"].Value().(bool); !dynamic {
 		d.user(word(s.own, "User"))
+	}
+	commands, _ := s.own["ExecStart"].Value().([][]any)
+	ownRoot := word(s.own, "RootDirectory") != "" || word(s.own, "RootImage") != ""
+	for _, c := range commands {
+		if program, _ := c[0].(string); filepath.IsAbs(program) && !ownRoot {
+			d.executable("ExecStart", program)
+		}
 	}
 	d.ok("%s is there, and may be left to the cluster", u.name)
 }

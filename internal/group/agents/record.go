@@ -30,6 +30,8 @@ type record struct {
 	Inside string `json:"inside,omitempty"`
 	// Forked: the program that was started has ended and left a daemon.
 	Forked bool `json:"forked,omitempty"`
+	// Logins are the control groups of login sessions that have processes of it, separated by blanks.
+	Logins string `json:"logins,omitempty"`
 	// Starting: online is under way.
 	Starting bool `json:"starting,omitempty"`
 	// Stage of a resource of which nothing else tells whether it is online.
