@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -80,4 +81,21 @@ func TestPostgreSQLLeadsWithWhatItNeeds(t *testing.T) {
 	a.warned("resource.reconfigured", "it leads with --max_prepared_transactions=2")
 	a.sql("COMMIT PREPARED 'open'")
 	a.has("1")
+}
+
+// A primary has lost its role only when its sessions have ended, too.
+func TestPostgreSQLSessionsEndWithTheRole(t *testing.T) {
+	copies := newPGCopies(t, 1, "")
+	if copies == nil {
+		return
+	}
+	a := copies[0]
+	postmaster := roots(must(a.place().members()))[0]
+	a.signal(unix.SIGSTOP) // like busy sessions, its children then notice nothing
+	if err := errors.Join(postmaster.signal(unix.SIGKILL), postmaster.waitGone(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if r := a.must(agent.Role); r.State != isOffline || len(must(a.place().members())) > 0 {
+		t.Fatalf("UNSAFE: %+v, with %v", r, must(a.place().members()))
+	}
 }

@@ -131,6 +131,12 @@ func (p postgres) findRole(ctx context.Context, c agent.Call) agent.Result {
 	case err != nil:
 		return failed(err)
 	case len(procs) == 0:
+		// The sessions of a primary that was killed go on committing, and nobody cleans a copy that is frozen.
+		if missing(p.inData(standbySignal)) {
+			if err := p.kill(ctx); err != nil {
+				return failed(err)
+			}
+		}
 		r := noRole(c)
 		r.Bid.Empty = missing(p.inData("PG_VERSION"))
 		return r

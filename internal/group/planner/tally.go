@@ -108,6 +108,8 @@ func (t *tally) doubt() string {
 		return fmt.Sprintf("lacks the last %s that %s had when it stopped", t.amount(gap), last)
 	case t.limited() && gap > t.limit():
 		return fmt.Sprintf("is %s behind the last leader, and LossLimit is %s", t.amount(gap), t.amount(t.limit()))
+	case t.lead == nil && t.election.Replication != 0 && t.election.MinCandidates == 0:
+		return t.tooFew(t.voters) // the group may have been made anew, so any copy may be the last leader
 	case t.election.MinCandidates != 0, t.election.Replication == v1.Replication_REPLICATION_ASYNCHRONOUS:
 		return t.tooFew(t.election.MinCandidates)
 	}
