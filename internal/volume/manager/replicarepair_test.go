@@ -198,6 +198,27 @@ func TestPrimarysLogIsRepaired(t *testing.T) {
 	}
 }
 
+// The dirty region map of a log with one copy left is written first, and its failure must not hold the write for ever.
+func TestLastCopyOfAMirroredLogDies(t *testing.T) {
+	c := newCountry(t)
+	east, west := c.site("east", false, 5), c.site("west", false, 3)
+	east.pair(west)
+	on := &v1.VolumeRules{Disks: []string{"data01"}}
+	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: 4 * mib, Rules: on})
+	q := replicating(&v1.NewSecondary{})
+	q.LogRules = &v1.VolumeRules{Mirrors: 2, Disks: []string{"data02", "data03"}}
+	east.do(q)
+	east.do(&v1.SetReplicaRequest{Settings: &v1.ReplicaSettings{LogFailure: new("replace")}})
+	east.settles()
+	east.kill(dataDisk)
+	east.put("db", 0, 1, 'a')
+	c.runFor(time.Minute, nil)
+	east.kill(logDisk)
+	east.put("db", 1, 1, 'b')
+	east.settles()
+	west.has("db", "ab..")
+}
+
 func TestPrimaryStartsWithoutItsLog(t *testing.T) {
 	for _, here := range []bool{true, false} {
 		t.Run(fmt.Sprint("goes on here: ", here), func(t *testing.T) {

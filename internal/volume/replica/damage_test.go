@@ -214,6 +214,9 @@ func TestDamageToAPrimarysLastBatch(t *testing.T) {
 	if !a.saw("replica.damaged") {
 		t.Fatal("UNSAFE: it goes on with a write that no other member will get")
 	}
+	if !a.core().header.Repair.GetUnique() {
+		t.Fatal("UNSAFE: it would not keep the writes that only it has")
+	}
 }
 
 // Damage to the last batch looks like a torn write. The Secondary then lacks a flush, and does not know it.

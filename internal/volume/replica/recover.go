@@ -88,7 +88,7 @@ func (r *replica) recover() error {
 func (r *replica) noteDamage(h *replicapb.Header) {
 	h.Repair = &replicapb.Repair{
 		Base: -1, Label: h.Repair.GetLabel(), Kept: h.Repair.GetKept(), Reverting: h.Repair.GetReverting(),
-		KeptLost: h.Repair.GetKeptLost(), Unique: h.Repair.GetUnique(),
+		KeptLost: h.Repair.GetKeptLost(), Unique: h.Repair.GetUnique() || h.Role == primary,
 		Damage: fmt.Sprintf("the log is damaged at offset %d, and writes after that are lost here", r.head.offset),
 	}
 	h.Role, h.Bound, h.Offer, h.Links = secondary, h.Applied.Offset, nil, nil

@@ -363,6 +363,10 @@ func (w *mapWriter) lost(o *mapWrite) (ok bool) {
 			w.m.core.Event(w.failure())
 		}
 		w.m.core.Loop.Set(&w.timer, w.m.core.Loop.Now()+mapRetry)
+		if w.m.core.table.GetReplica() != nil { // only a write that fails lets a Primary save what it has in memory
+			w.m.dirty.wanting.abandon(o.why)
+			w.waiting.abandon(o.why)
+		}
 		return false
 	}
 	return true
