@@ -75,7 +75,7 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 	return old, nil
 }
 
-// changedInReplica returns a replicated volume or a log whose record differs between two configurations; nil: none does.
+// changedInReplica returns a replicated volume or a log whose record differs in two configurations; nil: none does.
 // The log and the other sites go on from the newer record, and each field of it may say where data is.
 func changedInReplica(a, b *recordpb.Group) *recordpb.Volume {
 	for _, v := range slices.Concat(a.Volumes, b.Volumes) {
