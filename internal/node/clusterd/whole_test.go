@@ -432,13 +432,17 @@ func (m *machine) services() (pids []int) {
 func TestFullDisk(t *testing.T) {
 	ms := cluster(t, []*v1.Group{service("n1", "n2", "n3")}, "n1", "n2", "n3")
 	full := ms["n1"]
-	full.disk = "160k"
+	full.disk = "1m"
 	for _, m := range ms {
 		m.start()
 	}
 	full.until("the service on n1", func(s *v1.StatusResponse) bool { return onlineOn(s, "web") == full.name })
 	other := ms["n2"]
 	other.until("a healthy cluster", healthy(3, "web"))
+	filler := filepath.Join(fmt.Sprintf("/proc/%d/root", full.guard.Process.Pid), full.state, "filler")
+	if err := os.WriteFile(filler, make([]byte, 1<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("the disk does not fill: %v", err)
+	}
 	nodes := v1.NewNodeServiceClient(other.client(), "http://node")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
