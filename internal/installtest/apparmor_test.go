@@ -30,7 +30,8 @@ func TestAppArmor(t *testing.T) {
 		timeout 30m qemu-system-x86_64 -accel tcg -cpu max -smp 1 -m 2G -display none -nic none -serial file:console \
 			-drive file=disk,format=raw,if=virtio,cache=unsafe \
 			-kernel root/boot/vmlinuz-* -initrd root/boot/initrd.img-* \
-			-append 'root=/dev/vda rw console=ttyS0 quiet systemd.mask=serial-getty@ttyS0.service' || true`, image, dist, dir)
+			-append 'root=/dev/vda rw console=ttyS0 quiet systemd.mask=serial-getty@ttyS0.service' || true`,
+		image, dist, dir)
 	console := onHost(t, `cat "$1"`, filepath.Join(dir, "console"))
 	if !strings.Contains(console, "\nall checks have passed") || strings.Contains(console, "I/O error") {
 		t.Fatal(console)
