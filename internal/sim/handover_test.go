@@ -103,6 +103,35 @@ func TestCancelAtEachStepOfAHandOver(t *testing.T) {
 	}
 }
 
+// A node that shuts down does not wait for a guest that it would only have to send back.
+func TestStopOfTheTargetEndsAHandOver(t *testing.T) {
+	for i, step := range []string{"awaiting", "copying", "paused", "loaded", "completed", "committed", "running"} {
+		t.Run(step, func(t *testing.T) {
+			defer useSeed(uint64(i))()
+			s := guestCluster(t, uint64(i), 1)
+			c, struck := s.c, false
+			c.atStep = func(at string) {
+				if at == step && !struck {
+					struck = true
+					c.after(0, func() { _ = c.do("stop n2 evacuate") })
+				}
+			}
+			s.do(t, "agents n1 slow=200ms\nmigrate g1 n2\nwait 20s")
+			_ = c.byName["n2"].boot()
+			s.do(t, "wait 10s")
+			story := s.told()
+			switch why := c.check.settled(); {
+			case c.failed != nil || why != "" || !struck:
+				t.Fatalf("struck %v, broken: %v, unsettled: %s\n%s", struck, c.failed, why, story)
+			case strings.Contains(story, "g1-a runs (online)"):
+				t.Fatalf("the guest was started anew\n%s", story)
+			case (step == "awaiting" || step == "copying") && strings.Contains(story, "runs (received)"):
+				t.Fatalf("the guest has gone to a node that shuts down\n%s", story)
+			}
+		})
+	}
+}
+
 func leaderOf(c *cluster) string {
 	return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.engine != nil && n.engine.IsLeader() })].name
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 // The steps of a migration before anything moves: its turn, the target's room, and the order to send. Evacuations take
@@ -50,6 +51,8 @@ func (w *work) depart(h *spot) {
 		w.stay(b.GetMigratesTo() + " was lost")
 	case !w.complete(h):
 		w.stay(fmt.Sprintf("it is not wholly online on %s any more", h.node))
+	case w.inVain(h, to.node):
+		w.stay(to.node + " is being stopped")
 	case !to.takes(await):
 		if no := w.reject(to, true); no != nil {
 			w.stay(no.text())
@@ -71,6 +74,38 @@ func (w *work) depart(h *spot) {
 	}
 }
 
+// inVain: the target of a migration is being stopped, and would have to send the instance back. A source that is
+// being stopped as well goes on: its alternative is a boot.
+func (w *work) inVain(source *spot, target string) bool {
+	_, sourceLeaves := w.leaving[source.node]
+	l, targetLeaves := w.leaving[target]
+	return targetLeaves && !l.stays && !sourceLeaves
+}
+
+// recall cancels a migration that is being sent in vain, as an administrator's cancel does.
+func (w *work) recall(h *spot) {
+	if h == nil || !h.member || !h.takes(send) || w.s.GetProtocol() < state.CancelProtocol {
+		return
+	}
+	m := h.migration()
+	copying := h.confirmed() && w.inFlight(h) && w.transit(h) != held
+	if m.GetCancelled() || !copying || !w.inVain(h, m.GetPeer()) {
+		return
+	}
+	w.move(h, wantOnline, send, m.GetPeer())
+	h.order.Migration.Bandwidth = m.GetBandwidth()
+	h.order.Migration.Cancelled = true
+	w.decided("cancel the migration of "+w.g.GetName(), h.node, nil, w.whyCancelled(h))
+}
+
+// whyCancelled says why the order to send was cancelled.
+func (w *work) whyCancelled(h *spot) string {
+	if target := h.migration().GetPeer(); w.inVain(h, target) {
+		return target + " is being stopped"
+	}
+	return state.Cancelled
+}
+
 // movesLive has an evacuation migrate the instance, now or when it is its turn. False: it can only be stopped and
 // started.
 func (w *work) movesLive(h *spot, evacuation uint64) bool {
@@ -78,8 +113,8 @@ func (w *work) movesLive(h *spot, evacuation uint64) bool {
 		w.refuseForDependents(&v1.Operation{Kind: opMigrate}) != "" {
 		return false
 	}
-	if h.takes(receive) && w.inFlight(h) {
-		return true // it has just come
+	if h.takes(receive) && (w.inFlight(h) || len(h.moving) > 0) {
+		return true // it has just come, and is not online yet
 	}
 	if !w.complete(h) {
 		return false

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -162,7 +161,7 @@ func (w *work) decideHandOver(h *spot) {
 		case len(h.online) == 0:
 			why = fmt.Sprintf("it has ended on %s meanwhile", h.node)
 		case h.migration().GetCancelled():
-			why = state.Cancelled
+			why = w.whyCancelled(h)
 		case to != nil && to.member:
 			why = or(strings.TrimPrefix(strings.TrimPrefix(w.said(h), "it stays here: "), "migrate failed: "), why)
 			if more := w.said(to); w.transit(to) == declined && !strings.Contains(why, more) {

@@ -190,7 +190,7 @@ func (w *work) migrating(h *spot) bool {
 	default:
 		w.stayed = fmt.Sprintf("%s stays on %s: %s", g, h.node, or(w.status(h, w.mover()).GetMessage(), "it has not been moved"))
 		if h.migration().GetCancelled() {
-			w.stayed = fmt.Sprintf("%s stays on %s: %s", g, h.node, state.Cancelled)
+			w.stayed = fmt.Sprintf("%s stays on %s: %s", g, h.node, w.whyCancelled(h))
 		}
 		if gone {
 			w.stayed = fmt.Sprintf("%s has left %s for %s, which is lost", g, h.node, peer)

@@ -47,6 +47,7 @@ func (w *work) review() {
 	}
 	w.judgeElsewhere(h)
 	w.clearFaults()
+	w.recall(h)
 	w.handOver()
 	seeking := w.seek()
 	if !seeking {
