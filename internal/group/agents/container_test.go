@@ -250,6 +250,11 @@ touch /written /data/up; sleep 1000 & wait`), 0o755))
 			t.Errorf("drill with %s: %+v", command, r)
 		}
 	}
+	b.a["Command"], b.a["User"] = "/entry", "stranger"
+	if r := b.ask(agent.Call{Entry: agent.Action, Name: agent.DrillAction}); !strings.Contains(r.Err, "User: ") {
+		t.Errorf("drill with a user that the container lacks: %+v", r)
+	}
+	b.a["User"] = ""
 	b.a["RootFS"], b.a["Command"], b.a["Image"] = "", "", "localhost/small:1"
 	if r := b.ask(agent.Call{Entry: agent.Action, Name: agent.DrillAction}); !strings.Contains(r.Err, "load or pull") {
 		t.Errorf("drill without the image: %+v", r)

@@ -33,7 +33,9 @@ func TestDrills(t *testing.T) {
 		}
 	}
 	none := filepath.Join(dir, "none")
-	h := newSystemdRig(t, newFakeSystemd(t, map[string]*fakeUnit{"web.service": {}, "own.service": {restart: "always"}})).h
+	h := newSystemdRig(t, newFakeSystemd(t, map[string]*fakeUnit{
+		"web.service": {program: program}, "own.service": {restart: "always"}, "bare.service": {program: none},
+	})).h
 	h.SetSignals(map[string]Signal{"disks": {Value: 7}})
 	h.cards.take(key{"g", "nics"}, &cardSet{active: "eth1"})
 	h.cards.take(key{"net", "nics"}, &cardSet{})
@@ -68,6 +70,7 @@ func TestDrills(t *testing.T) {
 		"a unit":               {"SystemdUnit", attributes{"Unit": "web"}, ""},
 		"no unit":              {"SystemdUnit", attributes{"Unit": "none"}, "there is no unit none.service"},
 		"a unit that restarts": {"SystemdUnit", attributes{"Unit": "own"}, "has Restart=always"},
+		"no ExecStart":         {"SystemdUnit", attributes{"Unit": "bare"}, "ExecStart: there is no " + none},
 		"a card of several":    {"IPMultiNIC", attributes{"Address": "127.99.0.1/8", "MultiNIC": "nics"}, ""},
 		"no card works":        {"IPMultiNIC", attributes{"Address": "127.99.0.1/8", "MultiNIC": "nics", "MultiNICGroup": "net"}, "no card of nics works"},
 		"unknown cards":        {"IPMultiNIC", attributes{"Address": "127.99.0.1/8", "MultiNIC": "cards"}, "the cards of cards have not been looked at"},

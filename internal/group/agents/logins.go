@@ -27,10 +27,15 @@ func (h *Host) loginOf(p process) string {
 	return dir
 }
 
+// liveLogins are the recorded login sessions that still have processes.
+func (r record) liveLogins() []string {
+	return slices.DeleteFunc(strings.Fields(r.Logins), func(dir string) bool { return !populated(dir) })
+}
+
 // guardLogins has guard stop the login sessions in which processes of the service run, and warns of them.
 func (p place) guardLogins(procs []process) (warning string, err error) {
 	r := p.record()
-	logins := slices.DeleteFunc(strings.Fields(r.Logins), func(dir string) bool { return !populated(dir) })
+	logins := r.liveLogins()
 	for _, one := range procs {
 		dir := p.h.loginOf(one)
 		if dir == "" {

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -58,9 +57,8 @@ func (h *Host) Protect(group *v1.Group, types map[string]*v1.ResourceType) (*gua
 				out.ProcessGroups = append(out.ProcessGroups, int32(rec.Session))
 			}
 		case r.GetType() == applicationKind.typ.GetName() && out.Cgroup != "":
-			logins := strings.Fields(place{h: h, group: k.group, resource: k.resource}.record().Logins)
-			gone := func(dir string) bool { return !populated(dir) }
-			out.OtherCgroups = append(out.OtherCgroups, slices.DeleteFunc(logins, gone)...)
+			rec := place{h: h, group: k.group, resource: k.resource}.record()
+			out.OtherCgroups = append(out.OtherCgroups, rec.liveLogins()...)
 		case name != "":
 			err = h.protectUnit(out, unit{h: h, key: k, name: name})
 		case out.Cgroup == "":

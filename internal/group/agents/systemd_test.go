@@ -41,6 +41,7 @@ type fakeUnit struct {
 	start, stop string
 	// related units, by property.
 	related map[string][]string
+	program string // of ExecStart
 }
 
 func newFakeSystemd(t *testing.T, units map[string]*fakeUnit) *fakeSystemd {
@@ -308,6 +309,12 @@ func (p fakeProperties) GetAll(of string) (map[string]dbus.Variant, *dbus.Error)
 		all = map[string]any{
 			"Type": u.kind, "RemainAfterExit": u.remain, "Restart": u.restart, "Result": u.result, "Slice": u.slice, "ControlGroup": u.cgroup,
 			"ExecMainCode": u.code, "ExecMainStatus": u.status,
+		}
+		if u.program != "" {
+			all["ExecStart"] = []struct {
+				Path string
+				Argv []string
+			}{{u.program, []string{u.program}}}
 		}
 	case systemdName + ".Timer", systemdName + ".Socket", systemdName + ".Path":
 		all["Result"] = u.result
