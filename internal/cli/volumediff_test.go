@@ -28,6 +28,19 @@ func TestDiffStream(t *testing.T) {
 	}
 }
 
+func TestDiffIntoKeepsAnImageFromATornSnapshot(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "image")
+	if err := os.WriteFile(path, []byte("good"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	first, second := imaged{size: 4}, imaged{size: 4, flaw: "snapshot tue is torn"}
+	m := &v1.DiffSnapshotsResponse{Size: 4}
+	err := new(app).patchImage(t.Context(), first, second, path, m, strings.NewReader("torn"))
+	if left, _ := os.ReadFile(path); err == nil || !strings.Contains(err.Error(), "is torn") || string(left) != "good" {
+		t.Errorf("%v, and the image has %q", err, left)
+	}
+}
+
 func TestDiffIntoTakesOnlyFiles(t *testing.T) {
 	err := new(app).patchImage(t.Context(), imaged{}, imaged{}, t.TempDir(), &v1.DiffSnapshotsResponse{}, nil)
 	if err == nil || !strings.Contains(err.Error(), "no regular file") {

@@ -59,10 +59,6 @@ func (a *app) updateImage(
 	if err != nil {
 		return err
 	}
-	if second.flaw != "" {
-		return &failure{code: errcode.Conflict, message: second.flaw + "; the image stays as it is",
-			next: "to keep that snapshot too, copy all of it to another file"}
-	}
 	if err := a.patchImage(ctx, first, second, path, m, data); err != nil {
 		return err
 	}
@@ -73,6 +69,10 @@ func (a *app) updateImage(
 func (a *app) patchImage(
 	ctx context.Context, first, second imaged, path string, m *v1.DiffSnapshotsResponse, data io.ReaderAt,
 ) error {
+	if second.flaw != "" {
+		return &failure{code: errcode.Conflict, message: second.flaw + "; the image stays as it is",
+			next: "to keep that snapshot too, copy all of it to another file"}
+	}
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() {
 		return usage("%s is no regular file, and --into updates only those: keep the image in a file, or copy all "+
