@@ -177,6 +177,8 @@ func (g *group) worthRefreshing(v *recordpb.Volume, state *iodpb.StateResponse) 
 		flaw = "has blocks that are damaged on all copies"
 	case tornNow(c, source, state, true):
 		flaw = "is torn"
+	case tornNow(c, source, state, false):
+		flaw = "is only half written"
 	default:
 		return nil
 	}

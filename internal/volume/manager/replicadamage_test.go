@@ -89,10 +89,12 @@ func TestTakeoverInTheMiddleOfARestoreIsMarked(t *testing.T) {
 	east.do(&v1.SnapshotReplicaRequest{Label: "night"})
 	east.put("db", 0, 4, 'b')
 	east.settles()
+	west.snapshotAs("db", "own", "ready")
 	east.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(1))})
 	east.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"db.night"}})
 	west.says("half restored")
 	west.cut = true
+	west.refuses(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"db.own"}}, "last good copy")
 	west.do(&v1.TakeoverReplicaRequest{Force: true})
 	west.says("holdfast replica accept data/db db")
 }

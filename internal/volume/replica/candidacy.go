@@ -97,11 +97,33 @@ func (t *candidacy) decide() (*replicapb.Answer, error) {
 		return nil, fmt.Errorf("this copy is not usable: %s; take over at another site, or accept that with --force",
 			reasons)
 	case len(passedOver) > 0 && !t.force:
-		return nil, fmt.Errorf("%s has writes that this site lacks and can't fetch: take over there, or give them up "+
-			"with --force", passedOver[0])
+		return nil, t.refuseToPassOver(r.link(passedOver[0]))
 	}
 	answer.PassedOver = passedOver
 	return answer, nil
+}
+
+func (t *candidacy) refuseToPassOver(l *link) error {
+	if harm := t.harmOfFetch(l); harm != "" {
+		return fmt.Errorf("%s has newer writes, but they would leave this copy unusable: there, %s; with --force this "+
+			"site takes over as it is, without these writes", l.name, harm)
+	}
+	return fmt.Errorf("%s has writes that this site lacks and can't fetch: take over there, or give them up "+
+		"with --force", l.name)
+}
+
+// harmOfFetch says why another member's log would spoil this member's whole volumes; empty: it would not. That log
+// may end in the middle of a restore, and this member may have the last whole copy.
+func (t *candidacy) harmOfFetch(l *link) string {
+	if slices.ContainsFunc(t.replica.facts().Flaws, ofHistory) {
+		return ""
+	}
+	for _, f := range l.condition.GetFlaws() {
+		if f.GetKind() == replicapb.Flaw_KIND_INCOMPLETE {
+			return f.GetText()
+		}
+	}
+	return ""
 }
 
 // checkNoPrimary refuses while a connected member has the role, is about to get it, or may have it.
@@ -178,7 +200,8 @@ func (t *candidacy) newerMembers() (source *link, passedOver []string) {
 		}
 		_, diverged := r.meet(hello)
 		switch {
-		case diverged || !r.usable() || common < hello.Oldest || slices.Contains(t.silent, l):
+		case diverged || !r.usable() || common < hello.Oldest || slices.Contains(t.silent, l),
+			t.harmOfFetch(l) != "":
 			passedOver = append(passedOver, l.name)
 		case source == nil || isNewer(hello, source.hello):
 			source = l
@@ -229,11 +252,13 @@ func (t *candidacy) answer(source *link) *replicapb.Answer {
 	return answer
 }
 
+// ofHistory: the flaw lies in what the log says, and not in the member's disks.
+func ofHistory(f *replicapb.Flaw) bool {
+	return f.GetKind() == replicapb.Flaw_KIND_INCOMPLETE || f.GetKind() == replicapb.Flaw_KIND_LOG_GAP
+}
+
 // flawsAfterFetch are those that a member has with the log of another one: its own disks, and that one's history.
 func flawsAfterFetch(own, theirs []*replicapb.Flaw) (all []*replicapb.Flaw) {
-	ofHistory := func(f *replicapb.Flaw) bool {
-		return f.GetKind() == replicapb.Flaw_KIND_INCOMPLETE || f.GetKind() == replicapb.Flaw_KIND_LOG_GAP
-	}
 	for _, f := range own {
 		if !ofHistory(f) {
 			all = append(all, f)

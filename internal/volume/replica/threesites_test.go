@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -112,6 +113,24 @@ func TestTakeoverRefusesBesideANewerHistory(t *testing.T) {
 	w.await("a is deposed", func() bool { return a.state().Role == secondary })
 	a.refusesRole("c has writes that this site lacks")
 	c.must(takeover(false)) // what only a has was given up by the first takeover
+}
+
+func TestTakeoverDoesNotFetchHalfOfAVolume(t *testing.T) {
+	w, a, b, c := threeSites(t, protectionOff)
+	w.disconnect(a, b)
+	a.disks[3].Put(bytes.Repeat([]byte("payroll "), volumeSize/8), 0)
+	a.disks[3].Latency = 50 * ms
+	a.edit(func(c *replicapb.Config) { c.Volumes = append(c.Volumes, testVolume(3)) })
+	w.runFor(200 * ms)
+	a.crash(true)
+	w.runFor(time.Second)
+	c.refusesRole("volume v3 was added")
+	b.refusesRole("c has newer writes, but they would leave this copy unusable")
+	b.must(takeover(true))
+	b.reigns()
+	if v := volumeIn(b.state().Config, 3); v != nil {
+		t.Errorf("UNSAFE: the only whole copy has fetched a part of %v", v)
+	}
 }
 
 func TestTakeoverRefusesBesideAnOpenOffer(t *testing.T) {
