@@ -56,11 +56,16 @@ func (s standing) mistakeHazard() string {
 
 // roomHazard warns of a disk that has no room for a new timeline; empty: it has.
 func (p postgres) roomHazard() string {
-	var disk unix.Statfs_t
-	if unix.Statfs(p.inData("pg_wal"), &disk) != nil || disk.Bavail*uint64(disk.Bsize) >= p.lastSegment().size {
+	if !p.lacksRoom(p.inData("pg_wal")) {
 		return ""
 	}
 	return "the disk of its log is full, so a promotion may fail"
+}
+
+// lacksRoom: the disk of a directory has less room than one segment of the log takes.
+func (p postgres) lacksRoom(dir string) bool {
+	var disk unix.Statfs_t
+	return unix.Statfs(dir, &disk) == nil && disk.Bavail*uint64(disk.Bsize) < p.lastSegment().size
 }
 
 // catchUp has the standby receive from the copy with the newest data. steer undoes that after the ballot.

@@ -148,6 +148,9 @@ func (p postgres) monitorCopy(ctx context.Context, c agent.Call) agent.Result {
 	if r.State != v1.ResourceState_RESOURCE_STATE_ONLINE {
 		return r
 	}
+	if missing(p.inData(standbySignal)) && (p.lacksRoom(p.inData()) || p.lacksRoom(p.inData("pg_wal"))) {
+		r.Warning = "the leader's disk is full, so writes and new sessions may fail: make room, or switch the leader"
+	}
 	s, err := p.standing(ctx)
 	if err != nil {
 		r.Confidence, r.Message = doesNotFollow, "it does not tell its role: "+err.Error()

@@ -2,6 +2,7 @@ package agents
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -97,5 +99,38 @@ func TestPostgreSQLSessionsEndWithTheRole(t *testing.T) {
 	}
 	if r := a.must(agent.Role); r.State != isOffline || len(must(a.place().members())) > 0 {
 		t.Fatalf("UNSAFE: %+v, with %v", r, must(a.place().members()))
+	}
+}
+
+// A full disk is named on a follower, which may fail to lead, and on the leader, which may fail to serve.
+func TestPostgreSQLWithAFullDisk(t *testing.T) {
+	copies := newPGCopies(t, 1, "")
+	if copies == nil {
+		return
+	}
+	a := copies[0]
+	a.must(agent.Offline)
+	log, disk := filepath.Join(a.a["DataDir"], "pg_wal"), a.a["DataDir"]+".log"
+	if err := errors.Join(os.Mkdir(disk, 0o755), unix.Mount("none", disk, "tmpfs", 0, "size=128m")); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Unmount(disk, unix.MNT_DETACH) }()
+	runAs(t, "postgres", "mv", log, disk)
+	runAs(t, "postgres", "ln", "-s", disk+"/pg_wal", log)
+	fill := func() { _ = os.WriteFile(disk+"/fill", make([]byte, 128<<20), 0o600) } // until it is full
+
+	a.must(agent.Online)
+	fill()
+	a.bids("is not ready", func(b *v1.Bid) bool { return strings.Contains(b.GetHazard(), "is full") })
+	if err := os.Remove(disk + "/fill"); err != nil {
+		t.Fatal(err)
+	}
+	a.must(agent.Promote)
+	if warning := a.must(agent.Monitor).Warning; warning != "" {
+		t.Errorf("with room: %s", warning)
+	}
+	fill()
+	if warning := a.must(agent.Monitor).Warning; !strings.Contains(warning, "disk is full") {
+		t.Errorf("without room: %q", warning)
 	}
 }

@@ -35,6 +35,8 @@ type syncView struct {
 	Names, Source, InFile string
 	// Commit is synchronous_commit.
 	Commit string
+	// Exempt is a database or role whose own synchronous_commit lets commits go on alone; empty: there is none.
+	Exempt string
 	// Checkpointer is the process that makes commits wait. It is 0 while that is too busy to read its settings.
 	Checkpointer int
 	// Position is the end of the log that is flushed.
@@ -57,6 +59,10 @@ const syncQuery = `SELECT jsonb_build_object('Names', setting, 'Source', source,
 	'InFile', (SELECT setting FROM pg_file_settings WHERE lower(name) = 'synchronous_standby_names'
 		AND sourcefile NOT LIKE '%/postgresql.auto.conf' ORDER BY seqno DESC LIMIT 1),
 	'Commit', current_setting('synchronous_commit'),
+	'Exempt', (SELECT coalesce('role ' || rolname, 'database ' || datname) FROM pg_db_role_setting
+		LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase
+		WHERE EXISTS (SELECT FROM unnest(setconfig) one WHERE one ~* '^synchronous_commit=(off|local|false|no|0)$')
+		ORDER BY 1 LIMIT 1),
 	'Checkpointer', (SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'
 		AND coalesce(wait_event, '') ~* '^(Checkpointer_?Main|Checkpoint_?Write_?Delay|)$'),
 	'Position', CASE WHEN pg_is_in_recovery() THEN 0 ELSE pg_current_wal_flush_lsn() - '0/0' END,
@@ -163,6 +169,9 @@ func (p postgres) wantedNames(v syncView) string {
 func (p postgres) hazard(v syncView) string {
 	const choose = "set the attribute Replication of the Leader"
 	switch users := parseStandbyNames(v.usersNames()); {
+	case state.Synchronous(p.duties.Commits.Replication) && v.Exempt != "":
+		return fmt.Sprintf("%s has its own synchronous_commit, so its commits wait for no follower, and a failover "+
+			"may lose them", v.Exempt)
 	case p.duties.Commits.Replication != 0:
 	case v.ownReplication(p.nodes) == v1.Replication_REPLICATION_UNMANAGED:
 		return fmt.Sprintf("Holdfast leaves synchronous_standby_names = '%s' alone, so it does not know which copy "+

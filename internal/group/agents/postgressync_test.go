@@ -82,6 +82,11 @@ func TestPostgreSQLAcknowledgers(t *testing.T) {
 	a.bids("has been unprotected", func(b *v1.Bid) bool { return b.GetUnprotected() != "" })
 	a.bids("is protected again", func(b *v1.Bid) bool { return b.GetConfirmedStep() == 1 })
 
+	// A database that has opted out is named.
+	a.sql("ALTER DATABASE template1 SET synchronous_commit = off")
+	a.bids("names it", func(b *v1.Bid) bool { return strings.HasPrefix(b.GetHazard(), "database template1 has") })
+	a.sql("ALTER DATABASE template1 RESET synchronous_commit")
+
 	// So is a backup that has the name of an acknowledger.
 	backup := exec.Command(filepath.Join(filepath.Dir(must(locatePostgres(a.a))), "pg_receivewal"), "--synchronous",
 		"-D", t.TempDir(), "-d", "host=127.0.0.1 port=5501 user=copier application_name=N2")
