@@ -45,41 +45,41 @@ demo-volume: build ## a mirrored volume on three disks; its daemons are killed, 
 	./bin/holdfast lab demo-volume
 
 test: ## everything that must hold; as root nothing may be skipped
-	$(GO) run ./internal/testrun
+	$(GO) run ./internal/dev/testrun
 
 test-all: ## as root: test, test-install and test-vm, in less time than one after the other
-	$(GO) run ./internal/testrun -all
+	$(GO) run ./internal/dev/testrun -all
 
 test-vm: ## what needs a kernel of its own: reservations, resets by a watchdog; in QEMU, at most 10 minutes
-	$(GO) run ./internal/vmtest
+	$(GO) run ./internal/dev/vmtest
 
 test-vm-agents: ## the agents for NFS, LVM, md and iSCSI against a kernel that has them, in QEMU
-	$(GO) run ./internal/vmtest -only agents
+	$(GO) run ./internal/dev/vmtest -only agents
 
-INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/installtest
+INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/dev/installtest
 
 test-install: ## as root: the pages on install, set-up, a database and an upgrade, on three booted Debian systems
-	$(GO) run ./internal/testrun -only needs
+	$(GO) run ./internal/dev/testrun -only needs
 	$(INSTALLTEST) -timeout 20m -skip 'TestReboots|TestAppArmor|TestArm64'
 
 test-reboots: ## as root, on Debian 13: REBOOTS=N of the node with a unit, a database, two guests and a container
-	$(GO) run ./internal/testrun -only needs
+	$(GO) run ./internal/dev/testrun -only needs
 	$(INSTALLTEST) -timeout 0 -run TestReboots -reboots $(or $(REBOOTS),20)
 
 test-apparmor: ## as root: Debian 13 on its own kernel in QEMU, with a confined domain of libvirt, a volume and a reboot
-	$(GO) run ./internal/testrun -only needs
+	$(GO) run ./internal/dev/testrun -only needs
 	$(INSTALLTEST) -timeout 45m -run TestAppArmor
 
 test-arm64: ## as root: builds the arm64 package, and runs it and the tests of the formats under emulation
-	$(GO) run ./internal/testrun -only emulator
+	$(GO) run ./internal/dev/testrun -only emulator
 	$(INSTALLTEST) -timeout 45m -run TestArm64
 
 test-import: ## as root: imports nine sample clusters, runs each in a lab, and kills a node
-	$(GO) run ./internal/testrun -only needs
+	$(GO) run ./internal/dev/testrun -only needs
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
 
 test-upgrade: ## as root: upgrades under load, from the release and from each later format; or FROM="COMMIT ..."
-	$(GO) run ./internal/testrun -only needs
+	$(GO) run ./internal/dev/testrun -only needs
 	$(INSTALLTEST) -timeout 0 -run TestUpgrade -from "$(FROM)"
 
 tidy-check: ## go.mod is tidy, and has nothing that go install refuses
@@ -87,38 +87,38 @@ tidy-check: ## go.mod is tidy, and has nothing that go install refuses
 	! grep -E '^(replace|exclude)' go.mod
 
 explore: ## fresh seeds for property tests and the simulator, which test runs with the same ones each time
-	$(GO) run ./internal/testrun -only explore -sim 10m
+	$(GO) run ./internal/dev/testrun -only explore -sim 10m
 
-lint: ## the quick half of test: gofmt, vet, staticcheck, the rules of internal/archtest
-	$(GO) run ./internal/testrun -only rules,vet,staticcheck
+lint: ## the quick half of test: gofmt, vet, staticcheck, the rules of internal/dev/archtest
+	$(GO) run ./internal/dev/testrun -only rules,vet,staticcheck
 
 model: ## protocol models: every state, and that broken variants are found out (about a minute)
-	$(GO) run ./internal/testrun -only needs,models
+	$(GO) run ./internal/dev/testrun -only needs,models
 
 bench: build ## Go benchmarks, and a short failover measurement in a lab
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 	./bin/holdfast lab bench failover --runs $(RUNS)
 
 bench-volumes: ## the data path beside nbdkit and qemu-nbd; VOLUMES="-seconds 1 -repeats 1" for a short run, -h for the rest
-	$(GO) build -o bin/volbench ./internal/volume/volbench
+	$(GO) build -o bin/volbench ./internal/dev/volbench
 	./bin/volbench $(VOLUMES)
 
 bench-replica: ## two sites beside a plain volume and the floor of two durable copies; REPLICA="-jobs floor" for one part
-	$(GO) build -o bin/volbench ./internal/volume/volbench
+	$(GO) build -o bin/volbench ./internal/dev/volbench
 	./bin/volbench -groups replica -size 512 $(REPLICA)
 
 bench-ocf: build ## as root: what 200 OCF resources cost here and under Pacemaker, which is installed for it, in the same minutes
-	$(GO) run ./internal/testrun -only peers
+	$(GO) run ./internal/dev/testrun -only peers
 	./bin/holdfast lab bench ocf
 
 sim: ## SEEDS=N fresh seeds, or SEED=S for one again with its whole trace
-	$(GO) run ./internal/sim/simrun $(if $(SEED),-seed $(SEED) -v,-seeds $(SEEDS))
+	$(GO) run ./internal/dev/sim/simrun $(if $(SEED),-seed $(SEED) -v,-seeds $(SEEDS))
 
 sim-volumes: ## the same with a disk group that the nodes share
-	$(GO) run ./internal/sim/simrun -volumes $(if $(SEED),-seed $(SEED) -v,-seeds $(SEEDS))
+	$(GO) run ./internal/dev/sim/simrun -volumes $(if $(SEED),-seed $(SEED) -v,-seeds $(SEEDS))
 
 sim-databases: ## SEEDS=N seeds of a database that replicates by itself, from SEED on or from a fresh one
-	$(GO) test ./internal/sim -run TestLeaderGroups -timeout 0 -sim.leaders $(SEEDS) -sim.leaders.first $(or $(SEED),$$(date +%s)000)
+	$(GO) test ./internal/dev/sim -run TestLeaderGroups -timeout 0 -sim.leaders $(SEEDS) -sim.leaders.first $(or $(SEED),$$(date +%s)000)
 
 sim-snapshots: ## SEEDS=N seeds of snapshots from SEED on, or from a fresh one: the whole manager, then the layer alone
 	$(GO) test ./internal/volume/manager -run SnapshotSimulation -timeout 0 -snapshot-seeds $(SEEDS) -first-snapshot-seed $(or $(SEED),$$(date +%s)000)
@@ -128,7 +128,7 @@ sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh 
 	$(GO) test ./internal/volume/replica -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 
 console: ## the built files of the web console, with a client for today's API; needs Node.js
-	$(GO) test ./internal/console -run ClientFits -rewrite
+	$(GO) test ./internal/node/console -run ClientFits -rewrite
 	npm --prefix console run generate
 
 bench-console: ## as root: first paint, delay of a change, cost of a viewer, and failovers beside 50 viewers
@@ -140,5 +140,5 @@ console-pictures: ## as root: the pictures of docs/tasks/console.md
 	cp bin/pictures/console-lost-dark.png bin/pictures/console-switch.png docs/tasks
 
 generate: ## Go code from .proto files, and the generated pages of docs/reference
-	$(GO) run ./internal/protogen
+	$(GO) run ./internal/dev/protogen
 	$(GO) generate ./...

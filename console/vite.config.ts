@@ -3,7 +3,7 @@ import { defineConfig } from "vite";
 export default defineConfig({
   logLevel: "warn",
   build: {
-    outDir: "../internal/console/dist",
+    outDir: "../internal/node/console/dist",
     emptyOutDir: true,
     // The content policy allows no data: addresses.
     assetsInlineLimit: 0,

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Timers of internal/vmtest/cluster.yaml: peerinact of 10 s.
+// Timers of internal/dev/vmtest/cluster.yaml: peerinact of 10 s.
 const (
 	vmLease    = 6 * time.Second
 	vmWatchdog = 4 * time.Second

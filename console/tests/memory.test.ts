@@ -1,4 +1,4 @@
-// The ways to sign in, and the largest cluster. TestBrowser in internal/console serves a node in memory.
+// The ways to sign in, and the largest cluster. TestBrowser in internal/node/console serves a node in memory.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { button, given, go, inspect, open, sees } from "./browser.js";

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 func (a *app) backupCommand() *cobra.Command {

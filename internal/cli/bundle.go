@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-ha/holdfast/internal/secret"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
 )
 
 // bundled are the files of a support bundle, and the commands that print them. A bundle copies no file, so that no key

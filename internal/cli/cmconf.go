@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
 	"github.com/holdfast-ha/holdfast/internal/foreign/serviceguard"
 	"github.com/holdfast-ha/holdfast/internal/foreign/vcs"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 func cmruncl() compatTool {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/errcode"
-	"github.com/holdfast-ha/holdfast/internal/systemctl"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/linux/systemctl"
 )
 
 // joinLimit is how long a command that starts nodes waits for them.

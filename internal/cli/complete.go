@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/schema"
+	"github.com/holdfast-ha/holdfast/internal/base/schema"
 )
 
 // Shells complete names from the live cluster; without one there are none.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 func TestNamesComplete(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 )
 

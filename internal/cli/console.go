@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 func (a *app) consoleCommand() *cobra.Command {

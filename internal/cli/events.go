@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
-	"github.com/holdfast-ha/holdfast/internal/notify/eventcode"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/cluster/notify/eventcode"
 )
 
 func (a *app) eventsCommand() *cobra.Command {

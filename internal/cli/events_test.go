@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 func TestFollowEndsWithItsUser(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
-	"github.com/holdfast-ha/holdfast/internal/schema"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/schema"
 )
 
 // haName is the form of an attribute's name in VCS. The schema also has names of other products, and phrases.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 const haGlobal = "Holdfast has no global clusters; holdfast replica --help shows how a service moves between sites"

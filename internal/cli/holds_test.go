@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 func TestOfflineThatSetItsHoldIsNoRefusal(t *testing.T) {

@@ -15,14 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/cf"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/cf"
 	"github.com/holdfast-ha/holdfast/internal/foreign/pacemaker"
 	"github.com/holdfast-ha/holdfast/internal/foreign/serviceguard"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
 	"github.com/holdfast-ha/holdfast/internal/foreign/vcs"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/servicemap"
+	"github.com/holdfast-ha/holdfast/internal/node/servicemap"
 )
 
 func (a *app) mapCommand() *cobra.Command {

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/holdfast-ha/holdfast/internal/errcode"
-	"github.com/holdfast-ha/holdfast/internal/monitoring"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/node/monitoring"
 )
 
 // daemons that this command line reaches. Over https that is clusterd alone.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 )
 
 // agentOptions mark the calls of an OCF agent.

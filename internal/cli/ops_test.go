@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
-	"github.com/holdfast-ha/holdfast/internal/api/apifake"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 // newWide is a site with a parallel and a hybrid group, dependencies,

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 // A crmTarget is what pcs and crm call a resource: a group, or a part of one.

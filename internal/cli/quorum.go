@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 // changePointsLimit is how long all nodes together may take to try new points.

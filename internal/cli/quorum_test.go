@@ -11,10 +11,10 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
-	"github.com/holdfast-ha/holdfast/internal/api/apifake"
-	"github.com/holdfast-ha/holdfast/internal/arbiter"
+	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 // arbiterToken of the arbiter with a number.

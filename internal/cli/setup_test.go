@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-ha/holdfast/internal/setup"
-	"github.com/holdfast-ha/holdfast/internal/setup/setuppb"
+	"github.com/holdfast-ha/holdfast/internal/cli/setup"
+	"github.com/holdfast-ha/holdfast/internal/cli/setup/setuppb"
 )
 
 // A daemon is started by systemd where there is the unit, and only there.

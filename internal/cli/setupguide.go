@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/setup"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
-	"github.com/holdfast-ha/holdfast/internal/setup"
 )
 
 const savedResponse = "/etc/holdfast/setup.yaml"

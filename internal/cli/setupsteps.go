@@ -16,15 +16,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/cli/setup"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
-	"github.com/holdfast-ha/holdfast/internal/setup"
-	"github.com/holdfast-ha/holdfast/internal/systemctl"
+	"github.com/holdfast-ha/holdfast/internal/linux/systemctl"
 )
 
 // askAgain is how long to wait before a node that is not ready is asked again.

@@ -10,7 +10,7 @@ import (
 	"github.com/gdamore/tcell/v2"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/top"
+	"github.com/holdfast-ha/holdfast/internal/cli/top"
 )
 
 func TestTopOnce(t *testing.T) {

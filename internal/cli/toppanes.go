@@ -7,7 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/top"
+	"github.com/holdfast-ha/holdfast/internal/cli/top"
 )
 
 func (f *topFacts) picture(now time.Time) top.Picture {

@@ -6,10 +6,10 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 func (a *app) typeImportOCFCommand() *cobra.Command {

@@ -17,10 +17,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/upgrade"
+	"github.com/holdfast-ha/holdfast/internal/linux/systemctl"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
-	"github.com/holdfast-ha/holdfast/internal/systemctl"
-	"github.com/holdfast-ha/holdfast/internal/upgrade"
 )
 
 const (

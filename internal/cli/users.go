@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 var roles = map[string]v1.Role{"guest": v1.Role_ROLE_GUEST, "operator": v1.Role_ROLE_OPERATOR, "administrator": v1.Role_ROLE_ADMINISTRATOR}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 // imageAttribute of a file says which snapshot it shows: docs/formats/volume-diff.md.

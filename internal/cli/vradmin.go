@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 const vrAttributes = " [synchronous=MODE] [srlprot=MODE] [latencyprot=MODE] [latency_high_mark=N] " +

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 // A vxTool is a command of Veritas Volume Manager, for administrators and scripts that know it. Its changes run as

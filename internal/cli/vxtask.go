@@ -7,7 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
 const vxPoll = 250 * time.Millisecond

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // waiting flags of a command that starts an operation.

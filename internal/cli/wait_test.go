@@ -12,10 +12,10 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
-	"github.com/holdfast-ha/holdfast/internal/api/apifake"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
+	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 // script is standard error that makes the next thing happen each time a line

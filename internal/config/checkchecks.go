@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 )
 
 // checks of a resource. No fault repeats a value, which may have a password in it.

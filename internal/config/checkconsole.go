@@ -5,7 +5,7 @@ import (
 	"net/url"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 )
 
 func (c *checker) console(p protoyaml.Path, settings *v1.Console) {

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/human"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // promotable checks that a type which says so has an agent that can promote.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 )
 
 func (c *checker) notifiers(p protoyaml.Path, cl *v1.Cluster) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 )
 
 // capacity of a node: what is kept back must be there.

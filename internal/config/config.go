@@ -28,8 +28,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/group/packages"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // A Fault is one thing that is wrong, or with Note set, one to look at.

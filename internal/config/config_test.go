@@ -14,10 +14,10 @@ import (
 	"pgregory.net/rapid"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 	"github.com/holdfast-ha/holdfast/internal/group/packages"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // someTypes stand for the bundled ones, with an attribute of every kind.

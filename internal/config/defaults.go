@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/schema"
 	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
-	"github.com/holdfast-ha/holdfast/internal/schema"
 )
 
 // WithDefaults returns a copy of cfg with everything set that has a default:

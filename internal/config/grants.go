@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 )
 
 // Agents run as root, so nearly every attribute is a way to become root: a program, a file that is removed, a mount.

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/group/packages"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // clusterNodes in the order that "*" of a package stands for.

@@ -13,9 +13,9 @@ import (
 	"pgregory.net/rapid"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/schema"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
-	"github.com/holdfast-ha/holdfast/internal/schema"
 )
 
 // goodPackages are right in themselves and beside each other.

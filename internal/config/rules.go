@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
-	"github.com/holdfast-ha/holdfast/internal/schema"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/schema"
 )
 
 // rules checks what the schema says of single fields, of m and of all blocks

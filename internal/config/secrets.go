@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/secret"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
 )
 
 // clearSecrets returns a fault for each secret in a fence parameter that base does not have. Those that it has must

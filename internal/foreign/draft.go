@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // A Draft is a configuration in the making.

@@ -17,8 +17,8 @@ import (
 	"net/netip"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
 )
 
 // Options say what the old product's files do not. The zero value knows nothing.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 )
 
 // Severity is how much a finding matters.

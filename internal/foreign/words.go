@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/secret"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
 )
 
 // Quote writes a value so that a shell, or an attribute that is a list, reads it as one word.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-ha/holdfast/internal/guest/busybox"
 	"github.com/holdfast-ha/holdfast/internal/guest/oci"
+	"github.com/holdfast-ha/holdfast/internal/lab/busybox"
 )
 
 const benchedContainers = 50

@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/guest/busybox"
 	"github.com/holdfast-ha/holdfast/internal/guest/oci"
+	"github.com/holdfast-ha/holdfast/internal/lab/busybox"
 )
 
 // countingPage answers NODE:COUNT once the visit is on the disks.

@@ -16,12 +16,12 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/foreign/corpus"
+	"github.com/holdfast-ha/holdfast/internal/dev/corpus"
 )
 
 var importedSamples = flag.String("samples", "vcs-shop", "pattern of the samples that TestImportedClusters runs")
 
-const corpusDir = "../foreign/corpus/testdata"
+const corpusDir = "../dev/corpus/testdata"
 
 // An administrator imports a cluster and applies it. Its services run, and move with their data when a node dies.
 func TestImportedClusters(t *testing.T) {

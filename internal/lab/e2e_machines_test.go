@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/bootimage"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
+	"github.com/holdfast-ha/holdfast/internal/lab/bootimage"
 )
 
 // A hostSite is a lab for virtual machines, with time for emulated boots.

@@ -3,8 +3,8 @@ package lab
 import (
 	"fmt"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // The commands of labs end with the statuses of all others (docs/reference/codes.md).

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 )
 
 // Commands of labs end with the statuses of docs/reference/codes.md.

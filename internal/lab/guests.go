@@ -15,8 +15,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
-	"github.com/holdfast-ha/holdfast/internal/bootimage"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+	"github.com/holdfast-ha/holdfast/internal/lab/bootimage"
 )
 
 const (

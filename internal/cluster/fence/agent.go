@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/secret"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/secret"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
 )
 
 // Metadata is how an agent describes itself.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-ha/holdfast/internal/vmtest/scsi"
+	"github.com/holdfast-ha/holdfast/internal/dev/vmtest/scsi"
 )
 
 // These tests run in a virtual machine (make test-vm): they need the kernel's iSCSI

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 )
 
 var fullHeartbeat = Heartbeat{

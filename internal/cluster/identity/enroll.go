@@ -16,7 +16,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 )
 
 // Applicant is a machine that has no identity yet: a key of its own and a

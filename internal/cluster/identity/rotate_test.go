@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 )
 
 // connects says whether two nodes accept each other, in both roles.

@@ -3,7 +3,7 @@ package logstore
 import (
 	"os"
 
-	"github.com/holdfast-ha/holdfast/internal/boltfile"
+	"github.com/holdfast-ha/holdfast/internal/base/boltfile"
 )
 
 func checkFile(f *os.File) error { return structure(boltfile.Check(f)) }

@@ -14,9 +14,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
-	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 // EnrollProtocol is the name in TLS (ALPN) of the exchange by which a machine

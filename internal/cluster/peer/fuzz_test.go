@@ -5,8 +5,8 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
-	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 // FuzzHello: whatever comes first on a connection is a good Hello, a refusal or an error.

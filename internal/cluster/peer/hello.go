@@ -8,8 +8,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
-	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 // ErrRefused marks connections that were given up because one side does not

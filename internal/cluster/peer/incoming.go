@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
-	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 // incoming is the connection over which a peer sends its messages.

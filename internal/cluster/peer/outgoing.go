@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
-	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 // outgoing is the connection to one peer, made again whenever it breaks.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 func TestIncompatibleVersionsAreRefusedOnBothSides(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/human"
 )
 
 // LeaderType is the bundled type whose resource makes its group a leader group.

@@ -11,7 +11,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 )
 
 // fataler is what testing.TB and rapid.T have in common.

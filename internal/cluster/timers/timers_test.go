@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write testdata instead of comparing with it")

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
-	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 )
 
 // TestRegistersAreApart: W10. Each register is answered as if it had a point of its own,

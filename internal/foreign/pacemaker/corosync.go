@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 )
 
 var corosyncHeading = regexp.MustCompile(`(?m)^\s*(totem|nodelist)\s*\{`)

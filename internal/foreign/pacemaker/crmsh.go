@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // A crmsh reads what `crm configure show` prints, or what people type into `crm configure`.

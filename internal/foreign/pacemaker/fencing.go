@@ -10,9 +10,9 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
-	"github.com/holdfast-ha/holdfast/internal/secret"
 )
 
 // fencing makes fence devices of stonith resources, and levels of the topology.

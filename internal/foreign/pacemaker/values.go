@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 )
 
 // A value of a parameter, meta attribute or property, with its place.

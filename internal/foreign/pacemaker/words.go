@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 )
 
 // A word of the text of crmsh or pcs, without its quotes.

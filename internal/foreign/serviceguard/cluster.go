@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 var clusterKeys = strings.Fields("cluster_name node_name heartbeat_ip stationary_ip site capacity_name " +

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
 )
 
 // A control is what the control script of a legacy package sets and defines.

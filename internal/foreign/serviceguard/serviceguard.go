@@ -18,9 +18,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // A line is a keyword with its value.

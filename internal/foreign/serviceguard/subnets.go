@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 )
 
 // subnet finds the prefix length that the files leave out. member is an address in the subnet, or the zero one.

@@ -13,11 +13,11 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/cf"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/cf"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 type exporter struct {

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/cf"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/cf"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 func (im *importer) group(in *cf.Group) {

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/cf"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/cf"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // resource translates a resource. One that is not kept stands in its group until the dependencies are known.

@@ -15,10 +15,10 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/cf"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/foreign/cf"
-	"github.com/holdfast-ha/holdfast/internal/foreign/source"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // home is where the product is installed. Its relative paths begin there.

@@ -16,7 +16,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
-	"github.com/holdfast-ha/holdfast/internal/guest/busybox"
+	"github.com/holdfast-ha/holdfast/internal/lab/busybox"
 )
 
 const idleShell = `/bin/sh -c 'trap "echo bye; exit" TERM; touch /data/up; sleep 1000 & wait'`

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
-// Agents whose kernel features a build machine may lack. internal/vmtest runs these in a machine of their own.
+// Agents whose kernel features a build machine may lack. internal/dev/vmtest runs these in a machine of their own.
 
 func check(t *testing.T, errs ...error) {
 	t.Helper()

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
-	"github.com/holdfast-ha/holdfast/internal/human"
 )
 
 // A clone makes a copy anew from the primary. The old data stays where it is until the new is whole. Then the two

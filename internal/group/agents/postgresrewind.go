@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/human"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 )
 
 // A copy has diverged if it has log that the primary's timeline lacks. pg_rewind discards that, so the agent first

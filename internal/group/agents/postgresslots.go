@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/human"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 )
 
 // Each copy has a physical replication slot for each other copy, so whichever is promoted has kept the log for the

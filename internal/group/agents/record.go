@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/guest/vitals"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	frames "github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
-	frames "github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 const (

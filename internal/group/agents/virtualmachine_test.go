@@ -19,10 +19,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/bootimage"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
+	"github.com/holdfast-ha/holdfast/internal/lab/bootimage"
 )
 
 // bootTime is for an emulated guest on a busy machine.

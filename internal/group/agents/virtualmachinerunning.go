@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"

@@ -13,7 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 

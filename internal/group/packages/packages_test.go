@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 )
 
 // TestScripts runs testdata: "group" prints the group that a package becomes

@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/schema"
+	"github.com/holdfast-ha/holdfast/internal/base/schema"
 )
 
 // unset is what unset attributes stand for.

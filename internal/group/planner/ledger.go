@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/protoyaml"
 )
 
 // ledger is what nodes have to give and what takes of it, as this pass sees

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 )
 
 // A guest writes its working set at some rate, and the hypervisor throttles it as QEMU does. Each migration ends: with

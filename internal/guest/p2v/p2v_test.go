@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/holdfast-ha/holdfast/internal/guest/busybox"
+	"github.com/holdfast-ha/holdfast/internal/lab/busybox"
 )
 
 // A yard is a directory with sources and targets.

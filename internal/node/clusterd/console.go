@@ -12,11 +12,11 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/console"
-	"github.com/holdfast-ha/holdfast/internal/history"
-	"github.com/holdfast-ha/holdfast/internal/monitoring"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/console"
+	"github.com/holdfast-ha/holdfast/internal/node/history"
+	"github.com/holdfast-ha/holdfast/internal/node/monitoring"
 )
 
 const (

@@ -15,13 +15,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
-	"github.com/holdfast-ha/holdfast/internal/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/secret"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 // A node inspects its disk and its ports, so that status can name why a node is silent. No decision depends on it.

@@ -16,15 +16,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cluster/notify"
+	"github.com/holdfast-ha/holdfast/internal/cluster/notify/deliver"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/errcode"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/eventlog"
-	"github.com/holdfast-ha/holdfast/internal/notify"
-	"github.com/holdfast-ha/holdfast/internal/notify/deliver"
 )
 
 // What a node does with events: it keeps them on its own disk, with the decisions that they came of or

@@ -14,14 +14,14 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/notify"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/eventlog"
-	"github.com/holdfast-ha/holdfast/internal/notify"
 )
 
 // applying is an engine that commits what is proposed at once. It belongs to the loop's goroutine.

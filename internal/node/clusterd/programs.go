@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/api"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 )
 

@@ -19,15 +19,15 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
-	"github.com/holdfast-ha/holdfast/internal/arbiter"
-	"github.com/holdfast-ha/holdfast/internal/arbiter/arbiterd"
-	"github.com/holdfast-ha/holdfast/internal/arbiter/arbiterpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
+	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterd"
+	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk/device"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/points"
 )
 

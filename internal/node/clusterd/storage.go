@@ -15,8 +15,8 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/api"
-	"github.com/holdfast-ha/holdfast/internal/servicemap"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/servicemap"
 )
 
 // storagePatience is how long a map waits for vold. People want one most when disks hang.

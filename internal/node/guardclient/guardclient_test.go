@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
-	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 // A guard that ends answers and closes the connection. What clusterd still had to say fails then, and the answer must

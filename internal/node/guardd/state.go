@@ -18,10 +18,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
-	"github.com/holdfast-ha/holdfast/internal/wire"
 )
 
 // maxState bounds guard.state, in bytes.

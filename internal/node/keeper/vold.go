@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/linux/systemctl"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
-	"github.com/holdfast-ha/holdfast/internal/systemctl"
 )
 
 // Vold returns the number of the process of vold; 0: it does not run.

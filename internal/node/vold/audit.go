@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 )
 

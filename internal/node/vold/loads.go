@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/atomicfile"
-	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 )
 

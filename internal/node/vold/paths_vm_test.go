@@ -7,7 +7,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/fence"
-	"github.com/holdfast-ha/holdfast/internal/vmtest/scsi"
+	"github.com/holdfast-ha/holdfast/internal/dev/vmtest/scsi"
 	"github.com/holdfast-ha/holdfast/internal/volume/multipath"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/cluster/fence"
-	"github.com/holdfast-ha/holdfast/internal/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/net/netutil"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/vmtest/scsi"
+	"github.com/holdfast-ha/holdfast/internal/dev/vmtest/scsi"
 )
 
 // TestVMSharedDisk: two nodes reach one disk by themselves. The one that has its group stands still while the other takes it, and

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"

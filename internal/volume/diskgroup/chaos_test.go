@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-ha/holdfast/internal/fixedseed"
+	"github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	_ "github.com/holdfast-ha/holdfast/internal/fixedseed"
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )

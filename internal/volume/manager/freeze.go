@@ -10,7 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )

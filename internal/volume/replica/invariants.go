@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"github.com/holdfast-ha/holdfast/internal/invariant"
+	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 

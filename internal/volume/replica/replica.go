@@ -7,7 +7,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 

@@ -3,7 +3,7 @@ package replica
 import (
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/invariant"
+	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 

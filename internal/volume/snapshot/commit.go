@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/holdfast-ha/holdfast/internal/invariant"
+	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 

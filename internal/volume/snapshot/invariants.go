@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math/bits"
 
-	"github.com/holdfast-ha/holdfast/internal/invariant"
+	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 )
 
 // Each check here runs before the write that a broken rule would spoil.

@@ -3,7 +3,7 @@ package snapshot
 import (
 	"slices"
 
-	"github.com/holdfast-ha/holdfast/internal/fiber"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/fixedseed"
+	"github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 	"github.com/holdfast-ha/holdfast/internal/volume/volsim"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk"
-	"github.com/holdfast-ha/holdfast/internal/signature"
+	"github.com/holdfast-ha/holdfast/internal/linux/signature"
 )
 
 // detect says what is on a disk: a signature, or the first byte that is not

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"

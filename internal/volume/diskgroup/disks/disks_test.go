@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/holdfast-ha/holdfast/internal/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
