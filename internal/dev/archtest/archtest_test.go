@@ -110,21 +110,46 @@ func imports(s *source) map[string]token.Pos {
 	return m
 }
 
-// floorOf a package directory: its number and the row's name for it.
-func floorOf(dir string) (number int, row string) {
-	number = -1
-	for i, f := range floors {
-		for _, p := range f.packages {
-			tree, isTree := strings.CutSuffix(p, "/...")
-			if p == dir {
-				return i, p
-			}
-			if isTree && strings.HasPrefix(dir, tree+"/") && len(p) > len(row) {
-				number, row = i, p
+// A position is where a package stands: the numbers of its folder and floor (-1: none), and its name on that floor.
+type position struct {
+	folder, floor int
+	name          string
+}
+
+func within(dir, tree string) bool { return dir == tree || strings.HasPrefix(dir, tree+"/") }
+
+func positionOf(dir string) position {
+	p := position{floor: -1}
+	p.folder = slices.IndexFunc(folders, func(f folder) bool { return within(dir, f.path) })
+	if p.folder < 0 {
+		return p
+	}
+	f := folders[p.folder]
+	for number, names := range f.floors {
+		for _, name := range strings.Fields(names) {
+			if tree := path.Join(f.path, name); within(dir, tree) && len(tree) > len(p.name) {
+				p.floor = number
+				p.name = tree
 			}
 		}
 	}
-	return number, row
+	return p
+}
+
+// forbids says why the package in one directory must not import that in another one; empty: it may.
+func forbids(importer, imported string) string {
+	from, to := positionOf(importer), positionOf(imported)
+	switch {
+	case to.folder > from.folder:
+		return "its folder comes later"
+	case to.folder < from.folder:
+		return ""
+	case to.floor > from.floor:
+		return "it stands on a higher floor"
+	case to.floor == from.floor && to.name != from.name:
+		return "it stands on the same floor"
+	}
+	return ""
 }
 
 func TestFloors(t *testing.T) {
@@ -132,41 +157,39 @@ func TestFloors(t *testing.T) {
 		if s.test {
 			continue // tests may look down from anywhere
 		}
-		have, row := floorOf(s.dir())
-		if have < 0 {
-			t.Errorf("%s: package %s stands on no floor: give it a row in internal/dev/archtest/floors.go", s.path, s.dir())
+		have := positionOf(s.dir())
+		if have.folder < 0 || have.floor < 0 && len(folders[have.folder].floors) > 0 {
+			t.Errorf("%s: package %s has no place in internal/dev/archtest/floors.go", s.path, s.dir())
 			continue
 		}
 		for name, pos := range imports(s) {
 			dir, ours := strings.CutPrefix(name, module)
-			if !ours {
-				continue
-			}
-			want, otherRow := floorOf(dir)
-			switch {
-			case want > have:
-				t.Errorf("%s imports %s, which stands %d floors higher: %s", s.at(pos), dir, want-have, floors[have].why)
-			case want == have && !floors[have].inside && (row != otherRow || dir == s.dir()):
-				t.Errorf("%s imports %s of its own floor: %s", s.at(pos), dir, floors[have].why)
+			if fault := forbids(s.dir(), dir); ours && fault != "" {
+				t.Errorf("%s imports %s, but %s: %s", s.at(pos), dir, fault, folders[have.folder].why)
 			}
 		}
 	}
 }
 
-func TestFloorRowsExist(t *testing.T) {
-	seen := map[string]bool{}
-	for _, s := range sources(t) {
-		for d := s.dir(); d != "."; d = path.Dir(d) {
-			seen[d] = true
+func TestFloorsForbid(t *testing.T) {
+	for _, pair := range [][2]string{
+		{"cmd/holdfast", "internal/dev/sim"},
+		{"internal/volume/manager", "internal/cluster/state"},
+		{"internal/volume/replica", "internal/volume/snapshot"},
+		{"internal/cluster/guard", "internal/cluster/consensus"},
+		{"internal/node/engine", "internal/node/clusterd"},
+	} {
+		if forbids(pair[0], pair[1]) == "" {
+			t.Errorf("%s may import %s", pair[0], pair[1])
 		}
 	}
-	for _, f := range floors {
-		if f.why == "" {
-			t.Errorf("floor %v has no reason", f.packages)
-		}
-		for _, p := range f.packages {
-			if !seen[strings.TrimSuffix(p, "/...")] {
-				t.Errorf("floors names %s, which does not exist", p)
+}
+
+func TestFloorsExist(t *testing.T) {
+	for _, f := range folders {
+		for _, name := range strings.Fields(". " + strings.Join(f.floors, " ")) {
+			if _, err := os.Stat(path.Join(root, f.path, name)); err != nil {
+				t.Error(err)
 			}
 		}
 	}
