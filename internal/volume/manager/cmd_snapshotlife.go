@@ -141,6 +141,7 @@ func (s snapshotService) Refresh(
 ) (*v1.RefreshSnapshotsResponse, error) {
 	m := &v1.RefreshSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "refresh", func(g *group, list []*recordpb.Volume, why cause) error {
+		g.awaitApplied(ctx, sourcesOfSnapshots(g.Config(), list))
 		state := s.look(ctx, g).state
 		equip := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
 			if err := g.worthRefreshing(v, state); err != nil {
@@ -175,14 +176,12 @@ func (g *group) worthRefreshing(v *recordpb.Volume, state *iodpb.StateResponse) 
 		return nil
 	case lostBlocks(source, state) > 0:
 		flaw = "has blocks that are damaged on all copies"
-	case tornNow(c, source, state, true):
-		flaw = "is torn"
 	case tornNow(c, source, state, false):
-		flaw = "is only half written"
+		flaw = "is torn or half written"
 	default:
 		return nil
 	}
-	return refused("volume %s %s, and snapshot %s may be the last good copy: restore from it, or take another snapshot",
+	return refused("volume %s %s, and snapshot %s may be the last good copy: take another snapshot instead",
 		source.Name, flaw, v.Name)
 }
 

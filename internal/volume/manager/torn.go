@@ -24,14 +24,22 @@ func markedTorn(v *recordpb.Volume, live *replicapb.State) bool {
 	return logged.Torn || logged.Lacking > 0 || firstBad(live, logged, 0) != nil
 }
 
-// halfWritten says whether a replica is in the middle of copying to a volume.
-func halfWritten(c *recordpb.Group, v *recordpb.Volume, live *replicapb.State) bool {
+// halfWritten says whether a replica is in the middle of copying to a volume. settled: it waits at a message.
+func halfWritten(c *recordpb.Group, v *recordpb.Volume, live *replicapb.State, settled bool) bool {
 	if live.GetRole() == 0 { // the log can't tell
 		return slices.ContainsFunc(layout.SnapshotsOf(c, v), layout.Fallback)
 	}
 	number := v.Binding.GetNumber()
-	return !live.Usable || slices.Contains(live.Incomplete, number) ||
-		layout.Configured(live.Config, number).GetRestoring()
+	now := slices.Contains(live.Incomplete, number) || slices.Contains(live.Mixed, number)
+	switch {
+	case settled:
+		return now
+	case !live.Usable || layout.Configured(live.Config, number).GetRestoring():
+		return true
+	case live.Role == rolePrimary: // it applies its whole log for a snapshot
+		return false
+	}
+	return now || slices.Contains(live.MixedAhead, number)
 }
 
 // tornNow says whether a snapshot that is taken of a volume now is torn.
@@ -41,11 +49,11 @@ func tornNow(c *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse, 
 	}
 	live := volumeState(state, v.Binding.Log).GetReplica()
 	logged := layout.Configured(live.GetConfig(), v.Binding.Number)
-	if logged.GetRestoring() && logged.Restorer == c.Site.GetName() && !layout.Rewriting(v) {
+	if !settled && logged.GetRestoring() && logged.Restorer == c.Site.GetName() && !layout.Rewriting(v) {
 		// The restore has just ended, and the log is about to get its outcome from the records.
 		return layout.Configured(layout.LogOf(c, v).Replica.Config, v.Binding.Number).GetTorn()
 	}
-	return markedTorn(v, live) || !settled && halfWritten(c, v, live)
+	return markedTorn(v, live) || halfWritten(c, v, live, settled)
 }
 
 // inheritTorn gives the snapshots that a change takes or refreshes the marks of their sources.

@@ -4,7 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 )
 
 func (s *rigSite) statesOfSnapshots() map[string]string {
@@ -95,4 +98,49 @@ func TestTornMarkOutlivesTheReplica(t *testing.T) {
 		}
 		west.restoresTo("db.mix", degradedVolume)
 	})
+}
+
+// A snapshot gets what the volumes have, even if the log has gone on to the end of the restore.
+func TestSnapshotsInTheMiddleOfARestoreAreTorn(t *testing.T) {
+	c, east, west := apart(t, nil)
+	east.do(&v1.SnapshotReplicaRequest{Label: "night"})
+	east.put("db", 0, 4, 'b')
+	east.settles()
+	west.snapshotAs("db", "good", "ready")
+	for _, s := range []*rigSite{east, west} {
+		s.do(&v1.RegisterApplicationRequest{Application: "backup"})
+	}
+	east.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(mib))})
+	east.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"db.night"}})
+	west.says("half restored")
+	east.do(&v1.SendMessageRequest{Application: "backup", Label: "message", Freeze: true})
+	west.do(&v1.ReceiveMessageRequest{Application: "backup", Wait: durationpb.New(25 * time.Second)})
+	c.eventually("the log has the end of the restore", func() bool { return !west.state().Config.Volumes[0].Restoring })
+	if state := west.statesOfSnapshots()["db.message"]; state != "torn" {
+		t.Errorf("UNSAFE: the message's snapshot is %q", state)
+	}
+	west.snapshotAs("db", "frozen", "torn")
+	refresh := &v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"db.good"}}
+	west.refuses(refresh, "last good copy")
+	west.do(&v1.UnfreezeReplicaRequest{Application: "backup"})
+	west.do(refresh)
+	west.has("db.good", "aa..")
+}
+
+func TestSnapshotOfAHalfAddedVolumeIsTorn(t *testing.T) {
+	c, east, west := apart(t, nil)
+	east.do(&v1.CreateVolumeRequest{
+		Group: "data", Name: "wal", Size: 2 * mib, Rules: &v1.VolumeRules{Disks: []string{"data02"}},
+	})
+	east.put("wal", 0, 2, 'w')
+	piece := layout.Find(east.config(), "wal").Plexes[0].Columns[0].Pieces[0].GetSubdisk()
+	c.runFor(5*time.Second, nil)
+	east.disks[dataDisk].Rot(piece.Offset + mib) // that holds the copy up
+	east.do(&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}})
+	c.runFor(5*time.Second, nil)
+	east.do(&v1.SnapshotReplicaRequest{Label: "all", Everywhere: true})
+	c.eventually("west has taken them", func() bool { return west.statesOfSnapshots()["wal.all"] != "" })
+	if states := west.statesOfSnapshots(); states["wal.all"] != "torn" || states["db.all"] != "ready" {
+		t.Errorf("UNSAFE: %v", states)
+	}
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
@@ -43,6 +44,7 @@ func (v *Volume) State() *replicapb.State {
 			s.Incomplete = append(s.Incomplete, v.number())
 		}
 	}
+	s.Mixed, s.MixedAhead = r.mixedVolumes()
 	if r.frozen != nil {
 		s.Frozen = r.frozen.Application
 	}
@@ -60,6 +62,24 @@ func (v *Volume) State() *replicapb.State {
 		}
 	}
 	return s
+}
+
+// mixedVolumes returns the volumes that hold a mix of two states now, and those that will on the way to the log's end.
+// Snapshots lie below the log, so its end does not tell what they get.
+func (r *replica) mixedVolumes() (now, ahead []uint32) {
+	for _, v := range r.applied.config.GetVolumes() {
+		if v.Restoring || v.Torn {
+			now = append(now, v.Number)
+		}
+	}
+	for _, b := range r.batches {
+		for _, v := range b.note.GetConfig().GetVolumes() {
+			if v.Restoring && !slices.Contains(ahead, v.Number) {
+				ahead = append(ahead, v.Number)
+			}
+		}
+	}
+	return now, ahead
 }
 
 func (l *link) state() *replicapb.LinkState {

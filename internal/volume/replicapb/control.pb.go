@@ -993,6 +993,10 @@ type State struct {
 	Unfinished []uint32 `protobuf:"fixed32,30,rep,packed,name=unfinished,proto3" json:"unfinished,omitempty"`
 	// Name of a member without which a starting Primary refuses all requests.
 	Awaits string `protobuf:"bytes,31,opt,name=awaits,proto3" json:"awaits,omitempty"`
+	// Numbers of the volumes that are half restored or torn where the log is applied, whatever its end says.
+	Mixed []uint32 `protobuf:"fixed32,32,rep,packed,name=mixed,proto3" json:"mixed,omitempty"`
+	// Those that the rest of the log passes through a restore.
+	MixedAhead []uint32 `protobuf:"fixed32,33,rep,packed,name=mixed_ahead,json=mixedAhead,proto3" json:"mixed_ahead,omitempty"`
 	// Blocks that it can't read, and has not got from another member, by volume and offset.
 	Bad []*Range `protobuf:"bytes,60,rep,name=bad,proto3" json:"bad,omitempty"`
 	// It has not read all ranges yet that it was ordered to mend.
@@ -1250,6 +1254,20 @@ func (x *State) GetAwaits() string {
 		return x.Awaits
 	}
 	return ""
+}
+
+func (x *State) GetMixed() []uint32 {
+	if x != nil {
+		return x.Mixed
+	}
+	return nil
+}
+
+func (x *State) GetMixedAhead() []uint32 {
+	if x != nil {
+		return x.MixedAhead
+	}
+	return nil
 }
 
 func (x *State) GetBad() []*Range {
@@ -1816,7 +1834,7 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\arestore\x18\x04 \x01(\tH\x00R\arestore\x12\x14\n" +
 	"\x04room\x18\x05 \x01(\x03H\x00R\x04room\x126\n" +
 	"\apurpose\x18\x06 \x01(\x0e2\x1c.holdfast.replica.v1.PurposeR\apurposeB\x06\n" +
-	"\x04kind\"\xad\t\n" +
+	"\x04kind\"\xe4\t\n" +
 	"\x05State\x12-\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x19.holdfast.replica.v1.RoleR\x04role\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
@@ -1854,7 +1872,10 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\n" +
 	"unfinished\x18\x1e \x03(\aR\n" +
 	"unfinished\x12\x16\n" +
-	"\x06awaits\x18\x1f \x01(\tR\x06awaits\x12,\n" +
+	"\x06awaits\x18\x1f \x01(\tR\x06awaits\x12\x14\n" +
+	"\x05mixed\x18  \x03(\aR\x05mixed\x12\x1f\n" +
+	"\vmixed_ahead\x18! \x03(\aR\n" +
+	"mixedAhead\x12,\n" +
 	"\x03bad\x18< \x03(\v2\x1a.holdfast.replica.v1.RangeR\x03bad\x12\x18\n" +
 	"\amending\x18= \x01(\bR\amending\x12\x1c\n" +
 	"\trescuable\x18> \x01(\bR\trescuable\x12\x1a\n" +
