@@ -119,6 +119,14 @@ func (c *copier) kick() {
 	}
 }
 
+// endPause that a rate has caused which no longer holds. At a low rate it may last minutes.
+func (c *copier) endPause() {
+	c.next = 0
+	if c.timer.Index != 0 {
+		c.m.core.Loop.Set(&c.timer, c.m.core.Loop.Now())
+	}
+}
+
 // needs says whether a region is to be copied.
 func (c *copier) needs(r int64) bool {
 	if c.given.has(r) {

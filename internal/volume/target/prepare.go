@@ -583,6 +583,9 @@ func (p *plan) drop() {
 // adopt the plan. Mirrors that are no more have nothing inside.
 func (p *plan) adopt(old []*mirror) (mirrors []*mirror) {
 	for _, q := range p.mirrors {
+		if q.before != nil && q.before.conf.GetCopyRate() != q.mirror.conf.GetCopyRate() {
+			q.mirror.copy.endPause()
+		}
 		q.before = nil
 		q.mirror.maps.change()
 		q.mirror.copy.reset()
