@@ -212,13 +212,20 @@ func (d domain) letRun(ctx context.Context) error {
 }
 
 func (d domain) migrate(ctx context.Context, call agent.Call) error {
-	err := d.with(ctx, func(c *virt.Domain) error { return c.Migrate(migrateURI(d.a, call.Peer), call.Bandwidth) })
-	if ctx.Err() != nil {
-		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), killTime)
+	// An abort may come too late. So libvirt's answer is awaited: a monitor before it could find the domain here,
+	// although the target has the only copy a moment later.
+	answer, hangUp := context.WithCancel(context.WithoutCancel(ctx))
+	defer hangUp()
+	defer context.AfterFunc(ctx, func() {
+		defer hangUp()
+		patience, cancel := context.WithTimeout(answer, killTime)
 		defer cancel()
-		_ = d.with(undo, (*virt.Domain).Abort) // monitors find out where it is
-	}
-	return err
+		for patience.Err() == nil {
+			_ = d.with(patience, (*virt.Domain).Abort) // it fails while the job has not begun, or ends already
+			rest(patience, 100*time.Millisecond)
+		}
+	})()
+	return d.with(answer, func(c *virt.Domain) error { return c.Migrate(migrateURI(d.a, call.Peer), call.Bandwidth) })
 }
 
 func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
