@@ -212,3 +212,35 @@ func TestDevicesComeAndGoWhileACopyIsLost(t *testing.T) {
 	hurried.cli("n1", "volume", "attach", "flushed/comes")
 	hurried.cli("n1", "volume", "detach", "flushed/goes")
 }
+
+// A rolling reboot must not take the only complete copy away from the one that is catching up.
+func TestStopWaitsForAMirror(t *testing.T) {
+	s := newSite(t, Options{Sample: "volumes"})
+	disk := func(node string) string { return filepath.Join(s.Dir(), "disk-"+node) }
+	for _, node := range []string{"n1", "n2"} {
+		s.cli(node, "disk", "init", "--create", "128M", disk(node))
+		s.cli(node, "disk", "share", disk(node))
+	}
+	s.cli("n1", "dg", "create", "rolling", "--shared", disk("n1"), "n2:"+disk("n2"))
+	s.cli("n1", "volume", "create", "rolling/v", "--size", "16M", "--mirrors", "2")
+	s.cli("n1", "volume", "set", "rolling/v", "--copy-rate", "1K")
+	s.cli("n1", "dg", "master", "rolling", "--to", "n3")
+	s.cli("n3", "volume", "attach", "rolling/v", "--here")
+	_, err := s.Kill("n2")
+	s.must(err)
+	_, err = s.Output(s.ctx, "n3", "dd", "if=/dev/urandom", "of=/dev/holdfast/rolling/v", "bs=1M", "count=16",
+		"oflag=direct")
+	s.must(err)
+	s.must(s.Start("n2"))
+	s.awaitCLI("n3", "n1 must stay up: it has the only complete copy of rolling/v", "status")
+	s.awaitCLI("n3", "the stop waits", "node", "stop", "n1", "--dry-run")
+
+	s.cli("n3", "node", "stop", "n1", "--no-wait")
+	s.awaitCLI("n3", "another one is catching up", "operation", "list")
+	s.cli("n3", "volume", "set", "rolling/v", "--copy-rate", "0")
+	s.awaitCLI("n3", "node n1 is stopped", "status")
+	if _, err := s.Output(s.ctx, "n3", "dd", "if=/dev/holdfast/rolling/v", "of=/dev/null", "bs=1M",
+		"iflag=direct"); err != nil {
+		t.Errorf("UNSAFE: the volume has failed with n1: %v", err)
+	}
+}

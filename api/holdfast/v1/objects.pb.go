@@ -2832,7 +2832,11 @@ type ResourceStatus struct {
 	// What the node lacks for it, by the drill that the node runs by itself; empty: nothing that is known.
 	Unready string `protobuf:"bytes,82,opt,name=unready,proto3" json:"unready,omitempty"`
 	// The account that it would run as on this node, by that drill: "postgres has uid 104".
-	Account       string `protobuf:"bytes,83,opt,name=account,proto3" json:"account,omitempty"`
+	Account string `protobuf:"bytes,83,opt,name=account,proto3" json:"account,omitempty"`
+	// The mirrored volumes whose only complete copy is on this node's own disks: "data/db, data/log". Empty: none.
+	SoleCopies string `protobuf:"bytes,84,opt,name=sole_copies,json=soleCopies,proto3" json:"sole_copies,omitempty"`
+	// Another copy of one of them is catching up. A stop of the node waits for that.
+	Copying       bool `protobuf:"varint,85,opt,name=copying,proto3" json:"copying,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3019,6 +3023,20 @@ func (x *ResourceStatus) GetAccount() string {
 		return x.Account
 	}
 	return ""
+}
+
+func (x *ResourceStatus) GetSoleCopies() string {
+	if x != nil {
+		return x.SoleCopies
+	}
+	return ""
+}
+
+func (x *ResourceStatus) GetCopying() bool {
+	if x != nil {
+		return x.Copying
+	}
+	return false
 }
 
 // Bid says how fit the copy of a promotable resource on one node is to lead.
@@ -4086,7 +4104,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1d.holdfast.v1.User.GroupsEntryR\x06groups\x1aL\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\x96\b\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xd1\b\n" +
 	"\x0eResourceStatus\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.holdfast.v1.ResourceStateR\x05state\x129\n" +
 	"\bactivity\x18\x02 \x01(\x0e2\x1d.holdfast.v1.ResourceActivityR\bactivity\x12*\n" +
@@ -4116,7 +4134,10 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\atransit\x18P \x01(\x0e2\x14.holdfast.v1.TransitR\atransit\x12\x18\n" +
 	"\awarning\x18Q \x01(\tR\awarning\x12\x18\n" +
 	"\aunready\x18R \x01(\tR\aunready\x12\x18\n" +
-	"\aaccount\x18S \x01(\tR\aaccount\x1a7\n" +
+	"\aaccount\x18S \x01(\tR\aaccount\x12\x1f\n" +
+	"\vsole_copies\x18T \x01(\tR\n" +
+	"soleCopies\x12\x18\n" +
+	"\acopying\x18U \x01(\bR\acopying\x1a7\n" +
 	"\tInfoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +

@@ -3382,6 +3382,8 @@ type VolumeInfo struct {
 	Relayout *RelayoutInfo `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
 	// It is attached and served, but its block device is not there yet. vold goes on trying.
 	DevicePending bool `protobuf:"varint,19,opt,name=device_pending,json=devicePending,proto3" json:"device_pending,omitempty"`
+	// Nodes that have its only complete copy, while its other copies are out of service or still catch up.
+	SoleNodes     []string `protobuf:"bytes,20,rep,name=sole_nodes,json=soleNodes,proto3" json:"sole_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3561,6 +3563,13 @@ func (x *VolumeInfo) GetDevicePending() bool {
 		return x.DevicePending
 	}
 	return false
+}
+
+func (x *VolumeInfo) GetSoleNodes() []string {
+	if x != nil {
+		return x.SoleNodes
+	}
+	return nil
 }
 
 // VolumeLimits of what all users of a volume get together. Who is over them waits; flushes never do.
@@ -6860,7 +6869,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\x8a\x06\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xa9\x06\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -6887,7 +6896,9 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05users\x18\x11 \x03(\v2\x17.holdfast.v1.VolumeUserR\x05users\x121\n" +
 	"\x06limits\x18\x12 \x01(\v2\x19.holdfast.v1.VolumeLimitsR\x06limits\x125\n" +
 	"\brelayout\x18< \x01(\v2\x19.holdfast.v1.RelayoutInfoR\brelayout\x12%\n" +
-	"\x0edevice_pending\x18\x13 \x01(\bR\rdevicePending\x1a7\n" +
+	"\x0edevice_pending\x18\x13 \x01(\bR\rdevicePending\x12\x1d\n" +
+	"\n" +
+	"sole_nodes\x18\x14 \x03(\tR\tsoleNodes\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +

@@ -349,7 +349,7 @@ func readyToLeave(s *pb.State, node string, sight Sight) bool {
 	case s.NodeStatus[node].GetDetach():
 		return !sight.Unaware(node)
 	}
-	return !stopPending(s, node)
+	return !stopPending(s, node) && state.AwaitsCopy(s, node) == ""
 }
 
 // stopPending: the planner has not yet looked at groups that the node should give up.

@@ -200,6 +200,8 @@ func (r *Runtime) monitored(x *resource, now time.Duration, res Result) {
 		x.note, x.doubts = "", 0
 		x.watched = x.asked && res.Watched
 		x.warning = fit(res.Warning, maxMessage)
+		x.soleCopies = fit(res.SoleCopies, maxMessage)
+		x.copying = res.Copying
 		r.warnUnguarded(x, now, res.Unguarded)
 	}
 	// Before what it found is acted on: that may change the state, and with it these begin anew.

@@ -224,9 +224,10 @@ type resource struct {
 	ballot uint64
 	// unguarded is the last Result.Unguarded.
 	unguarded string
-	// warning is the last Result.Warning.
-	warning string
-	drill   drillState
+	// warning, soleCopies and copying are those of the last monitor.
+	warning, soleCopies string
+	copying             bool
+	drill               drillState
 }
 
 // outlook is what other resources of the group can see of a resource.

@@ -34,6 +34,8 @@ type status struct {
 	untouched        bool
 	message          string
 	warning          string
+	soleCopies       string
+	copying          bool
 	unready, account string
 	restarts         uint32
 	changedMs        int64
@@ -103,7 +105,7 @@ func (s *status) proto() *v1.ResourceStatus {
 		Verdict: s.verdict, AdminWait: s.adminWait, Intentional: s.intentional, Info: s.info.get(), Attributes: s.attributes.get(),
 		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
 		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit, Bid: s.bid,
-		Warning: s.warning, Unready: s.unready, Account: s.account,
+		Warning: s.warning, Unready: s.unready, Account: s.account, SoleCopies: s.soleCopies, Copying: s.copying,
 	}
 }
 
@@ -116,6 +118,7 @@ func (s *status) knownAs(k *v1.ResourceStatus) bool {
 		maps.Equal(k.GetInfo(), s.info.get()) && proto.Equal(k.GetBid(), s.bid) &&
 		maps.Equal(k.GetAttributes(), s.attributes.get()) &&
 		k.GetWarning() == s.warning && k.GetUnready() == s.unready && k.GetAccount() == s.account &&
+		k.GetSoleCopies() == s.soleCopies && k.GetCopying() == s.copying &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
 }
 
@@ -134,6 +137,8 @@ func (x *resource) bareStatus(mayAct bool) status {
 	}
 	if x.state == online {
 		s.warning = x.warning
+		s.soleCopies = x.soleCopies
+		s.copying = x.copying
 	}
 	switch {
 	case x.progress != "":

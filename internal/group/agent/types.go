@@ -234,6 +234,9 @@ type Result struct {
 	Unguarded string
 	// Warning, of a monitor that finds it online, stands in the status until a monitor has none.
 	Warning string
+	// SoleCopies and Copying, of such a monitor, stand there likewise. See v1.ResourceStatus.
+	SoleCopies string
+	Copying    bool
 	// Unready, of a drill, is what the node lacks for a migration, wherever the resource runs. Account is the user that
 	// it runs as there, with its uid.
 	Unready, Account string

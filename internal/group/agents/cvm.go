@@ -27,7 +27,8 @@ var cvmClusterKind = kind{
 		},
 	},
 	notes: "Make it require the VolumeDaemon resource. Put both in a parallel group on all nodes, usually named " +
-		"cvm, and make the groups that use volumes depend on that group locally.",
+		"cvm, and make the groups that use volumes depend on that group locally. It reports the volumes whose only " +
+		"complete copy is on this node. A stop of the node waits while another copy of them catches up.",
 	run: runCVMCluster,
 }
 
@@ -82,7 +83,7 @@ func runCVMCluster(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		case err != nil:
 			return failed(err)
 		}
-		return found(true, false, "")
+		return h.monitorSharedVolumes(ctx, c)
 	}
 	return agent.Result{}
 }

@@ -74,9 +74,13 @@ func (h *Host) redundant(c agent.Call, problems []string) agent.Result {
 	r := found(true, false, strings.Join(problems, "; "))
 	if r.Confidence = 100; len(problems) > 0 {
 		r.Confidence = 50
-		time.AfterFunc(time.Second, func() { h.notice(key{c.Group, c.Resource}, "") })
+		h.monitorSoon(c)
 	}
 	return r
+}
+
+func (h *Host) monitorSoon(c agent.Call) {
+	time.AfterFunc(time.Second, func() { h.notice(key{c.Group, c.Resource}, "") })
 }
 
 // online imports a group, and waits until it serves something: the only complete copies may be on a node that is off.

@@ -65,32 +65,33 @@ type Host struct {
 	direct bool
 	fresh  freshDirs
 	// ordinary: this process has the scheduling and the protection from the out-of-memory killer that programs shall have.
-	ordinary  bool
-	log       *slog.Logger
-	onChange  func(string)
-	watcher   *watcher
-	net       *netWatch
-	files     *fileWatch
-	mounts    *mountWatch
-	signals   *signalBoard
-	proxies   *proxies
-	bus       *systemBus
-	cards     *cardBoard
-	records   records
-	guests    guestLinks
-	named     named
-	look      func(context.Context, Target) (v1.ResourceState, error)
-	mayStart  func(context.Context) error
-	guard     func(context.Context, string, int) error
-	vold      VolumeDaemon
-	adopting  sync.Mutex   // what has lost its keeper
-	keeper    atomic.Int64 // the process that a monitor has found last
-	announcer *announcer
-	notices   *mailbox
-	ctx       context.Context
-	stop      context.CancelFunc
-	running   sync.WaitGroup
-	ownCalls  atomic.Uint64
+	ordinary   bool
+	log        *slog.Logger
+	onChange   func(string)
+	watcher    *watcher
+	net        *netWatch
+	files      *fileWatch
+	mounts     *mountWatch
+	signals    *signalBoard
+	proxies    *proxies
+	bus        *systemBus
+	cards      *cardBoard
+	records    records
+	guests     guestLinks
+	named      named
+	look       func(context.Context, Target) (v1.ResourceState, error)
+	mayStart   func(context.Context) error
+	guard      func(context.Context, string, int) error
+	vold       VolumeDaemon
+	adopting   sync.Mutex   // what has lost its keeper
+	keeper     atomic.Int64 // the process that a monitor has found last
+	soleCopies soleCopies
+	announcer  *announcer
+	notices    *mailbox
+	ctx        context.Context
+	stop       context.CancelFunc
+	running    sync.WaitGroup
+	ownCalls   atomic.Uint64
 	// companions have the host as well, for what they run.
 	companions *companions
 	// ocfRoot is the constant of that name, except in tests.

@@ -22,6 +22,8 @@ type volumes struct {
 	groups   v1.DiskGroupServiceClient
 	volumes  v1.VolumeServiceClient
 	replicas v1.ReplicaServiceClient
+	// atMaster asks as a person does: vold answers an agent itself, and passes other questions to the group's master.
+	atMaster v1.VolumeServiceClient
 }
 
 func (h *Host) volumeManager() volumes {
@@ -33,7 +35,7 @@ func (h *Host) volumeManager() volumes {
 	o := connect.WithOptions(audit.AsAgent, connect.WithInterceptors(connect.UnaryInterceptorFunc(h.acrossRestarts)))
 	return volumes{
 		v1.NewDiskGroupServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url, o),
-		v1.NewReplicaServiceClient(c, url, o),
+		v1.NewReplicaServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url),
 	}
 }
 

@@ -250,8 +250,8 @@ func whatIf(s *statepb.State, env Env, group, node string) string {
 				node, group, g.GetAfter(), unlessVetoed(s.GetGroups()[group]), g.GetLoss())
 		}
 		if g.GetAfter() != "" {
-			return fmt.Sprintf("if %s fails: %s goes to %s%s",
-				node, group, g.GetAfter(), unlessVetoed(s.GetGroups()[group]))
+			return fmt.Sprintf("if %s fails: %s goes to %s%s%s",
+				node, group, g.GetAfter(), unlessVetoed(s.GetGroups()[group]), failsWith(s, node))
 		}
 		return fmt.Sprintf("if %s fails: %s stays offline: %s", node, group, g.GetReason())
 	}

@@ -188,6 +188,8 @@ func (p *pass) endNodeStops() {
 		switch {
 		case stop.op.GetDetach():
 			p.endOperation(stop.op, running, fmt.Sprintf("what runs on %s goes on: it leaves the cluster", node))
+		case len(stop.busy) == 0 && state.AwaitsCopy(p.s, node) != "":
+			p.endOperation(stop.op, running, "waiting: "+state.AwaitsCopy(p.s, node)+"; see holdfast task list")
 		case len(stop.busy) == 0 && len(stop.left) > 0:
 			slices.Sort(stop.left)
 			p.endOperation(stop.op, running, fmt.Sprintf("%s goes on on %s, and nothing else runs there: it leaves the cluster", list(stop.left), node))

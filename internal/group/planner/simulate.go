@@ -57,7 +57,32 @@ func SimulateWith(
 		}
 	}
 	resp.Verdict = fmt.Sprintf("%s of %d start elsewhere, %s no longer online anywhere", groups(moved), len(resp.Groups), groups(down))
+	for _, st := range req.GetSteps() {
+		resp.Verdict += volumesLost(s, st)
+	}
 	return resp
+}
+
+// volumesLost continues a sentence with what a step does to volumes that have only one complete copy.
+func volumesLost(s *statepb.State, st *v1.SimulateStep) (text string) {
+	for _, node := range st.GetFailNodes().GetNodes() {
+		text += failsWith(s, node)
+	}
+	node := st.GetStopNode().GetNode()
+	if why := state.AwaitsCopy(s, node); why != "" {
+		return "; the stop waits, because " + why
+	}
+	return text + failsWith(s, node)
+}
+
+// failsWith continues a sentence with the volumes that fail with a node.
+func failsWith(s *statepb.State, node string) string {
+	volumes, _ := state.SoleCopies(s, node)
+	if volumes == "" {
+		return ""
+	}
+	return fmt.Sprintf("; but the only complete copy of %s is on %s: whatever uses it fails until %[2]s is back",
+		volumes, node)
 }
 
 func groups(n int) string {

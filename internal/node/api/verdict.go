@@ -26,6 +26,10 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 		judgeLinks(st.GetNodes()), l.judgePoints())
 	standbys := l.judgeStandbys()
 	found = append(found, standbys...)
+	needed := l.neededNodes()
+	if len(found) == 0 && needed != "" {
+		found = append(found, finding{text: "a mirror lacks a copy"})
+	}
 	if !l.quorum() {
 		text := "no quorum: " + l.local.Node + " runs nothing and changes nothing"
 		if l.local.Lease.Reason != "" {
@@ -53,6 +57,9 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 	outlook := l.outlook(st.GetNodes())
 	if len(standbys) > 0 && l.tolerance().atOnce > 0 {
 		outlook = "a move may fail until that is repaired; holdfast group drill checks it again"
+	}
+	if needed != "" {
+		outlook = needed
 	}
 	switch {
 	case failed && !l.quorum():
@@ -279,6 +286,19 @@ func upLinks(n *v1.NodeInfo) (up, all int) {
 		}
 	}
 	return up, len(n.GetLinkStates())
+}
+
+// neededNodes says which members must stay up for the sake of volumes; empty: none, or there is only one member.
+func (l *look) neededNodes() string {
+	var parts []string
+	members := l.GetView().GetMembers()
+	for _, m := range members {
+		if volumes, _ := state.SoleCopies(l.State, m.GetNode()); volumes != "" && len(members) > 1 {
+			parts = append(parts, fmt.Sprintf("%s must stay up: it has the only complete copy of %s", m.GetNode(),
+				volumes))
+		}
+	}
+	return strings.Join(parts, "; ")
 }
 
 // outlook says what the next failure would do.

@@ -85,7 +85,8 @@ var activities = map[v1.ResourceActivity]string{
 	v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING: "migrates",
 }
 
-// leaveWork names something under way for the groups that keep a node, or for their parents; empty: nothing.
+// leaveWork names something under way for the groups that keep a node, or for their parents or volumes; empty:
+// nothing.
 func leaveWork(s *statepb.State, node string) string {
 	busy := state.BusyGroups(s, node)
 	onBusy := func(d *v1.GroupDependency) bool { return slices.Contains(busy, d.GetGroup()) }
@@ -97,7 +98,7 @@ func leaveWork(s *statepb.State, node string) string {
 			return work
 		}
 	}
-	return ""
+	return state.AwaitsCopy(s, node)
 }
 
 func groupWork(s *statepb.State, group string) string {

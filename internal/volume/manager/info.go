@@ -111,6 +111,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 	c, live := g.Config(), volumeState(s.state, v.Id)
 	info := describe(c, v, live)
 	info.DevicePending = g.devicePending(v, s.state)
+	info.SoleNodes = g.soleNodes(v, s.state)
 	var j verdict
 	var damaged []string
 	for _, part := range layout.Parts(v) {

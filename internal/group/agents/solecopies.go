@@ -1,0 +1,108 @@
+package agents
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+)
+
+// The monitor of CVMCluster tells the cluster which volumes would fail with this node.
+
+const (
+	// masterPatience is how long a monitor waits for the masters of the shared disk groups.
+	masterPatience = 3 * time.Second
+	// handOverTime is how long a finding outlasts its evidence. While a disk group changes its master, nobody answers
+	// for it, and its copying stops for a moment. A node that is being stopped must not slip out just then.
+	handOverTime = 15 * time.Second
+)
+
+// soleCopies remembers the volumes whose only complete copy is on this node, by GROUP/VOLUME.
+type soleCopies struct {
+	mu      sync.Mutex
+	volumes map[string]soleCopy
+}
+
+// A soleCopy has the times at which it was last seen to be the only one, and at which another one was catching up.
+type soleCopy struct{ seen, copying time.Time }
+
+// note what a master says of a volume.
+func (s *soleCopies) note(v *v1.VolumeInfo, node string, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name := v.GetGroup() + "/" + v.GetName()
+	if v.GetState() == v1.VolumeState_VOLUME_STATE_FAILED {
+		return // a new master may not serve it yet
+	}
+	if !slices.Contains(v.GetSoleNodes(), node) {
+		delete(s.volumes, name)
+		return
+	}
+	if s.volumes == nil {
+		s.volumes = map[string]soleCopy{}
+	}
+	c := s.volumes[name]
+	c.seen = now
+	if slices.ContainsFunc(v.GetPlexes(), catchesUp) {
+		c.copying = now
+	}
+	s.volumes[name] = c
+}
+
+func catchesUp(p *v1.PlexInfo) bool { return p.GetState() == "returning" || p.GetState() == "temp" }
+
+// list returns the names, and whether a copy of one of them is catching up.
+func (s *soleCopies) list(now time.Time) (names []string, copying bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, c := range s.volumes {
+		if now.Sub(c.seen) > handOverTime {
+			delete(s.volumes, name)
+			continue
+		}
+		names = append(names, name)
+		copying = copying || now.Sub(c.copying) <= handOverTime
+	}
+	slices.Sort(names)
+	return names, copying
+}
+
+// monitorSharedVolumes completes the monitor of a node that takes part in the shared disk groups. A master that does
+// not answer is no fault of this node.
+func (h *Host) monitorSharedVolumes(ctx context.Context, c agent.Call) agent.Result {
+	ctx, cancel := context.WithTimeout(ctx, masterPatience)
+	defer cancel()
+	v := h.volumeManager()
+	cluster, _ := v.cluster(ctx)
+	var problems []string
+	for _, g := range cluster.GetGroups() {
+		if g.GetMaster() == "" {
+			continue
+		}
+		all, err := v.atMaster.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: g.GetName()}))
+		if err != nil {
+			continue
+		}
+		for _, x := range all.Msg.GetVolumes() {
+			h.soleCopies.note(x, h.node, time.Now())
+			// No DiskGroup resource speaks for the volumes that guests and CVMVolDg use, so their master does.
+			if how := ailing[x.State]; how != "" && len(x.GetUsers()) > 0 && g.GetMaster() == h.node {
+				problems = append(problems, "volume "+x.GetGroup()+"/"+x.GetName()+" "+how)
+			}
+		}
+	}
+	r := h.redundant(c, problems)
+	names, copying := h.soleCopies.list(time.Now())
+	r.SoleCopies = strings.Join(names, ", ")
+	r.Copying = copying
+	if len(names) > 0 && len(problems) == 0 {
+		h.monitorSoon(c)
+	}
+	return r
+}

@@ -1,0 +1,47 @@
+package manager
+
+import (
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// soleNodes returns the nodes without which a mirror has no complete copy, because its other copies are out of
+// service or still catch up.
+func (g *group) soleNodes(v *recordpb.Volume, state *iodpb.StateResponse) (nodes []string) {
+	c := g.Config()
+	if !g.Shared() || v.Stopped {
+		return nil
+	}
+	for _, part := range layout.Parts(v) {
+		complete := slices.DeleteFunc(slices.Clone(part.Plexes), func(p *recordpb.Plex) bool {
+			return p.State != plexActive || g.gone(c, p) != ""
+		})
+		if len(complete) == 0 || len(complete) == len(part.Plexes) {
+			continue
+		}
+		for _, node := range g.nodesOf(complete[0], state) {
+			elsewhere := func(p *recordpb.Plex) bool { return !slices.Contains(g.nodesOf(p, state), node) }
+			if !slices.ContainsFunc(complete, elsewhere) && !slices.Contains(nodes, node) {
+				nodes = append(nodes, node)
+			}
+		}
+	}
+	return nodes
+}
+
+// nodesOf returns the nodes that serve the disks of a plex to the others. A disk in a SAN has none.
+func (g *group) nodesOf(p *recordpb.Plex, state *iodpb.StateResponse) (nodes []string) {
+	for _, d := range state.GetDisks() {
+		switch {
+		case !layout.PlexUses(p, d.GetId()):
+		case nodeOf(d.GetPath()) != "":
+			nodes = append(nodes, nodeOf(d.GetPath()))
+		case g.m.cluster.shares(d.GetPath()):
+			nodes = append(nodes, g.m.cluster.Node())
+		}
+	}
+	return nodes
+}
