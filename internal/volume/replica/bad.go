@@ -175,7 +175,7 @@ func (v *Volume) blockLength(offset int64) int64 { return min(page, v.length()-o
 
 // overwritten: the whole blocks of a range are sound again.
 func (r *replica) overwritten(v *Volume, from, to int64) {
-	for at := pages(from); len(r.bad) > 0 && at < to && at+v.blockLength(at) <= to; at += page {
+	for at := roundUpToPage(from); len(r.bad) > 0 && at < to && at+v.blockLength(at) <= to; at += page {
 		r.noteSound(place{v.number(), at})
 	}
 }
@@ -320,7 +320,7 @@ func (r *replica) mendRange(x *replicapb.Range) {
 	}
 	buffer := r.Loop.Alloc(int(r.chunkSize()))
 	defer r.Loop.Free(buffer)
-	end := min(pages(x.Offset+x.Length), v.length())
+	end := min(roundUpToPage(x.Offset+x.Length), v.length())
 	for at := x.Offset; at < end && !r.over() && r.volume(x.Volume) == v; at += r.chunkSize() {
 		data := buffer[:min(r.chunkSize(), end-at)]
 		if r.do(v.below, request(block.Read, 0, at, data)) == nil {

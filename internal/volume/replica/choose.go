@@ -72,7 +72,7 @@ func (r *replica) eachEntry(data []byte, f func(offset, length int64, c block.Ch
 			continue
 		}
 		length := le.Uint32(e[4:])
-		end := at + pages(int64(length))
+		end := at + roundUpToPage(int64(length))
 		if end > min(h.length(), int64(len(data))) {
 			return
 		}

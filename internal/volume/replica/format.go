@@ -156,7 +156,7 @@ func encodeBatch(b *batch, previous uint32) {
 		e, to := &b.entries[i], h[batchFixed+i*entrySize:]
 		if e.flags&flagZero == 0 {
 			e.sum = checksum(0, e.in(b.data))
-			clear(b.data[e.at+e.length : pages(int64(e.at+e.length))])
+			clear(b.data[e.at+e.length : roundUpToPage(int64(e.at+e.length))])
 		}
 		le.PutUint32(to, e.volume)
 		le.PutUint32(to[4:], e.length)
@@ -183,7 +183,7 @@ func decodeEntries(data []byte, entries []entry) ([]entry, error) {
 		}
 		zero := e.flags&flagZero != 0
 		if !zero {
-			at += pages(int64(e.length))
+			at += roundUpToPage(int64(e.length))
 		}
 		switch {
 		case e.length == 0 || e.length > maxZero || e.offset < 0 || e.offset > maxVolume || at > h.length(),

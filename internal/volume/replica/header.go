@@ -35,7 +35,7 @@ func (r *replica) save(edit func(h *replicapb.Header)) bool {
 	r.checkHeader(h)
 	b, err := encodeHeader(r.log.id, h)
 	if err == nil {
-		buffer := r.Loop.Alloc(int(pages(int64(len(b)))))
+		buffer := r.Loop.Alloc(int(roundUpToPage(int64(len(b)))))
 		defer r.Loop.Free(buffer)
 		clear(buffer[copy(buffer, b):])
 		if err = r.do(r.log.below, request(block.Write, block.FUA, r.firstSlot, buffer)); err == nil {

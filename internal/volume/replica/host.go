@@ -156,7 +156,7 @@ func request(op block.Op, flags block.Flags, offset int64, data []byte) *block.R
 
 func (h *Host) random() uint64 { return h.Random() | 1 }
 
-func pages(n int64) int64 { return (n + page - 1) / page * page }
+func roundUpToPage(n int64) int64 { return (n + page - 1) / page * page }
 
 func without[T comparable](all []T, one T) []T {
 	return slices.DeleteFunc(all, func(x T) bool { return x == one })

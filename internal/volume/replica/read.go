@@ -98,7 +98,7 @@ func (r *replica) readPiece(p piece, q *block.Request) error {
 	r.until(func() bool { return r.logReaders < maxLogReaders })
 	r.logReaders++
 	defer func() { r.logReaders-- }()
-	at, buffer := p.batch.from+int64(p.at), r.Loop.Alloc(int(pages(int64(p.length))))
+	at, buffer := p.batch.from+int64(p.at), r.Loop.Alloc(int(roundUpToPage(int64(p.length))))
 	defer r.Loop.Free(buffer)
 	if at >= r.circle().Floor {
 		if _, err := r.checkedEntry(at, buffer, p.length, p.sum).Choose(); err != nil {

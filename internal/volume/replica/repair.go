@@ -262,7 +262,7 @@ func (s *session) sendSums(c *replicapb.Chunk) error {
 	if err != nil {
 		return fmt.Errorf("volume %s can't be read on the Secondary: %w", config.Name, err)
 	}
-	sums := make([]byte, 0, pages(c.Length)/page*sumSize)
+	sums := make([]byte, 0, roundUpToPage(c.Length)/page*sumSize)
 	at := c.Offset
 	for b := range slices.Chunk(buffer, page) {
 		sum := noSum

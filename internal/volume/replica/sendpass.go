@@ -63,7 +63,7 @@ func isZero(block []byte) bool { return bytes.Equal(block, zeroPage[:len(block)]
 
 func (s *service) takeSums(c *replicapb.Chunk, sums []byte) error {
 	i := slices.IndexFunc(s.jobs, func(j *job) bool { return j.volume.Number == c.Volume && j.offset == c.Offset })
-	if i < 0 || int64(len(sums)) != pages(s.jobs[i].length)/page*sumSize {
+	if i < 0 || int64(len(sums)) != roundUpToPage(s.jobs[i].length)/page*sumSize {
 		return errors.New("sums that nobody has asked for")
 	}
 	s.jobs[i].sums = slices.Clone(sums)

@@ -209,7 +209,7 @@ func (r *replica) sealNote(n *noting) {
 	}
 	text, _ := proto.MarshalOptions{Deterministic: true}.Marshal(n.note) // its texts came as valid messages
 	b := &batch{note: n.note, entries: []entry{{length: uint32(len(text)), at: page}}}
-	b.data = r.Loop.Alloc(int(page + pages(int64(len(text)))))
+	b.data = r.Loop.Alloc(int(page + roundUpToPage(int64(len(text)))))
 	copy(b.data[page:], text)
 	r.want(r.head.offset + int64(len(b.data)))
 	r.seal(b, r.head.era.after(n.note), 0)
@@ -237,7 +237,7 @@ func (r *replica) sealWrites() {
 			break
 		}
 		if b.entries = append(b.entries, e); q.Op == block.Write {
-			size += pages(int64(e.length))
+			size += roundUpToPage(int64(e.length))
 		}
 		if o.sealed += int64(e.length); o.sealed < q.Length {
 			break

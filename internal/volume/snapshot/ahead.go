@@ -43,7 +43,7 @@ func (a *ahead) follow(r *block.Request) {
 	first := a.written == 0
 	a.end, a.written = max(a.end, r.End()), a.written+r.Length
 	if first || a.late || a.goal() < r.End() || !a.possible() {
-		a.next = max(a.next, pages(r.End())*page)
+		a.next = max(a.next, pageCount(r.End())*page)
 	}
 	if !first && !a.busy && a.due() {
 		a.busy, a.from, a.to = true, a.next, a.next

@@ -46,7 +46,7 @@ func (v *Volume) MomentsTaken() uint32 {
 
 func (s *source) doubt(m *moment, from, to int64) {
 	d := &m.doubts
-	from, to = from/page*page, min(pages(to)*page, m.Length)
+	from, to = from/page*page, min(pageCount(to)*page, m.Length)
 	known := func(r Range) bool { return r.Offset <= from && to <= r.Offset+r.Length }
 	if !m.readable() || from >= to || slices.ContainsFunc(d.ranges, known) {
 		return

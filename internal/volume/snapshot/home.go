@@ -38,7 +38,7 @@ func (l *log) compose(records []*record, b []byte) ([]arriving, error) {
 	s := l.source
 	data := func(r *record) []byte { return pageOf(b, max(r.at-l.start, 0)) }
 	all, needed := checkedTransfer(), checkedTransfer()
-	for i := range pages(int64(len(b))) {
+	for i := range pageCount(int64(len(b))) {
 		all.read(pageOf(b, i), l.offset(l.start+i))
 	}
 	err := s.run(s.toLog, &all)

@@ -83,7 +83,7 @@ func (l *log) empty() bool { return len(l.batches) == 0 && len(l.waiting) == 0 }
 
 // has the log a block of this request?
 func (l *log) has(r *block.Request) bool {
-	first, end := r.Offset/page, pages(r.End())
+	first, end := r.Offset/page, pageCount(r.End())
 	if end-first > int64(len(l.index)) {
 		return slices.ContainsFunc(l.batches, func(b *batch) bool {
 			return slices.ContainsFunc(b.records, func(r record) bool { return first <= r.block && r.block < end })
@@ -141,7 +141,7 @@ func (l *log) append() {
 	l.full = false
 	var blocks int64
 	for _, o := range l.waiting {
-		blocks += pages(o.user.End()) - o.logged/page
+		blocks += pageCount(o.user.End()) - o.logged/page
 	}
 	blocks = min(blocks, maxRecords, room-1)
 	b := l.newBatch()
@@ -327,7 +327,7 @@ func (l *log) readThrough(b []byte, at int64) error {
 	s, first := l.source, at/page
 	var patches []patch
 	var home, logged transfer
-	for i := range pages(int64(len(b))) {
+	for i := range pageCount(int64(len(b))) {
 		add := func(r *record, sectors uint8) { patches = append(patches, patch{r, sectors}) }
 		if l.index[first+i].visible(add) != allSectors {
 			home.read(pageOf(b, i), at+i*page)

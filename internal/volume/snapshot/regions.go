@@ -162,7 +162,7 @@ func (m *regions) readPages(b []byte) error {
 	if err := m.set.run(m.device, &t); err != nil {
 		return err
 	}
-	for n := range pages(int64(len(b))) {
+	for n := range pageCount(int64(len(b))) {
 		if c := m.checked(n, pageOf(b, n)); t.choice.Doubtful || t.choice.Copies > 1 && !c.Sound() {
 			if _, err := c.Choose(); err != nil {
 				return err

@@ -92,7 +92,7 @@ func (s *Set) flush(d device) error { return s.do(d, part{op: block.Flush}) }
 
 // readPages serves a read with a function that reads whole pages only.
 func (s *Set) readPages(r *block.Request, read func(b []byte, at int64) error) error {
-	from, to := r.Offset/page*page, pages(r.End())*page
+	from, to := r.Offset/page*page, pageCount(r.End())*page
 	if to-from == r.Length {
 		return read(r.Data, from)
 	}
@@ -103,8 +103,8 @@ func (s *Set) readPages(r *block.Request, read func(b []byte, at int64) error) e
 	return err
 }
 
-// pages that so many bytes take.
-func pages(n int64) int64 { return (n + page - 1) / page }
+// pageCount is the number of pages that so many bytes take.
+func pageCount(n int64) int64 { return (n + page - 1) / page }
 
 func pageOf[N int | int64](b []byte, i N) []byte { return b[i*page : (i+1)*page] }
 

@@ -54,7 +54,7 @@ func (t *twins) write(body []byte) error {
 		next := t.envelope // after an error the same copy is written again
 		next.Sequence++
 		clear(b)
-		n := pages(int64(copy(b, next.seal(body)))) * page
+		n := pageCount(int64(copy(b, next.seal(body)))) * page
 		at := t.at + int64(next.Sequence%2)*t.each
 		if err := t.set.do(t.device, part{block.Write, block.FUA, at, n, b[:n]}); err != nil {
 			return err
