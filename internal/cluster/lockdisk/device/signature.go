@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk"
-	"github.com/holdfast-ha/holdfast/internal/linux/signature"
+	"github.com/holdfast-ha/holdfast/internal/linux/disksig"
 )
 
 // detect says what is on a disk: a signature, or the first byte that is not
@@ -17,11 +17,11 @@ func detect(f *file, bytesUsed int64) (string, error) {
 	} else if h.Disk != (lockdisk.ID{}) {
 		return fmt.Sprintf("a lock disk, %v, whose formatting was interrupted", h.Disk), nil
 	}
-	head := make([]byte, min(f.size, signature.HeadBytes)&^(lockdisk.PageSize-1))
+	head := make([]byte, min(f.size, disksig.HeadBytes)&^(lockdisk.PageSize-1))
 	if err := f.load(head, 0); err != nil {
 		return "", err
 	}
-	if what := signature.Find(head); what != "" {
+	if what := disksig.Find(head); what != "" {
 		return what, nil
 	}
 	const tail = 1 << 20

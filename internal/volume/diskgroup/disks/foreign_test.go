@@ -14,7 +14,7 @@ import (
 // it: at the next start of the machine nobody takes the disk for his own. wipefs is the judge.
 func TestForeignEnds(t *testing.T) {
 	const size = 64 << 20
-	ends, err := filepath.Glob("../../../linux/signature/testdata/*.gz")
+	ends, err := filepath.Glob("../../../linux/disksig/testdata/*.gz")
 	if err != nil || len(ends) < 7 {
 		t.Fatal(ends, err)
 	}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
-	"github.com/holdfast-ha/holdfast/internal/linux/signature"
+	"github.com/holdfast-ha/holdfast/internal/linux/disksig"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -66,7 +66,7 @@ func free(d *device, force bool) error {
 	if err == nil && h.GroupID().IsZero() || force {
 		return nil
 	}
-	head := ondisk.Aligned(int(min(d.size, signature.HeadBytes)) &^ (ondisk.PageSize - 1))
+	head := ondisk.Aligned(int(min(d.size, disksig.HeadBytes)) &^ (ondisk.PageSize - 1))
 	if _, err := d.ReadAt(head, 0); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func free(d *device, force bool) error {
 	if _, err := d.ReadAt(tail, d.tail().Offset); err != nil {
 		return err
 	}
-	what := cmp.Or(signature.Find(head), signature.FindEnd(tail, d.end()))
+	what := cmp.Or(disksig.Find(head), disksig.FindEnd(tail, d.end()))
 	for i := range head {
 		if what == "" && head[i] != 0 {
 			what = fmt.Sprintf("data of an unknown kind, at byte %d", i)
@@ -117,7 +117,7 @@ func (d *device) end() int64 { return d.size - d.size%int64(d.block) }
 
 // tail is the part in which others keep what they know a disk by, as they do at its beginning.
 func (d *device) tail() ondisk.Span {
-	at := max(d.end()-signature.TailBytes, 0) &^ (ondisk.PageSize - 1)
+	at := max(d.end()-disksig.TailBytes, 0) &^ (ondisk.PageSize - 1)
 	return ondisk.Span{Offset: at, Length: d.end() - at}
 }
 

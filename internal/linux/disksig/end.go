@@ -1,4 +1,4 @@
-package signature
+package disksig
 
 // What lies at the end of a disk survives a new beginning, and other tools go by it: mdadm assembles arrays that have
 // their superblocks there, zpool imports a pool by any of its four labels.

@@ -1,6 +1,6 @@
-// Package signature knows what others leave at the beginning of disks, as blkid
+// Package disksig knows what others leave at the beginning of disks, as blkid
 // does, so that nobody's data is taken for free space.
-package signature
+package disksig
 
 type signature struct {
 	at    int64
