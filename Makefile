@@ -7,6 +7,7 @@ RUNS ?= 5
 VOLUMES ?=
 DESTDIR ?=
 FROM ?= all
+ALL ?=
 
 # The packages are built with this flag. With it everywhere, Go compiles the tree once for all targets.
 export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
@@ -44,11 +45,11 @@ demo-guest: build ## a virtual machine moves while a client reads, and its targe
 demo-volume: build ## a mirrored volume on three disks; its daemons are killed, a disk fails and is replaced
 	./bin/holdfast lab demo-volume
 
-test: ## everything that must hold; as root nothing may be skipped
-	$(GO) run ./internal/dev/testrun
+test: ## everything that must hold; as root nothing may be skipped. ALL=1 adds test-install and test-vm
+	$(GO) run ./internal/dev/testrun $(if $(ALL),-all)
 
 test-all: ## as root: test, test-install and test-vm, in less time than one after the other
-	$(GO) run ./internal/dev/testrun -all
+	$(MAKE) test ALL=1
 
 test-vm: ## what needs a kernel of its own: reservations, resets by a watchdog; in QEMU, at most 10 minutes
 	$(GO) run ./internal/dev/vmtest
