@@ -2,6 +2,7 @@ package protoyaml
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -153,6 +154,8 @@ func (o Options) single(f protoreflect.FieldDescriptor, v protoreflect.Value) *y
 		return o.message(v.Message())
 	case protoreflect.StringKind:
 		return text(v.String())
+	case protoreflect.BytesKind:
+		return text(base64.StdEncoding.EncodeToString(v.Bytes())) // as the API's own JSON has them
 	case protoreflect.EnumKind:
 		if e := f.Enum().Values().ByNumber(v.Enum()); e != nil {
 			return text(EnumWord(e))

@@ -17,6 +17,14 @@ import (
 // Whole configurations are written and read back in internal/config; here only
 // what stands below that.
 
+func TestBytes(t *testing.T) {
+	var got struct{ Body []byte }
+	raw := Options{}.JSON(&v1.ReceiveMessageResponse{Body: []byte("hi\x00")})
+	if err := json.Unmarshal(raw, &got); err != nil || string(got.Body) != "hi\x00" {
+		t.Errorf("%s: %v", raw, err)
+	}
+}
+
 func TestSuggest(t *testing.T) {
 	known := []string{"systemList", "autoStartList", "name", "resources", "IP", "NIC"}
 	for have, want := range map[string]string{
