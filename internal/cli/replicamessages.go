@@ -115,7 +115,8 @@ func (a *app) messageSend(register bool) *cobra.Command {
 			return a.show("sent-message/1", &v1.SendMessageResponse{Position: m.Position, Label: m.Label},
 				func(w io.Writer) {
 					fmt.Fprintf(w, "sent at position %d%s\n", m.Position,
-						onlyIf(m.Label != "", "; Secondaries take the snapshots VOLUME."+m.Label))
+						onlyIf(m.Label != "", "; Secondaries take the snapshots VOLUME."+m.Label+
+							", with a number if that is in use"))
 				})
 		})
 	f := c.Flags()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -63,8 +64,8 @@ type taking struct {
 	g       *group
 	kind    recordpb.SnapshotKind
 	sources []*recordpb.Volume
-	// suffix of names that the request leaves open.
-	suffix string
+	// suffix of names that the request leaves open, and freeSuffix what the last apply has made of it.
+	suffix, freeSuffix string
 	// taken by the last apply, in the order of the sources.
 	taken []*recordpb.Volume
 	stuck thawFaults
@@ -157,11 +158,23 @@ func (g *group) track(next *recordpb.Group, v *recordpb.Volume) error {
 
 func (t *taking) apply(next *recordpb.Group) error {
 	t.taken = nil
+	t.freeSuffix = t.numberedSuffix(next)
 	return eachOf(t.sources, t.take)(next)
 }
 
+// numberedSuffix is free for all sources. If each got a number of its own, the snapshots with one suffix could be of
+// different moments, and would be restored together.
+func (t *taking) numberedSuffix(c *recordpb.Group) string {
+	suffix := t.suffix
+	inUse := func(v *recordpb.Volume) bool { return !strings.HasSuffix(layout.FreeName(c, v.Name, suffix), "."+suffix) }
+	for n := 2; slices.ContainsFunc(t.sources, inUse); n++ {
+		suffix = fmt.Sprintf("%s-%d", t.suffix, n)
+	}
+	return suffix
+}
+
 func (t *taking) take(next *recordpb.Group, source *recordpb.Volume) (err error) {
-	g, name := t.g, layout.FreeName(next, source.Name, t.suffix)
+	g, name := t.g, layout.FreeName(next, source.Name, t.freeSuffix)
 	if t.Label != "" {
 		name = source.Name + "." + t.Label
 	}

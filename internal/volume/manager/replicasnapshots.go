@@ -186,6 +186,9 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	err := g.carryOut(ctx, snapshotPlan{why: why, equip: t.equip, apply: apply, settled: settled})
 	if err != nil {
 		err = fmt.Errorf("no snapshots can be taken: %w", err)
+	} else if settled && use == 0 && t.freeSuffix != t.suffix {
+		g.m.announce("replica.snapshot-renamed", "replica %s has older snapshots with the label %s here, so the new "+
+			"ones are called VOLUME.%s", r, t.suffix, t.freeSuffix)
 	}
 	if err != nil && use != 0 && use != layout.ForVerify && !passes(err) {
 		return refused("%v; %s", forCaller(err), r.withoutSnapshots())

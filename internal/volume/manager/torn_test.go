@@ -144,3 +144,16 @@ func TestSnapshotOfAHalfAddedVolumeIsTorn(t *testing.T) {
 		t.Errorf("UNSAFE: %v", states)
 	}
 }
+
+func TestSnapshotsOfOneMessageHaveOneLabel(t *testing.T) {
+	c, east, west := apart(t, nil)
+	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "wal", Size: 2 * mib})
+	east.do(&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}})
+	east.settles()
+	west.snapshotAs("db", "monday", "ready")
+	east.do(&v1.SnapshotReplicaRequest{Label: "monday", Everywhere: true})
+	c.eventually("west has taken them", func() bool { return west.statesOfSnapshots()["db.monday-2"] != "" })
+	if states := west.statesOfSnapshots(); states["wal.monday"] != "" || states["wal.monday-2"] != "ready" {
+		t.Errorf("UNSAFE: snapshots of different moments have one label: %v", states)
+	}
+}

@@ -185,6 +185,8 @@ var Table = []Code{
 	{"replica.secondary", one(information), "This site has handed the Primary's role to another one.", ""},
 	{"replica.snapshot-missed", one(warning), "A site could not take the snapshots of a message, and has gone on.",
 		"The event says why. Make room, and send the message again."},
+	{"replica.snapshot-renamed", one(warning), "A message's snapshots have got a number: their label was in use.",
+		"Use the names in the event. The snapshots without the number are older."},
 	{"replica.stale", one(warning), "The log has overflowed for a Secondary whose log protection is off or override.",
 		"`holdfast replica resume` sends what differs."},
 	{"replica.synchronous", one(information), "Flushes wait for a Secondary, which lacks none that was answered.", ""},
