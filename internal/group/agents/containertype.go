@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/guest/oci"
 )
 
@@ -153,7 +155,10 @@ func drillContainer(ctx context.Context, a map[string]string, d *findings) {
 		}
 	}
 	if a["RootFS"] != "" && len(config.Args) > 0 {
-		drillCommand(a["RootFS"], config, d)
+		drillCommand("Command", config.Args[0], a["RootFS"], config, d)
+	}
+	if argv, err := command(a["HealthCommand"]); a["RootFS"] != "" && err == nil && len(argv) > 0 {
+		drillCommand("HealthCommand", argv[0], a["RootFS"], config, d)
 	}
 	if files, _ := os.ReadDir(a["RootFS"]); len(files) > 0 {
 		if _, err := oci.LookupUser(a["RootFS"], a["User"]); err != nil {
@@ -162,10 +167,27 @@ func drillContainer(ctx context.Context, a map[string]string, d *findings) {
 	}
 }
 
-// drillCommand looks for a container's first program in its root. It finds out nothing about one that comes with a
+// drillInside looks for the programs of a service in the root of its container.
+func drillInside(container string, a map[string]string, d *findings) {
+	i := slices.IndexFunc(d.pending, func(p agent.Pending) bool { return p.Name == container })
+	if i < 0 || d.pending[i].Attributes["RootFS"] == "" {
+		d.ok("not checked: its programs in container %s", container)
+		return
+	}
+	box := d.pending[i].Attributes
+	config, _ := containerConfig(box) // the cluster has checked the attributes
+	drillCommand("PathName", a["PathName"], box["RootFS"], config, d)
+	for _, what := range []string{"StartProgram", "StopProgram", "MonitorProgram", "CleanProgram"} {
+		if argv, err := command(a[what]); err == nil && len(argv) > 0 {
+			drillCommand(what, argv[0], box["RootFS"], config, d)
+		}
+	}
+	d.ok("its programs were looked for in %s", box["RootFS"])
+}
+
+// drillCommand looks for a program in a container's root. It finds out nothing about one that comes with a
 // mount, from the PATH, or through an absolute link.
-func drillCommand(dir string, config oci.Config, d *findings) {
-	program := config.Args[0]
+func drillCommand(what, program, dir string, config oci.Config, d *findings) {
 	for _, m := range config.Mounts {
 		if strings.HasPrefix(program+"/", strings.TrimSuffix(m.Destination, "/")+"/") {
 			return
@@ -176,7 +198,10 @@ func drillCommand(dir string, config oci.Config, d *findings) {
 		return
 	}
 	defer root.Close()
-	if _, err := root.Lstat("." + program); errors.Is(err, os.ErrNotExist) {
-		d.missing("Command: there is no %s", filepath.Join(dir, program))
+	switch info, err := root.Lstat("." + program); {
+	case errors.Is(err, os.ErrNotExist):
+		d.missing("%s: there is no %s", what, filepath.Join(dir, program))
+	case err == nil && info.Mode()&0o111 == 0:
+		d.missing("%s: %s is not executable", what, filepath.Join(dir, program))
 	}
 }

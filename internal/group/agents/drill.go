@@ -126,9 +126,10 @@ func (d *findings) awaits(typ string) bool {
 func runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	d := &findings{h: h, key: key{c.Group, c.Resource}, pending: c.Pending, nodes: c.Nodes}
 	if name := c.Attributes["Inside"]; name != "" {
-		return agent.Result{Output: "its programs are those of container " + name + ", which has a drill of its own"}
+		drillInside(name, c.Attributes, d)
+	} else {
+		drills[c.Type](ctx, c.Attributes, d)
 	}
-	drills[c.Type](ctx, c.Attributes, d)
 	return agent.Result{
 		Err: strings.Join(d.bad, "; "), Output: strings.Join(append(d.bad, d.good...), "\n"),
 		Unready: d.unready, Account: d.account,
