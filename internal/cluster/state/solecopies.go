@@ -2,7 +2,7 @@ package state
 
 import pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 
-// SoleCopies names the mirrored volumes whose only complete copy is on a node's own disks, as that node has reported
+// SoleCopies names the shared volumes whose only complete copy is on a node's own disks, as that node has reported
 // them; empty: there are none. They fail when the node goes. copying says that another copy is catching up.
 func SoleCopies(s *pb.State, node string) (volumes string, copying bool) {
 	for _, name := range SortedKeys(s.GetGroupStatus()) {

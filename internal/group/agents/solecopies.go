@@ -30,7 +30,11 @@ type soleCopies struct {
 }
 
 // A soleCopy has the times at which it was last seen to be the only one, and at which another one was catching up.
-type soleCopy struct{ seen, copying time.Time }
+type soleCopy struct {
+	seen, copying time.Time
+	// outdated: the volume has another copy, which lacks writes.
+	outdated bool
+}
 
 // note what a master says of a volume.
 func (s *soleCopies) note(v *v1.VolumeInfo, node string, now time.Time) {
@@ -49,10 +53,30 @@ func (s *soleCopies) note(v *v1.VolumeInfo, node string, now time.Time) {
 	}
 	c := s.volumes[name]
 	c.seen = now
+	c.outdated = slices.ContainsFunc(v.GetPlexes(), func(p *v1.PlexInfo) bool { return p.GetState() != "active" })
 	if slices.ContainsFunc(v.GetPlexes(), catchesUp) {
 		c.copying = now
 	}
 	s.volumes[name] = c
+}
+
+// keep the findings on a disk group that nobody has imported, since nothing is copied then. It returns the volumes
+// whose other copy is outdated.
+func (s *soleCopies) keep(group string, now time.Time) (outdated []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, c := range s.volumes {
+		if !strings.HasPrefix(name, group+"/") {
+			continue
+		}
+		c.seen = now
+		s.volumes[name] = c
+		if c.outdated {
+			outdated = append(outdated, name)
+		}
+	}
+	slices.Sort(outdated)
+	return outdated
 }
 
 func catchesUp(p *v1.PlexInfo) bool { return p.GetState() == "returning" || p.GetState() == "temp" }
@@ -81,8 +105,12 @@ func (h *Host) monitorSharedVolumes(ctx context.Context, c agent.Call) agent.Res
 	v := h.volumeManager()
 	cluster, _ := v.cluster(ctx)
 	var problems []string
+	changing := false // a copy may begin or end at any moment
 	for _, g := range cluster.GetGroups() {
 		if g.GetMaster() == "" {
+			for _, name := range h.soleCopies.keep(g.GetName(), time.Now()) {
+				problems = append(problems, "volume "+name+" has an outdated copy until its disk group is imported")
+			}
 			continue
 		}
 		all, err := v.atMaster.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: g.GetName()}))
@@ -91,6 +119,7 @@ func (h *Host) monitorSharedVolumes(ctx context.Context, c agent.Call) agent.Res
 		}
 		for _, x := range all.Msg.GetVolumes() {
 			h.soleCopies.note(x, h.node, time.Now())
+			changing = changing || ailing[x.State] != "" && slices.Contains(x.GetSoleNodes(), h.node)
 			// No DiskGroup resource speaks for the volumes that guests and CVMVolDg use, so their master does.
 			if how := ailing[x.State]; how != "" && len(x.GetUsers()) > 0 && g.GetMaster() == h.node {
 				problems = append(problems, "volume "+x.GetGroup()+"/"+x.GetName()+" "+how)
@@ -101,7 +130,7 @@ func (h *Host) monitorSharedVolumes(ctx context.Context, c agent.Call) agent.Res
 	names, copying := h.soleCopies.list(time.Now())
 	r.SoleCopies = strings.Join(names, ", ")
 	r.Copying = copying
-	if len(names) > 0 && len(problems) == 0 {
+	if (changing || copying) && len(problems) == 0 {
 		h.monitorSoon(c)
 	}
 	return r

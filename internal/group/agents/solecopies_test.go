@@ -31,6 +31,11 @@ func TestSoleCopiesOutlastAChangeOfMaster(t *testing.T) {
 	expect("the new master does not copy yet", 1, true)
 	now = now.Add(handOverTime)
 	expect("it never does", 1, false)
+	if outdated := s.keep("data", now); len(outdated) != 1 {
+		t.Errorf("a deported group has the outdated volumes %v", outdated)
+	}
+	now = now.Add(handOverTime)
+	expect("it stays deported", 1, false)
 	see("active")
 	expect("both are complete", 0, false)
 }

@@ -26,10 +26,6 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 		judgeLinks(st.GetNodes()), l.judgePoints())
 	standbys := l.judgeStandbys()
 	found = append(found, standbys...)
-	needed := l.neededNodes()
-	if len(found) == 0 && needed != "" {
-		found = append(found, finding{text: "a mirror lacks a copy"})
-	}
 	if !l.quorum() {
 		text := "no quorum: " + l.local.Node + " runs nothing and changes nothing"
 		if l.local.Lease.Reason != "" {
@@ -58,7 +54,7 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 	if len(standbys) > 0 && l.tolerance().atOnce > 0 {
 		outlook = "a move may fail until that is repaired; holdfast group drill checks it again"
 	}
-	if needed != "" {
+	if needed := l.neededNodes(); needed != "" {
 		outlook = needed
 	}
 	switch {

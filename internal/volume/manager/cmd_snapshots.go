@@ -166,7 +166,9 @@ func (t *taking) apply(next *recordpb.Group) error {
 // different moments, and would be restored together.
 func (t *taking) numberedSuffix(c *recordpb.Group) string {
 	suffix := t.suffix
-	inUse := func(v *recordpb.Volume) bool { return !strings.HasSuffix(layout.FreeName(c, v.Name, suffix), "."+suffix) }
+	inUse := func(v *recordpb.Volume) bool {
+		return !strings.HasSuffix(layout.FreeName(c, v.Name, suffix), "."+suffix)
+	}
 	for n := 2; slices.ContainsFunc(t.sources, inUse); n++ {
 		suffix = fmt.Sprintf("%s-%d", t.suffix, n)
 	}

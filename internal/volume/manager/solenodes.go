@@ -8,18 +8,18 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// soleNodes returns the nodes without which a mirror has no complete copy, because its other copies are out of
+// soleNodes returns the nodes without which a volume has no complete copy: it has no other, or those are out of
 // service or still catch up.
 func (g *group) soleNodes(v *recordpb.Volume, state *iodpb.StateResponse) (nodes []string) {
 	c := g.Config()
-	if !g.Shared() || v.Stopped {
+	if !g.Shared() || v.Stopped || v.Snapshot != nil {
 		return nil
 	}
 	for _, part := range layout.Parts(v) {
 		complete := slices.DeleteFunc(slices.Clone(part.Plexes), func(p *recordpb.Plex) bool {
 			return p.State != plexActive || g.gone(c, p) != ""
 		})
-		if len(complete) == 0 || len(complete) == len(part.Plexes) {
+		if len(complete) == 0 {
 			continue
 		}
 		for _, node := range g.nodesOf(complete[0], state) {
