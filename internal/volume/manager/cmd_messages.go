@@ -3,6 +3,7 @@ package manager
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,8 +17,6 @@ import (
 const (
 	usualMessageTimeout = 10 * time.Minute
 	longestReceive      = time.Minute
-	// longestOrder is how long iod waits for a message at a time.
-	longestOrder = 10 * time.Second
 )
 
 // messageService passes in-band messages to iod. It takes no lock: a receiver may wait for long.
@@ -108,20 +107,44 @@ func (s messageService) Receive(ctx context.Context, q *v1.ReceiveMessageRequest
 	if wait := q.Wait.AsDuration(); wait < 0 || wait > longestReceive {
 		return nil, invalid("EIBC_RANGE: one call waits for %v at most", longestReceive)
 	}
-	for end := s.Now() + q.Wait.AsDuration(); ; {
-		left := max(end-s.Now(), 0)
-		receive := &replicapb.Receive{Application: q.Application, Wait: min(left, longestOrder).Milliseconds()}
-		answer, err := s.order(ctx, q, &replicapb.Order{Kind: &replicapb.Order_Receive{Receive: receive}})
-		switch got := answer.GetMessage(); {
-		case err == nil:
-			return &v1.ReceiveMessageResponse{
-				Body: got.GetBody(), Site: got.GetFrom(), Position: got.GetOffset(), Frozen: got.GetFreeze(),
-				Label: labelOf(got.GetSnapshot()), Snapshots: volumeNames(r.marked(got.GetSnapshot())),
-			}, nil
-		case left <= longestOrder || !strings.HasPrefix(err.Error(), "ENOENT"):
+	// iod does not wait: it would not notice that the receiver has gone, and would give the next message to nobody.
+	receive := &replicapb.Order{Kind: &replicapb.Order_Receive{Receive: &replicapb.Receive{Application: q.Application}}}
+	for end := s.Now() + q.Wait.AsDuration(); ctx.Err() == nil; {
+		answer, err := s.order(ctx, q, receive)
+		if err == nil {
+			return r.received(answer.GetMessage()), nil
+		}
+		if s.Now() >= end || !strings.HasPrefix(err.Error(), "ENOENT") {
 			return nil, err
 		}
+		r.await(ctx, end-s.Now(), func(live *replicapb.State) bool { return !nothingFor(live, q.Application) })
 	}
+	return nil, ctx.Err()
+}
+
+// nothingFor says whether a Secondary has a registered application, and no news for it.
+func nothingFor(live *replicapb.State, application string) bool {
+	idle := func(a *replicapb.Application) bool {
+		return a.Name == application && a.Registered && a.Pending == 0 && a.Dropped == 0
+	}
+	return live.GetRole() != rolePrimary && slices.ContainsFunc(live.GetApplications(), idle)
+}
+
+// received describes a message. Its label is that of its snapshots here, which may have got a number. Without
+// snapshots it has none, since the sender's label may name older ones.
+func (r replica) received(m *replicapb.Message) *v1.ReceiveMessageResponse {
+	got := &v1.ReceiveMessageResponse{
+		Body: m.GetBody(), Site: m.GetFrom(), Position: m.GetOffset(), Frozen: m.GetFreeze(),
+		Snapshots: volumeNames(r.marked(m.GetSnapshot())),
+	}
+	if len(got.Snapshots) == 0 {
+		return got
+	}
+	got.Label = labelOf(m.GetSnapshot())
+	if dot := strings.LastIndex(got.Snapshots[0], "."+got.Label); dot >= 0 {
+		got.Label = got.Snapshots[0][dot+1:]
+	}
+	return got
 }
 
 func (s messageService) Status(ctx context.Context, q *v1.MessageStatusRequest) (*v1.MessageStatusResponse, error) {

@@ -530,7 +530,7 @@ func TestMessagesAndSnapshots(t *testing.T) {
 		east.do(send)
 		east.put("db", 7, 1, '0'+byte(i))
 		m := west.do(receive).(*v1.ReceiveMessageResponse)
-		if string(m.Body) != "now" || m.Label != "daily" || len(m.Snapshots) != 1 {
+		if string(m.Body) != "now" || len(m.Snapshots) != 1 || m.Snapshots[0] != "db."+m.Label {
 			t.Fatal(m)
 		}
 		west.has(m.Snapshots[0], want)
