@@ -2833,7 +2833,7 @@ type ResourceStatus struct {
 	Unready string `protobuf:"bytes,82,opt,name=unready,proto3" json:"unready,omitempty"`
 	// The account that it would run as on this node, by that drill: "postgres has uid 104".
 	Account string `protobuf:"bytes,83,opt,name=account,proto3" json:"account,omitempty"`
-	// The mirrored volumes whose only complete copy is on this node's own disks: "data/db, data/log". Empty: none.
+	// The shared volumes whose only complete copy is on this node's own disks: "data/db, data/log". Empty: none.
 	SoleCopies string `protobuf:"bytes,84,opt,name=sole_copies,json=soleCopies,proto3" json:"sole_copies,omitempty"`
 	// Another copy of one of them is catching up. A stop of the node waits for that.
 	Copying       bool `protobuf:"varint,85,opt,name=copying,proto3" json:"copying,omitempty"`

@@ -3382,7 +3382,7 @@ type VolumeInfo struct {
 	Relayout *RelayoutInfo `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
 	// It is attached and served, but its block device is not there yet. vold goes on trying.
 	DevicePending bool `protobuf:"varint,19,opt,name=device_pending,json=devicePending,proto3" json:"device_pending,omitempty"`
-	// Nodes that have its only complete copy, while its other copies are out of service or still catch up.
+	// Nodes that have its only complete copy: it has no other, or those are out of service or still catch up.
 	SoleNodes     []string `protobuf:"bytes,20,rep,name=sole_nodes,json=soleNodes,proto3" json:"sole_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

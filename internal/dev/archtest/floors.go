@@ -141,7 +141,7 @@ var forbiddenImports = map[string]string{
 // exempt from one row of forbiddenImports, with the reason.
 var exempt = map[[2]string]string{
 	{"internal/base/fiber", "runtime"}:  "a panic leaves a coroutine without its stack",
-	{"internal/dev/sim", "crypto/rand"}: "raft draws its election jitter from crypto/rand.Reader; the simulator puts its seed there",
+	{"internal/dev/sim", "crypto/rand"}: "raft draws its election jitter from there; the simulator seeds it",
 	{"internal/dev/sim", "runtime"}:     "a core that panics is a finding, told with its stack",
 }
 

@@ -112,7 +112,8 @@ func main() {
 
 func steps(simTime time.Duration) []step {
 	installtest := func(args ...string) func(context.Context) error {
-		return test(slices.Concat([]string{"-count=1", "-tags=machines"}, args, []string{"./internal/dev/installtest"})...)
+		flags := append([]string{"-count=1", "-tags=machines"}, args...)
+		return test(append(flags, "./internal/dev/installtest")...)
 	}
 	cores := slices.DeleteFunc(existing(plain), func(p string) bool { return p == "./internal/dev/archtest" })
 	return []step{

@@ -164,7 +164,8 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	if err := command(ctx, "go", "build", "-o", filepath.Join(work, "init"), "./internal/dev/vmtest/vminit"); err != nil {
+	const vminit = "./internal/dev/vmtest/vminit"
+	if err := command(ctx, "go", "build", "-o", filepath.Join(work, "init"), vminit); err != nil {
 		return err
 	}
 	fmt.Printf("kernel %s, %v\n", k.Release, time.Since(start).Round(time.Second))

@@ -89,7 +89,8 @@ func TestSurvives(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(want, b.Bytes()) {
-		t.Errorf("%s is not current: go test ./internal/node/api -rewrite, then read the difference. Now it is:\n%s", name, b.String())
+		t.Errorf("%s is not current: go test ./internal/node/api -rewrite, then read the difference. Now it is:\n%s",
+			name, b.String())
 	}
 }
 

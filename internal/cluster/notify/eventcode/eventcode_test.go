@@ -147,7 +147,8 @@ func TestTableAndSourceAgree(t *testing.T) {
 				if !ok {
 					t.Errorf("%s: code %s has no row in internal/cluster/notify/eventcode/table.go", u.at, u.code)
 				} else if u.severity != "" && !slices.ContainsFunc(row.Severities, func(s v1.Severity) bool { return "Severity_"+s.String() == u.severity }) {
-					t.Errorf("%s: code %s comes with %s, which is not in its row of internal/cluster/notify/eventcode/table.go", u.at, u.code, u.severity)
+					t.Errorf("%s: code %s comes with %s, which is not in its row of table.go",
+						u.at, u.code, u.severity)
 				}
 			}
 			return nil
