@@ -118,35 +118,55 @@ func dropAll() []insn {
 	return []insn{{op: unix.BPF_ALU64 | unix.BPF_MOV | unix.BPF_K, imm: 2}, {op: unix.BPF_JMP | unix.BPF_EXIT}}
 }
 
+// addHooks gives a port the queueing discipline that drop rules hang on. The kernel loses packets while it adds or
+// removes one, so a port gets it before it carries traffic, and keeps it.
+func addHooks(h *netlink.Handle, port netlink.Link) error {
+	err := h.QdiscAdd(&netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{
+		LinkIndex: port.Attrs().Index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT,
+	}})
+	if errors.Is(err, unix.EEXIST) {
+		return nil
+	}
+	return err
+}
+
 // setDrop makes the switch port drop exactly what the given senders send
 // through it; silent, everything in both directions. Neither removes the rule.
 func setDrop(h *netlink.Handle, port netlink.Link, senders []net.HardwareAddr, silent bool) error {
-	clsact := &netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{
-		LinkIndex: port.Attrs().Index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT}}
-	_ = h.QdiscDel(clsact) // fails if there is none
-	if len(senders) == 0 && !silent {
-		return nil
+	var egress, ingress []insn
+	switch {
+	case silent:
+		egress, ingress = dropAll(), dropAll()
+	case len(senders) > 0:
+		egress = dropProgram(senders)
 	}
-	if err := h.QdiscAdd(clsact); err != nil {
-		return fmt.Errorf("drop rule on port %s: %w", port.Attrs().Name, err)
-	}
-	if silent {
-		return errors.Join(addDrop(h, port, netlink.HANDLE_MIN_EGRESS, dropAll()), addDrop(h, port, netlink.HANDLE_MIN_INGRESS, dropAll()))
-	}
-	return addDrop(h, port, netlink.HANDLE_MIN_EGRESS, dropProgram(senders))
+	return errors.Join(
+		setRule(h, port, netlink.HANDLE_MIN_EGRESS, egress),
+		setRule(h, port, netlink.HANDLE_MIN_INGRESS, ingress),
+	)
 }
 
-func addDrop(h *netlink.Handle, port netlink.Link, hook uint32, prog []insn) error {
+// setRule replaces the program at one hook of a port in one step. A nil program removes it.
+func setRule(h *netlink.Handle, port netlink.Link, hook uint32, prog []insn) error {
+	filter := &netlink.BpfFilter{
+		FilterAttrs: netlink.FilterAttrs{
+			LinkIndex: port.Attrs().Index, Parent: hook, Handle: 1, Priority: 1, Protocol: unix.ETH_P_ALL,
+		},
+		Fd: -1, Name: "holdfast-lab", DirectAction: true,
+	}
+	if prog == nil {
+		_ = h.FilterDel(filter) // fails if there is none
+		return nil
+	}
 	fd, err := loadProgram(prog)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
-	err = h.FilterAdd(&netlink.BpfFilter{
-		FilterAttrs: netlink.FilterAttrs{LinkIndex: port.Attrs().Index, Parent: hook,
-			Handle: 1, Priority: 1, Protocol: unix.ETH_P_ALL},
-		Fd: fd, Name: "holdfast-lab", DirectAction: true,
-	})
+	filter.Fd = fd
+	if err = addHooks(h, port); err == nil {
+		err = h.FilterReplace(filter)
+	}
 	if err != nil {
 		return fmt.Errorf("drop rule on port %s: %w (the kernel needs CONFIG_NET_CLS_BPF)", port.Attrs().Name, err)
 	}

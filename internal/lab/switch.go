@@ -134,6 +134,7 @@ func plugPort(sw, inside *netlink.Handle, ns netns.NsHandle, bridge string, port
 	if err := sw.LinkSetMaster(veth, br); err != nil {
 		return err
 	}
+	_ = addHooks(sw, veth) // a lab works without them until somebody cuts a pair, and setRule then says what lacks
 	device, err := inside.LinkByName(port.Device)
 	if err != nil {
 		return err
