@@ -139,6 +139,12 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 	for _, volume := range a.GetDropped() {
 		say("Volume %s was added after that state. It is incomplete here, and leaves the replica.", volume)
 	}
+	for _, mark := range a.GetUntaken() {
+		if len(r.marked(mark)) == 0 {
+			say("The snapshots %s still waited in the log, and are not taken here. Any with that label are older.",
+				labelOf(mark))
+		}
+	}
 	if a.GetSource() != "" {
 		say("Site %s has newer writes. The takeover fetches them first.", a.Source)
 	} else if lag := linkTo(before, before.Primary).GetLagBytes(); lag > 0 && a.GetTime() == before.Time {

@@ -237,6 +237,7 @@ func (t *candidacy) answer(source *link) *replicapb.Answer {
 	answer := &replicapb.Answer{Position: state.position(), Time: state.time}
 	answer.Reverting = r.header.Repair.GetLabel() != ""
 	answer.Dropped = r.droppedByRevert()
+	answer.Untaken = r.untakenSnapshots()
 	if source != nil {
 		answer.Source = source.name
 		answer.Time = max(answer.Time, source.hello.Time)

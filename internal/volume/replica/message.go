@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -185,7 +186,12 @@ func (r *replica) stopAt(b *batch) {
 	m, was := b.note.GetMessage(), r.role
 	here := func() bool { return r.role == was && r.draining == 0 && !r.table.Leaving && r.usable() }
 	switch {
-	case m == nil || !here():
+	case m == nil:
+		return
+	case r.awaitsSnapshots(m) && (r.primary() || !here()):
+		r.announce("replica.message-dropped", "snapshots %s were not taken: the volumes had to go on", m.Snapshot)
+		return
+	case !here():
 		return
 	case r.primary() && !(m.SnapshotOnPrimary && b.own): // after a restart the volumes may be beyond it
 		return
@@ -225,6 +231,23 @@ func (r *replica) stopAt(b *batch) {
 		pending.application.pending, r.frozen = without(pending.application.pending, pending), nil
 		r.announce("replica.unfrozen", "this copy goes on after a message for %q", m.Application)
 	}
+}
+
+// awaitsSnapshots reports whether another site's message asks this one for snapshots that people will look for.
+func (r *replica) awaitsSnapshots(m *replicapb.Message) bool {
+	forHere := m.GetFrom() != r.table.Member && (m.GetTo() == "" || m.GetTo() == r.table.Member)
+	return forHere && m.GetSnapshot() != "" && !strings.HasPrefix(m.GetSnapshot(), ComparisonLabel)
+}
+
+// untakenSnapshots returns the labels of the messages that the volumes have not reached. A new Primary does not stop
+// there, because its application waits.
+func (r *replica) untakenSnapshots() (labels []string) {
+	for _, b := range r.batches {
+		if m := b.note.GetMessage(); r.awaitsSnapshots(m) {
+			labels = append(labels, m.Snapshot)
+		}
+	}
+	return labels
 }
 
 // deliver a message to its application's queue; nil: that wants none.

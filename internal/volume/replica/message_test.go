@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -111,6 +112,16 @@ func TestUndeliveredMessages(t *testing.T) {
 		a.start()
 		w.converge()
 	})
+}
+
+func TestTakeoverNamesTheSnapshotsThatItSkips(t *testing.T) {
+	w, a, b, _ := messaging(t, &replicapb.Message{Freeze: true})
+	a.must(send(&replicapb.Message{Snapshot: "monday"}))
+	w.runFor(time.Second)
+	a.crash(true)
+	if got := b.must(takeover(false)).Untaken; !slices.Equal(got, []string{"monday"}) {
+		t.Errorf("it names %q", got)
+	}
 }
 
 // Spec 10.18.

@@ -689,6 +689,8 @@ type Answer struct {
 	Source string `protobuf:"bytes,9,opt,name=source,proto3" json:"source,omitempty"`
 	// With reverting: names of the volumes that the kept state does not have.
 	Dropped []string `protobuf:"bytes,10,rep,name=dropped,proto3" json:"dropped,omitempty"`
+	// Of takeover: labels of the snapshots that messages in its log ask for, and that it will not take.
+	Untaken []string `protobuf:"bytes,11,rep,name=untaken,proto3" json:"untaken,omitempty"`
 	// Of rescue.
 	Rescue        uint64 `protobuf:"fixed64,60,opt,name=rescue,proto3" json:"rescue,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -791,6 +793,13 @@ func (x *Answer) GetSource() string {
 func (x *Answer) GetDropped() []string {
 	if x != nil {
 		return x.Dropped
+	}
+	return nil
+}
+
+func (x *Answer) GetUntaken() []string {
+	if x != nil {
+		return x.Untaken
 	}
 	return nil
 }
@@ -1812,7 +1821,7 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\x0fdeliver_timeout\x18\x02 \x01(\x03R\x0edeliverTimeout\"?\n" +
 	"\aReceive\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x12\n" +
-	"\x04wait\x18\x02 \x01(\x03R\x04wait\"\xfc\x02\n" +
+	"\x04wait\x18\x02 \x01(\x03R\x04wait\"\x96\x03\n" +
 	"\x06Answer\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.holdfast.replica.v1.PositionR\bposition\x126\n" +
 	"\amessage\x18\x02 \x01(\v2\x1c.holdfast.replica.v1.MessageR\amessage\x12\x12\n" +
@@ -1825,7 +1834,8 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"passedOver\x12\x16\n" +
 	"\x06source\x18\t \x01(\tR\x06source\x12\x18\n" +
 	"\adropped\x18\n" +
-	" \x03(\tR\adropped\x12\x16\n" +
+	" \x03(\tR\adropped\x12\x18\n" +
+	"\auntaken\x18\v \x03(\tR\auntaken\x12\x16\n" +
 	"\x06rescue\x18< \x01(\x06R\x06rescue\"\xdd\x01\n" +
 	"\x04Need\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x125\n" +
