@@ -50,6 +50,8 @@ type cluster struct {
 	// orphans are groups that are used and have no master, since then. This node is importing those in claiming.
 	orphans  map[ondisk.ID]time.Duration
 	claiming map[ondisk.ID]bool
+	// closing counts, by volume, the commands that are removing its device here.
+	closing map[string]int
 	// detaching counts, by volume, the commands that have removed it here and are informing its master.
 	detaching map[string]int
 }

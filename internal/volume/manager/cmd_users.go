@@ -164,8 +164,16 @@ func (s volumeService) detachHere(ctx context.Context, q *v1.DetachVolumeRequest
 	id := [][]byte{hereID(v.Id)}
 	if q.Force {
 		err = s.iod.revoke(ctx, id)
-	} else if err = s.iod.remove(ctx, id, false); err == nil {
-		err = s.iod.closeDisks(ctx, id)
+	} else {
+		// The kernel flushes a device that goes. If the master changes meanwhile, that flush must reach the new one.
+		c.closing[string(v.Id)]++
+		unlock()
+		err = s.iod.remove(ctx, id, false)
+		unlock = s.Lock(&c.following)
+		countDown(c.closing, string(v.Id))
+		if err == nil {
+			err = s.iod.closeDisks(ctx, id)
+		}
 	}
 	unlock()                           // the master may be dead, and other volumes must follow its successor
 	if err != nil || c.view.Stopping { // the master dismisses a node that has left
@@ -174,10 +182,15 @@ func (s volumeService) detachHere(ctx context.Context, q *v1.DetachVolumeRequest
 	c.detaching[string(v.Id)]++
 	err = c.tellMaster(ctx, g, v, &v1.SetVolumeUserRequest{User: &v1.VolumeUser{}, Remove: true})
 	defer s.Lock(&c.following)() // a round that has read the older record ends first
-	if c.detaching[string(v.Id)]--; c.detaching[string(v.Id)] == 0 {
-		delete(c.detaching, string(v.Id))
-	}
+	countDown(c.detaching, string(v.Id))
 	return err
+}
+
+func countDown(counts map[string]int, key string) {
+	counts[key]--
+	if counts[key] == 0 {
+		delete(counts, key)
+	}
 }
 
 // findShared volume by "GROUP/VOLUME", or by its name where only one shared group has it.

@@ -153,6 +153,9 @@ func (c *cluster) use(
 	if err := m.iod.open(ctx, way); err != nil {
 		return fmt.Errorf("volume %s: %w", name, err)
 	}
+	if c.closing[string(v.Id)] > 0 {
+		return nil
+	}
 	t := &tablepb.Table{
 		Volume: id, Name: name, Generation: g.Config.Generation, BlockSize: served.BlockSize, ReadOnly: readOnly,
 		Root: &tablepb.Target{Length: v.Length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id}}},

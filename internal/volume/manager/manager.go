@@ -66,7 +66,7 @@ func New(life context.Context, c Config) *Manager {
 	m.devices = deviceWork{thaws: map[string]Thaw{}, preferred: map[string]string{}}
 	m.cluster = &cluster{
 		m: m, listed: map[string][16]byte{}, orphans: map[ondisk.ID]time.Duration{}, claiming: map[ondisk.ID]bool{},
-		detaching: map[string]int{},
+		closing: map[string]int{}, detaching: map[string]int{},
 	}
 	m.set = session.New(session.Options{
 		Env: c.Env, Host: c.Host, Devices: c.Machine, Cluster: m.cluster, Seize: m.seize, GiveWay: 3 * guardEvery,
