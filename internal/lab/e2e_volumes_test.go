@@ -187,6 +187,52 @@ resources:
 	s.awaitCLI("n2", "healthy", "volume", "show", "data/shared")
 }
 
+// When all nodes lose their power, no master sees the user of a volume leave.
+func TestVolumeIsFreeAfterATotalPowerCut(t *testing.T) {
+	s := newSite(t, Options{Sample: "volumes"})
+	disk := filepath.Join(s.Dir(), "disk-n1")
+	s.cli("n1", "disk", "init", "--create", "128M", disk)
+	s.cli("n1", "disk", "share", disk)
+	s.cli("n1", "dg", "create", "dark", "--shared", disk)
+	s.cli("n1", "volume", "create", "dark/v", "--size", "16M")
+	file := filepath.Join(s.Dir(), "dark.yaml")
+	s.must(os.WriteFile(file, []byte(`kind: Group
+name: dark
+systemList: [n1, n2]
+autoStartList: [n1, n2]
+dependsOn: [{group: cvm, location: local, rigidity: firm}]
+resources:
+- name: volume
+  type: CVMVolDg
+  attributes: {CVMDiskGroup: dark, CVMVolume: v, CVMActivation: ew}
+`), 0o600))
+	s.cli("n1", "apply", "-f", file)
+	_, err := s.AwaitSettled(s.ctx)
+	s.must(err)
+	s.cli("n1", "group", "switch", "dark", "--to", "n2")
+	s.cli("n1", "group", "disable", "dark", "--node", "n2")
+	for _, node := range s.Nodes() {
+		_, err := s.Kill(node)
+		s.must(err)
+	}
+	for _, node := range s.Nodes() {
+		s.must(s.Start(node))
+	}
+	_, err = s.AwaitSettled(s.ctx)
+	s.must(err)
+	if events := s.cli("n1", "events"); strings.Contains(events, "no room for") {
+		t.Errorf("the volume was refused:\n%s", events)
+	}
+	if _, err := s.Output(s.ctx, "n1", "test", "-b", "/dev/holdfast/dark/v"); err != nil {
+		t.Errorf("n1 does not have the volume: %v", err)
+	}
+	log, err := os.ReadFile(s.rec.Plan.Nodes[1].LogFile())
+	s.must(err)
+	if strings.Contains(string(log), "still has a volume") {
+		t.Error("the detach has waited for the new master until its time ran out")
+	}
+}
+
 // The kernel flushes a device as it comes and goes. When a copy has just been lost, that flush waits for vold, which
 // must not wait for the device until its call of iod runs out of time.
 func TestDevicesComeAndGoWhileACopyIsLost(t *testing.T) {

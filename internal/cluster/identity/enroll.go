@@ -126,6 +126,9 @@ const (
 // DirServiceLogs has the output of the resources that run on this node.
 const DirServiceLogs = "log"
 
+// DirAttached has a note for each shared volume that a resource has attached to this node.
+const DirAttached = "attached"
+
 // NodesFile is nodes.json as this node has it.
 func (id *Identity) NodesFile() ([]byte, error) {
 	return os.ReadFile(filepath.Join(id.Dir, FileNodes))
@@ -143,7 +146,7 @@ func Wipe(dir string) error {
 			all = errors.Join(all, err)
 		}
 	}
-	for _, name := range []string{DirEvents, DirDecisions, DirHistory, DirServiceLogs} {
+	for _, name := range []string{DirEvents, DirDecisions, DirHistory, DirServiceLogs, DirAttached} {
 		all = errors.Join(all, os.RemoveAll(filepath.Join(dir, name)))
 	}
 	return errors.Join(all, atomicfile.SyncDir(dir))

@@ -73,6 +73,7 @@ func runCVMCluster(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		if err := h.awaitView(ctx); err != nil {
 			return failed(err)
 		}
+		h.releaseEarlierBoots()
 	case agent.Monitor:
 		// A node that has just joined is probed before its vold has heard of that.
 		ctx, cancel := half(ctx)
@@ -83,6 +84,7 @@ func runCVMCluster(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		case err != nil:
 			return failed(err)
 		}
+		h.releaseEarlierBoots()
 		return h.monitorSharedVolumes(ctx, c)
 	}
 	return agent.Result{}
@@ -119,15 +121,14 @@ func runCVMVolDg(ctx context.Context, h *Host, c agent.Call) agent.Result {
 		for _, name := range names {
 			q := proto.CloneOf(activations[c.Attributes["CVMActivation"]])
 			q.Volume, q.Here = group+"/"+name, true
-			if _, err := v.volumes.Attach(ctx, connect.NewRequest(q)); err != nil {
-				faults = append(faults, fmt.Errorf("volume %s: %w", name, plain(err)))
+			if err := h.attach(ctx, q); err != nil {
+				faults = append(faults, fmt.Errorf("volume %s: %w", name, err))
 			}
 		}
 	case agent.Offline, agent.Clean:
 		for _, name := range names {
-			_, err := v.volumes.Detach(ctx, connect.NewRequest(&v1.DetachVolumeRequest{Volume: group + "/" + name, Here: true, Force: c.Entry == agent.Clean}))
-			if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
-				faults = append(faults, fmt.Errorf("volume %s: %w", name, plain(err)))
+			if err := h.detach(ctx, group+"/"+name, c.Entry == agent.Clean); err != nil {
+				faults = append(faults, fmt.Errorf("volume %s: %w", name, err))
 			}
 		}
 	case agent.Monitor:
@@ -136,7 +137,8 @@ func runCVMVolDg(ctx context.Context, h *Host, c agent.Call) agent.Result {
 			return failed(err)
 		}
 		for _, name := range names {
-			if !slices.ContainsFunc(g.GetVolumes(), func(x *v1.SharedVolume) bool { return x.Name == name && x.Device != "" }) {
+			attached := func(x *v1.SharedVolume) bool { return x.Name == name && x.Device != "" }
+			if !slices.ContainsFunc(g.GetVolumes(), attached) || h.attachments.isOfEarlierBoot(group+"/"+name) {
 				return found(false, false, "")
 			}
 		}

@@ -28,6 +28,8 @@ type Options struct {
 	RunDir string
 	// LogDir holds what services print, and outlives a reboot. Empty: a directory in RunDir.
 	LogDir string
+	// AttachedDir holds notes of the volumes that resources have attached, and outlives a reboot. Empty: in RunDir.
+	AttachedDir string
 	// ToolDir holds programs that agents call, so it must allow to run them. Empty: a directory in RunDir.
 	ToolDir string
 	// APISocket is where this node serves its API.
@@ -65,33 +67,34 @@ type Host struct {
 	direct bool
 	fresh  freshDirs
 	// ordinary: this process has the scheduling and the protection from the out-of-memory killer that programs shall have.
-	ordinary   bool
-	log        *slog.Logger
-	onChange   func(string)
-	watcher    *watcher
-	net        *netWatch
-	files      *fileWatch
-	mounts     *mountWatch
-	signals    *signalBoard
-	proxies    *proxies
-	bus        *systemBus
-	cards      *cardBoard
-	records    records
-	guests     guestLinks
-	named      named
-	look       func(context.Context, Target) (v1.ResourceState, error)
-	mayStart   func(context.Context) error
-	guard      func(context.Context, string, int) error
-	vold       VolumeDaemon
-	adopting   sync.Mutex   // what has lost its keeper
-	keeper     atomic.Int64 // the process that a monitor has found last
-	soleCopies soleCopies
-	announcer  *announcer
-	notices    *mailbox
-	ctx        context.Context
-	stop       context.CancelFunc
-	running    sync.WaitGroup
-	ownCalls   atomic.Uint64
+	ordinary    bool
+	log         *slog.Logger
+	onChange    func(string)
+	watcher     *watcher
+	net         *netWatch
+	files       *fileWatch
+	mounts      *mountWatch
+	signals     *signalBoard
+	proxies     *proxies
+	bus         *systemBus
+	cards       *cardBoard
+	records     records
+	guests      guestLinks
+	named       named
+	look        func(context.Context, Target) (v1.ResourceState, error)
+	mayStart    func(context.Context) error
+	guard       func(context.Context, string, int) error
+	vold        VolumeDaemon
+	adopting    sync.Mutex   // what has lost its keeper
+	keeper      atomic.Int64 // the process that a monitor has found last
+	soleCopies  soleCopies
+	attachments attachments
+	announcer   *announcer
+	notices     *mailbox
+	ctx         context.Context
+	stop        context.CancelFunc
+	running     sync.WaitGroup
+	ownCalls    atomic.Uint64
 	// companions have the host as well, for what they run.
 	companions *companions
 	// ocfRoot is the constant of that name, except in tests.
@@ -148,6 +151,8 @@ func NewHost(o Options) (*Host, error) {
 	}
 	h.toolDir, h.apiSocket = cmp.Or(o.ToolDir, filepath.Join(h.runDir, "tools")), o.APISocket
 	h.guard, h.cluster, h.copies = o.Guard, o.Cluster, map[key]*localCopy{}
+	h.attachments.thisBoot = filepath.Join(h.runDir, "attached")
+	h.attachments.durable = cmp.Or(o.AttachedDir, h.attachments.thisBoot)
 	own, _ := os.Executable() // without it, agents report that they find no tools
 	h.program = cmp.Or(o.Program, own)
 	err := os.MkdirAll(h.recordsDir(), 0o700)

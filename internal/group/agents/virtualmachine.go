@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -130,8 +129,8 @@ func (m machine) attach(ctx context.Context, change func(*v1.AttachVolumeRequest
 		if change != nil {
 			change(q)
 		}
-		if _, err := m.h.volumeManager().volumes.Attach(ctx, connect.NewRequest(q)); err != nil {
-			return faultOf("Volumes", "%s: %w", name, plain(err))
+		if err := m.h.attach(ctx, q); err != nil {
+			return faultOf("Volumes", "%s: %w", name, err)
 		}
 	}
 	return nil
@@ -363,17 +362,13 @@ func (m machine) remove(ctx context.Context) error {
 	return os.RemoveAll(m.dir())
 }
 
-func (m machine) detach(ctx context.Context, volume string) (err error) {
+func (m machine) detach(ctx context.Context, volume string) error {
 	if err := m.h.withVold(ctx); err != nil {
 		return err
 	}
 	// Force is for a program such as udev that has the device open.
-	for _, force := range []bool{false, true} {
-		q := &v1.DetachVolumeRequest{Volume: volume, Here: true, Force: force}
-		_, err = m.h.volumeManager().volumes.Detach(ctx, connect.NewRequest(q))
-		if err == nil || connect.CodeOf(err) == connect.CodeNotFound {
-			return nil
-		}
+	if m.h.detach(ctx, volume, false) == nil {
+		return nil
 	}
-	return err
+	return m.h.detach(ctx, volume, true)
 }

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -238,8 +237,7 @@ func (m machine) failWrites(ctx context.Context) {
 	defer cancel()
 	_ = m.record().Main.signal(unix.SIGKILL) // clean follows, and says what is left
 	for _, name := range m.config.Volumes {
-		q := &v1.DetachVolumeRequest{Volume: name, Here: true, Force: true}
-		_, _ = m.h.volumeManager().volumes.Detach(ctx, connect.NewRequest(q))
+		_ = m.h.detach(ctx, name, true)
 	}
 }
 
