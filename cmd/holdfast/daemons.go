@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/clusterd"
 	"github.com/holdfast-ha/holdfast/internal/node/guardd"
@@ -44,9 +44,9 @@ func daemons() []*cobra.Command {
 			"Without this flag and under systemd, the time counts from the latest progress")
 	clusterd := daemon("clusterd", "Run the cluster's log, planner, agents and API; guard starts it",
 		func(ctx context.Context, stateDir, runDir string) error {
-			err := clusterd.Run(ctx, clusterd.Options{StateDir: stateDir, RunDir: runDir, Version: cli.Version()})
+			err := clusterd.Run(ctx, clusterd.Options{StateDir: stateDir, RunDir: runDir, Version: kit.Version()})
 			if err != nil {
-				err = &cli.Exit{Status: clusterd.Status(err), Err: err} // guard reads it
+				err = &kit.Exit{Status: clusterd.Status(err), Err: err} // guard reads it
 			}
 			return err
 		})

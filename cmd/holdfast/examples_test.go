@@ -12,10 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 func commandTree() *cobra.Command {
-	root := cli.Command(cli.Streams{Out: io.Discard, Err: io.Discard}, commands()...)
+	root := cli.Command(kit.Streams{Out: io.Discard, Err: io.Discard}, commands()...)
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	return root
@@ -111,7 +112,7 @@ func TestWrongExamplesAreFound(t *testing.T) {
 // Help lists daemons apart, and a command that belongs to no section all the same.
 func TestHelpHasSections(t *testing.T) {
 	stray := &cobra.Command{Use: "stray", Run: func(*cobra.Command, []string) {}}
-	help := cli.Command(cli.Streams{}, append(commands(), stray)...).UsageString()
+	help := cli.Command(kit.Streams{}, append(commands(), stray)...).UsageString()
 	for section, command := range map[string]string{"Daemon": "guard", "Storage": "dg", "Additional": "stray"} {
 		if !regexp.MustCompile(section + ` Commands:\n(  .*\n)*  ` + command + ` `).MatchString(help) {
 			t.Errorf("%s is not under %s:\n%s", command, section, help)

@@ -13,13 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/compat"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGINT, unix.SIGTERM)
-	streams := cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Terminal: cli.IsTerminal(os.Stderr),
-		Width: cli.Columns(os.Stdout)}
-	status := cli.Main(ctx, streams, cli.Arguments(os.Args), commands()...)
+	streams := kit.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Terminal: kit.IsTerminal(os.Stderr),
+		Width: kit.Columns(os.Stdout)}
+	status := cli.Main(ctx, streams, compat.Arguments(os.Args), commands()...)
 	stop()
 	os.Exit(status)
 }

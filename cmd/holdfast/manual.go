@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra/doc"
 
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 // main writes manual pages and shell completion below a directory that stands for /usr/share. The build tag keeps
@@ -28,7 +29,7 @@ func main() {
 		}
 		return path
 	}
-	root := cli.Command(cli.Streams{}, commands()...)
+	root := cli.Command(kit.Streams{}, commands()...)
 	prepareManual(root)
 	header := &doc.GenManHeader{Section: "8", Source: "Holdfast", Manual: "Holdfast Manual"}
 	err := errors.Join(

@@ -16,12 +16,13 @@ import (
 	"sync"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/clustercmd"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
@@ -145,7 +146,7 @@ func run(t *testing.T, args ...string) string {
 func runWith(t *testing.T, more []*cobra.Command, args ...string) string {
 	t.Helper()
 	var out, errs safeBuffer
-	status := Main(t.Context(), Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, args, more...)
+	status := Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, args, more...)
 	text := out.String()
 	if e := errs.String(); e != "" {
 		text += "stderr:\n" + e
@@ -223,82 +224,15 @@ func TestReads(t *testing.T) {
 	}
 }
 
-// A cluster of any size fits one screen, as long as not much is wrong.
-func TestLargeStatusFitsAScreen(t *testing.T) {
-	m := &v1.StatusResponse{Source: &v1.Source{Node: "n1", Leader: "n1"}, Verdict: "degraded"}
-	for i := range 64 {
-		n := &v1.NodeInfo{Name: fmt.Sprint("n", i), Phase: v1.NodePhase_NODE_PHASE_RUNNING, LinkState: v1.LinkState_LINK_STATE_UP}
-		if i == 7 {
-			n.Phase = v1.NodePhase_NODE_PHASE_FAULTED
-		}
-		m.Nodes = append(m.Nodes, n)
-	}
-	for i := range 1000 {
-		g := &v1.GroupInfo{Name: fmt.Sprint("g", i), State: v1.GroupState_GROUP_STATE_ONLINE, Node: "n1"}
-		if i == 500 {
-			g.State = v1.GroupState_GROUP_STATE_STARTING
-		}
-		m.Groups = append(m.Groups, g)
-	}
-	var b strings.Builder
-	writeStatus(&b, m, false, 0)
-	text := b.String()
-	for _, want := range []string{"n7 ", "63 nodes are well (--all lists them)", "g500 ", "999 groups are online (--all lists them)"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in\n%s", want, text)
-		}
-	}
-	if n := strings.Count(text, "\n"); n > 15 {
-		t.Errorf("%d lines", n)
-	}
-}
-
-// Five groups that can run nowhere, each for another cause, on a terminal of 100 columns.
-func TestTroubleFitsAScreen(t *testing.T) {
-	m := &v1.StatusResponse{Source: &v1.Source{Node: "n1", Leader: "n1"},
-		Verdict: "failed: 5 groups are faulted: " + strings.Repeat("a name of some length, ", 5)}
-	for i := range 5 {
-		group, resource := fmt.Sprint("g", i), fmt.Sprint("r", i)
-		m.Groups = append(m.Groups,
-			&v1.GroupInfo{Name: group, State: v1.GroupState_GROUP_STATE_FAULTED,
-				Message:   strings.Repeat("a chain of causes; ", 20),
-				Brief:     resource + " on n1, n2, n3: " + strings.Repeat("x", 80),
-				Instances: []*v1.InstanceInfo{{Brief: resource + " on n1, n2, n3: why"}}})
-		for _, n := range []string{"n1", "n2", "n3"} {
-			m.Failed = append(m.Failed, &v1.FailedResource{Group: group, Resource: resource, Node: n,
-				Status: &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "why"}})
-			m.Conditions = append(m.Conditions,
-				&v1.Condition{Code: "no-fence-levels", Node: n, Message: "nothing can switch it off"})
-		}
-	}
-	show := func(all bool) (lines []string) {
-		var b strings.Builder
-		writeStatus(&b, m, all, 100)
-		return strings.Split(strings.TrimSpace(b.String()), "\n")
-	}
-	lines := show(false)
-	if len(lines) > 24 {
-		t.Errorf("%d lines:\n%s", len(lines), strings.Join(lines, "\n"))
-	}
-	for _, line := range lines {
-		if n := utf8.RuneCountInString(line); n > 100 {
-			t.Errorf("%d columns: %s", n, line)
-		}
-	}
-	if all := strings.Join(show(true), "\n"); !strings.Contains(all, "r4        g4     -     n1 n2 n3  faulted  why") {
-		t.Errorf("--all does not list all failed resources:\n%s", all)
-	}
-}
-
 // status --check ends as monitoring plugins do, whatever the other commands' exit statuses mean.
 func TestStatusCheck(t *testing.T) {
 	for health, want := range map[v1.Health]int{v1.Health_HEALTH_HEALTHY: 0, v1.Health_HEALTH_DEGRADED: 1,
 		v1.Health_HEALTH_FAILED: 2} {
 		var out strings.Builder
-		a := &app{Streams: Streams{Out: &out}}
-		err := a.checked(&v1.StatusResponse{Health: health, Verdict: "as it is"}, nil)
+		a := &kit.App{Streams: kit.Streams{Out: &out}}
+		err := clustercmd.Checked(a, &v1.StatusResponse{Health: health, Verdict: "as it is"}, nil)
 		got := 0
-		if exit := new(Exit); errors.As(err, &exit) {
+		if exit := new(kit.Exit); errors.As(err, &exit) {
 			got = exit.Status
 		}
 		if got != want || out.String() != "as it is\n" {
@@ -306,7 +240,7 @@ func TestStatusCheck(t *testing.T) {
 		}
 	}
 	var out, errs strings.Builder
-	status := Main(t.Context(), Streams{In: strings.NewReader(""), Out: &out, Err: &errs},
+	status := Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &out, Err: &errs},
 		[]string{"status", "--check", "--api", filepath.Join(t.TempDir(), "nobody.sock")})
 	if status != 3 || !strings.HasPrefix(out.String(), "unknown: ") || errs.String() != "" {
 		t.Errorf("without a daemon: %d, %q, %q", status, out.String(), errs.String())
@@ -376,18 +310,3 @@ func durationOf(d time.Duration) *durationpb.Duration { return durationpb.New(d)
 
 // quiet is a log for what is expected to go wrong.
 func quiet() *log.Logger { return log.New(io.Discard, "", 0) }
-
-// The time of an event can be given back to --since, and so can what people type.
-func TestTimesOfEventsAreTaken(t *testing.T) {
-	now := time.UnixMilli(1798018226480)
-	for _, text := range []string{now.Format(eventTime), now.UTC().Format(eventTime),
-		now.Format("2006-01-02 15:04:05.000"), now.Format(time.RFC3339Nano)} {
-		if ms, number, err := pointInLog("--since", text, now); err != nil || ms != now.UnixMilli() || number != 0 {
-			t.Errorf("%s: %d, %d, %v", text, ms, number, err)
-		}
-	}
-	if ms, _, err := pointInLog("--since", "2026-12-23", now); err != nil ||
-		ms != time.Date(2026, 12, 23, 0, 0, 0, 0, time.Local).UnixMilli() {
-		t.Errorf("a day: %d, %v", ms, err)
-	}
-}

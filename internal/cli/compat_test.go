@@ -19,6 +19,12 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/cli/compat"
+	"github.com/holdfast-ha/holdfast/internal/cli/compat/pacemaker"
+	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
+	"github.com/holdfast-ha/holdfast/internal/cli/compat/vcs"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cli/topcmd"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
@@ -37,7 +43,7 @@ type compatSite struct {
 }
 
 func newCompatSite(t *testing.T) *compatSite {
-	types := append(someTypes(), byName(agents.Types(), "PackageService"), byName(agents.Types(), "Subnet"))
+	types := append(someTypes(), kit.ByName(agents.Types(), "PackageService"), kit.ByName(agents.Types(), "Subnet"))
 	s := &compatSite{site: siteOf(t, "testdata/compat/cluster.yaml", types)}
 	s.Change(func(st *statepb.State, _ *api.Local) {
 		apifake.Runs(st, "web", "n1")
@@ -128,9 +134,9 @@ func (s *compatSite) follow(t *testing.T, line string) string {
 func TestCompatCommands(t *testing.T) {
 	scripts, _ := filepath.Glob("testdata/compat/*.golden") // the pattern is valid
 	unused := map[string]bool{}
-	for _, tool := range compatTools() {
-		for _, f := range tool.forms {
-			unused[tool.usage(&f)] = true
+	for _, tool := range compat.CompatTools() {
+		for _, f := range tool.Forms {
+			unused[tool.Usage(&f)] = true
 		}
 	}
 	delete(unused, "hastatus [-group GROUP]...") // these have tests of their own
@@ -150,10 +156,10 @@ func TestCompatCommands(t *testing.T) {
 				s = newCompatSite(t)
 			}
 			b.WriteString(line + s.follow(t, strings.TrimSpace(line)) + "\n")
-			for _, tool := range compatTools() {
-				if words := fields(line[2:]); words[0] == tool.name {
-					if form, _, fault := tool.match(words[1:]); fault == "" {
-						delete(unused, tool.usage(form))
+			for _, tool := range compat.CompatTools() {
+				if words := fields(line[2:]); words[0] == tool.Name {
+					if form, _, fault := tool.Match(words[1:]); fault == "" {
+						delete(unused, tool.Usage(form))
 					}
 				}
 			}
@@ -167,22 +173,22 @@ func TestCompatCommands(t *testing.T) {
 
 // An option that no form has changes nothing, and the message names a command of Holdfast's that exists.
 func TestCompatRefusesUnknownOptions(t *testing.T) {
-	s, root := newCompatSite(t), Command(Streams{})
-	for _, tool := range compatTools() {
-		natives := []string{tool.native}
-		for _, f := range tool.forms {
-			natives = append(natives, cmp.Or(f.native, "status"))
+	s, root := newCompatSite(t), Command(kit.Streams{})
+	for _, tool := range compat.CompatTools() {
+		natives := []string{tool.Native}
+		for _, f := range tool.Forms {
+			natives = append(natives, cmp.Or(f.Native, "status"))
 		}
 		for _, native := range natives {
 			c, rest, err := root.Find(strings.Fields(native))
 			if err != nil || c == root || len(rest) > 0 && c.Flag(strings.TrimPrefix(rest[0], "--")) == nil {
-				t.Errorf("%s names holdfast %s", tool.name, native)
+				t.Errorf("%s names holdfast %s", tool.Name, native)
 			}
 		}
-		got := s.follow(t, "$ "+tool.name+" -Z")
+		got := s.follow(t, "$ "+tool.Name+" -Z")
 		if !strings.HasPrefix(got, "stderr:") || !strings.Contains(got, "and holdfast ") ||
 			!strings.HasSuffix(got, "exit 2\n") {
-			t.Errorf("%s -Z:\n%s", tool.name, got)
+			t.Errorf("%s -Z:\n%s", tool.Name, got)
 		}
 	}
 }
@@ -195,11 +201,11 @@ func TestCompatFormsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	want, _, _ := strings.Cut(string(page), "\n## Forms of ")
-	for _, family := range compatFamilies() {
-		want += "\n## Forms of " + family.title + "\n\n| form | Holdfast's command |\n|---|---|\n"
-		for _, tool := range family.tools {
-			for _, f := range tool.forms {
-				want += fmt.Sprintf("| `%s` | `%s` |\n", tool.usage(&f), f.own())
+	for _, family := range compat.Products() {
+		want += "\n## Forms of " + family.Title + "\n\n| form | Holdfast's command |\n|---|---|\n"
+		for _, tool := range family.Tools {
+			for _, f := range tool.Forms {
+				want += fmt.Sprintf("| `%s` | `%s` |\n", tool.Usage(&f), f.Own())
 			}
 		}
 	}
@@ -251,9 +257,9 @@ func TestCompatLinks(t *testing.T) {
 	}
 	want(0, "install", dir)
 	want(0, "install", dir)
-	root := Command(Streams{})
+	root := Command(kit.Streams{})
 	for _, name := range strings.Fields(names()) {
-		args := Arguments([]string{filepath.Join(dir, name), "-x"})
+		args := compat.Arguments([]string{filepath.Join(dir, name), "-x"})
 		if c, _, _ := root.Find(args[:1]); c.Name() != name || args[1] != "-x" {
 			t.Errorf("the link %s runs %v", name, args)
 		}
@@ -263,7 +269,7 @@ func TestCompatLinks(t *testing.T) {
 // A lineChannel gets each line that a command prints.
 func lineChannel(ctx context.Context) (io.Writer, <-chan string) {
 	lines := make(chan string)
-	return lineWriter(func(line string) {
+	return topcmd.LineWriter(func(line string) {
 		select {
 		case lines <- strings.Join(strings.Fields(line), " "):
 		case <-ctx.Done():
@@ -277,7 +283,7 @@ func TestHastatusFollowsChanges(t *testing.T) {
 	out, lines := lineChannel(ctx)
 	status := make(chan int)
 	go func() {
-		status <- Main(ctx, Streams{Out: out, Err: out}, []string{"hastatus", "-group", "db", "--api", s.socket})
+		status <- Main(ctx, kit.Streams{Out: out, Err: out}, []string{"hastatus", "-group", "db", "--api", s.socket})
 	}()
 	for <-lines != "db-server n3 OFFLINE" {
 	}
@@ -299,9 +305,12 @@ func TestHalogWritesToTheSystemLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	real := systemLog
-	defer func() { systemLog = real }()
-	systemLog = func(p syslog.Priority) (*syslog.Writer, error) { return syslog.Dial("unixgram", path, p, "holdfast") }
+	real := vcs.SystemLog
+	defer func() { vcs.SystemLog = real }()
+	vcs.SystemLog = func(p syslog.Priority) (*syslog.Writer,
+		error) {
+		return syslog.Dial("unixgram", path, p, "holdfast")
+	}
 	if got := run(t, "halog", "-add", "disk\nfull", "-sev", "W", "-msgid", "7"); got != "exit 0\n" {
 		t.Fatal(got)
 	}
@@ -319,10 +328,10 @@ func TestHastartStartsOnlyItsOwnUnit(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir)
-	defer func() { unitAPI = defaultAPI }()
-	unitAPI = dir + "/api.sock"
-	got := run(t, "hastart", "--api", dir+"/lab.sock") + run(t, "cmrunnode", "another-machine", "--api", unitAPI) +
-		run(t, "hastart", "--api", unitAPI)
+	defer func() { tool.UnitAPI = kit.DefaultAPI }()
+	tool.UnitAPI = dir + "/api.sock"
+	got := run(t, "hastart", "--api", dir+"/lab.sock") + run(t, "cmrunnode", "another-machine", "--api", tool.UnitAPI) +
+		run(t, "hastart", "--api", tool.UnitAPI)
 	calls, _ := os.ReadFile(dir + "/calls")
 	if string(calls) != "start holdfast.service\n" || !strings.Contains(got, "exit 7") ||
 		!strings.HasSuffix(got, "exit 2\nexit 0\n") {
@@ -337,7 +346,7 @@ func TestCrmMonKeepsMessagesText(t *testing.T) {
 	s.Change(func(st *statepb.State, _ *api.Local) {
 		st.GroupStatus["db"].Nodes["n2"].Resources["db-server"].Message = message
 	})
-	var m crmResult
+	var m pacemaker.CrmResult
 	err := xml.Unmarshal([]byte(s.run(t, "crm_mon", "--output-as=xml")), &m)
 	if err != nil || len(m.Nodes) != 3 || len(m.Failures) != 1 || m.Failures[0].Reason != message {
 		t.Errorf("%+v, %v", m, err)
@@ -350,23 +359,23 @@ func FuzzCompatArguments(f *testing.F) {
 		"-display a b -sys n1 n2 -attribute State", "-nvv active", "- -- --=", "-1rf --output-as xml"} {
 		f.Add(line)
 	}
-	tools := compatTools()
+	tools := compat.CompatTools()
 	f.Fuzz(func(t *testing.T, text string) {
 		args := strings.Split(text, " ")
-		for _, tool := range tools {
-			form, line, fault := tool.match(args)
+		for _, command := range tools {
+			form, line, fault := command.Match(args)
 			if fault != "" {
-				_ = tool.refuse(form, fault, args)
+				_ = command.Refuse(form, fault, args)
 				continue
 			}
-			kept := slices.Concat(parseCompat(form.synopsis).verbs, line.operands)
-			for _, values := range line.options {
+			kept := slices.Concat(tool.ParseCompat(form.Synopsis).Verbs, line.Operands)
+			for _, values := range line.Options {
 				kept = append(kept, values...)
 			}
 			for _, arg := range args {
 				if !strings.HasPrefix(arg, "-") && !slices.Contains(kept, arg) &&
-					!slices.Contains(kept, tool.spelled(arg)) {
-					t.Errorf("%s loses %q of %q", tool.usage(form), arg, text)
+					!slices.Contains(kept, command.Spelled(arg)) {
+					t.Errorf("%s loses %q of %q", command.Usage(form), arg, text)
 				}
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
@@ -43,7 +44,7 @@ func TestNamesComplete(t *testing.T) {
 
 // Every argument, and every flag that names a node, is completed or said to have no names.
 func TestEverythingCompletes(t *testing.T) {
-	root := (&app{Streams: Streams{Out: io.Discard, Err: io.Discard}}).root()
+	root := Command(kit.Streams{Out: io.Discard, Err: io.Discard})
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		for _, sub := range c.Commands() {

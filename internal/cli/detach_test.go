@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
 )
 
@@ -22,7 +23,7 @@ func TestDetachReportsWhatGuardDid(t *testing.T) {
 			t.Fatal(err)
 		}
 		args := []string{"--api", s.socket, "node", "stop", "n1", "--detach"}
-		status := Main(t.Context(), Streams{Out: io.Discard, Err: errs}, args)
+		status := Main(t.Context(), kit.Streams{Out: io.Discard, Err: errs}, args)
 		if got := errs.shown.String(); (status != 0) != stopped || strings.Contains(got, "has stopped web") != stopped {
 			t.Errorf("stopped %v: exit %d\n%s", stopped, status, got)
 		}

@@ -13,6 +13,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/clustercmd"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 func TestFollowEndsWithItsUser(t *testing.T) {
@@ -34,9 +36,10 @@ func TestFollowEndsWithItsUser(t *testing.T) {
 	}
 	daemon := httptest.NewServer(connect.NewServerStreamHandler(v1.EventServiceFollowProcedure, follow))
 	defer daemon.Close()
-	a := &app{Streams: Streams{Out: io.Discard, Err: io.Discard}}
-	c := &client{events: v1.NewEventServiceClient(daemon.Client(), daemon.URL)}
-	if err := a.followEvents(ctx, c, &v1.ListEventsRequest{}); err == nil || !strings.Contains(err.Error(), "bob") {
+	a := &kit.App{Streams: kit.Streams{Out: io.Discard, Err: io.Discard}}
+	c := &kit.Client{Events: v1.NewEventServiceClient(daemon.Client(), daemon.URL)}
+	if err := clustercmd.FollowEvents(ctx, a, c, &v1.ListEventsRequest{}); err == nil ||
+		!strings.Contains(err.Error(), "bob") {
 		t.Errorf("after %d calls: %v", calls.Load(), err)
 	}
 }

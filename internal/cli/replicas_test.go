@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/replicacmd"
 )
 
 var someMoment = &timestamppb.Timestamp{Seconds: 1_700_000_000}
@@ -172,12 +173,12 @@ func TestAdviceAsPictureAndFromExport(t *testing.T) {
 }
 
 func TestReplicaStatsShowRates(t *testing.T) {
-	r, shown := someReplica(), statsShown{}
+	r, shown := someReplica(), replicacmd.StatsShown{}
 	m := r.Members[2]
 	for i, want := range []string{
 		"total 5 GiB 5 GiB 2 GiB 2.5", "22:13:22 4 MiB 4 MiB 1 MiB 4.0", "total 5.0 GiB 1 B 1 B 1.0",
 	} {
-		f := strings.Fields(shown.line(r, m, someMoment.AsTime().Add(time.Duration(2*i)*time.Second)))
+		f := strings.Fields(shown.Line(r, m, someMoment.AsTime().Add(time.Duration(2*i)*time.Second)))
 		if got := f[0] + " " + strings.Join(f[4:11], " "); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
@@ -186,25 +187,6 @@ func TestReplicaStatsShowRates(t *testing.T) {
 				m.Traffic.SentWire+2<<20
 		} else {
 			m.Traffic.Sent, m.Traffic.SentWire = 1, 1 // iod has restarted
-		}
-	}
-}
-
-func TestBandwidthsAndSpans(t *testing.T) {
-	for text, want := range map[string]int64{
-		"200Mbit": 25e6, "1gbps": 125e6, "1.5Mbit/s": 187500, "25M": 25 << 20, "1MiB/s": 1 << 20, "0": 0, "1bit": 1,
-		"200Mb": -1, "200Mb/s": -1, "-1": -1, "fast": -1, "1.2.3Mbit": -1, "": -1,
-	} {
-		if got, err := parseBandwidth(text); err != nil != (want < 0) || err == nil && got != want {
-			t.Errorf("%q is %d, %v", text, got, err)
-		}
-	}
-	for text, want := range map[string]string{
-		"2d": "2d", "10d": "10d", "2d10h": "2d10h", "1d": "24h", "90s": "1m30s", "0": "0s", "-1s": "", "d": "", "5": "",
-		"1d-1h": "", "1.5d": "",
-	} {
-		if d, err := parseSpan(text); onlyIf(err == nil, roughly(d)) != want {
-			t.Errorf("%q is %v, %v", text, d, err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 // A file without documents is bad input: with --prune it would otherwise remove everything.
@@ -43,7 +44,7 @@ func TestCommandsOfOtherPackages(t *testing.T) {
 		c.AddCommand(sub,
 			&cobra.Command{Use: "one NODE", Args: cobra.ExactArgs(1), RunE: func(*cobra.Command, []string) error { return nil }},
 			&cobra.Command{Use: "own", Args: func(*cobra.Command, []string) error {
-				return &Exit{Status: errcode.ExitNotFound, Err: os.ErrNotExist}
+				return &kit.Exit{Status: errcode.ExitNotFound, Err: os.ErrNotExist}
 			},
 				RunE: func(*cobra.Command, []string) error { return nil }},
 		)
@@ -66,7 +67,8 @@ func TestCommandsOfOtherPackages(t *testing.T) {
 		{"other own x", 6, "file does not exist"},
 	} {
 		var out bytes.Buffer
-		status := Main(t.Context(), Streams{In: strings.NewReader(""), Out: &out, Err: &out}, strings.Fields(c.words), other())
+		status := Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &out, Err: &out},
+			strings.Fields(c.words), other())
 		if status != c.status || !strings.Contains(out.String(), c.say) {
 			t.Errorf("%s: exit %d, want %d and %q:\n%s", c.words, status, c.status, c.say, out.String())
 		}

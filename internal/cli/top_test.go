@@ -10,7 +10,9 @@ import (
 	"github.com/gdamore/tcell/v2"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/top"
+	"github.com/holdfast-ha/holdfast/internal/cli/topcmd"
 )
 
 func TestTopOnce(t *testing.T) {
@@ -22,23 +24,23 @@ func TestTopOnce(t *testing.T) {
 
 // Each row in each state offers commands that exist, with keys that differ and fit on the screen.
 func TestTopActionsAreCommands(t *testing.T) {
-	f := &topFacts{status: &v1.StatusResponse{Nodes: []*v1.NodeInfo{
+	f := &topcmd.TopFacts{Status: &v1.StatusResponse{Nodes: []*v1.NodeInfo{
 		{Name: "n1", Phase: v1.NodePhase_NODE_PHASE_RUNNING}, {Name: "n2", Frozen: true, WaitingForProof: "power"}},
 		Operations: []*v1.Operation{{Id: 1}}},
-		resources: &v1.ListResourcesResponse{Resources: []*v1.ResourceInfo{{Resource: &v1.Resource{Name: "r"},
+		Resources: &v1.ListResourcesResponse{Resources: []*v1.ResourceInfo{{Resource: &v1.Resource{Name: "r"},
 			Nodes: []*v1.ResourceOnNode{{Node: "n1", Status: &v1.ResourceStatus{
 				State: v1.ResourceState_RESOURCE_STATE_FAULTED}}}}}},
-		links:   &v1.ListLinksResponse{Links: []*v1.LinkInfo{{}}},
-		events:  &v1.ListEventsResponse{Events: []*v1.Event{{}}},
-		volumes: &v1.ListVolumesResponse{Volumes: []*v1.VolumeInfo{{State: v1.VolumeState_VOLUME_STATE_STOPPED}}},
-		tasks:   &v1.ListTasksResponse{Tasks: []*v1.TaskInfo{{Id: "a"}, {Id: "b", Paused: true}}}}
+		Links:   &v1.ListLinksResponse{Links: []*v1.LinkInfo{{}}},
+		Events:  &v1.ListEventsResponse{Events: []*v1.Event{{}}},
+		Volumes: &v1.ListVolumesResponse{Volumes: []*v1.VolumeInfo{{State: v1.VolumeState_VOLUME_STATE_STOPPED}}},
+		Tasks:   &v1.ListTasksResponse{Tasks: []*v1.TaskInfo{{Id: "a"}, {Id: "b", Paused: true}}}}
 	for kind := range v1.HoldKind_name {
-		f.status.Groups = append(f.status.Groups, &v1.GroupInfo{Name: "g", State: v1.GroupState_GROUP_STATE_STARTING,
+		f.Status.Groups = append(f.Status.Groups, &v1.GroupInfo{Name: "g", State: v1.GroupState_GROUP_STATE_STARTING,
 			Frozen: v1.HoldKind(kind) == v1.HoldKind_HOLD_KIND_FROZEN, ActiveOn: []string{"n2"},
 			Nodes: []*v1.GroupOnNodeInfo{{Node: "n1"}}, Holds: []*v1.Hold{{Kind: v1.HoldKind(kind), Node: "n2"}}})
 	}
 	parses := func(words []string) {
-		c, rest, err := Command(Streams{}).Find(words)
+		c, rest, err := Command(kit.Streams{}).Find(words)
 		if err == nil {
 			err = c.ParseFlags(rest)
 		}
@@ -46,7 +48,7 @@ func TestTopActionsAreCommands(t *testing.T) {
 			t.Errorf("holdfast %s: %v", words, err)
 		}
 	}
-	for _, pane := range f.picture(time.Time{}).Panes {
+	for _, pane := range f.Picture(time.Time{}).Panes {
 		for _, row := range pane.Rows {
 			parses(row.Explain)
 			keys, line := "qjkr?", ""
@@ -88,8 +90,9 @@ func (s watchedScreen) Show() {
 
 func TestTopActsAndOutlivesItsDaemon(t *testing.T) {
 	s := newCompatSite(t)
-	a := &app{api: s.socket}
-	c, err := a.dial()
+	a := newApp(kit.Streams{})
+	a.API = s.socket
+	c, err := a.Dial()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +105,7 @@ func TestTopActsAndOutlivesItsDaemon(t *testing.T) {
 	defer screen.Fini()
 	go func() {
 		defer close(screen.frames)
-		top.Watch(ctx, screen, a.topCluster(c), 20*time.Millisecond)
+		top.Watch(ctx, screen, topcmd.TopCluster(a, c), 20*time.Millisecond)
 	}()
 	// After the keys, a frame must come that has the text.
 	expect := func(keys, text string) {

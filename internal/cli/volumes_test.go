@@ -24,6 +24,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -113,22 +114,6 @@ func someGroup() *v1.ShowDiskGroupResponse {
 	}
 }
 
-// TestBlockDevice: a device that nodes of the cluster have of a volume is shown with them, whoever serves it.
-func TestBlockDevice(t *testing.T) {
-	v := &v1.VolumeInfo{Group: "data", Name: "web", Exports: []*v1.ExportInfo{{Kind: "nbd", Address: "/run/holdfast/nbd/data/web"}, {Kind: "cluster", Address: "cluster", Clients: 2}}}
-	if got := blockDevice(v); got != "" {
-		t.Errorf("nobody has it: %q", got)
-	}
-	v.Users = []*v1.VolumeUser{{Node: "n1", Shared: true}, {Node: "n3", Shared: true, ReadOnly: true}}
-	if got := blockDevice(v); got != "/dev/holdfast/data/web on n1, n3" {
-		t.Errorf("two have it: %q", got)
-	}
-	var out strings.Builder
-	if writeVolume(&out, v); !strings.Contains(out.String(), "n1 (shared-write), n3 (shared-read)") {
-		t.Errorf("%s", out.String())
-	}
-}
-
 // TestVolumeCommands: what each command asks for, and what it prints.
 func TestVolumeCommands(t *testing.T) {
 	show := someGroup()
@@ -209,7 +194,7 @@ func TestVolumeCommands(t *testing.T) {
 func TestDrawing(t *testing.T) {
 	m := someGroup()
 	m.Group.Name = `<data> & "co"`
-	svg := string(drawSVG(m))
+	svg := string(volumecmd.DrawSVG(m))
 	d := xml.NewDecoder(strings.NewReader(svg))
 	rects := 0
 	for {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/compat/vxvm"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
@@ -86,11 +87,11 @@ func vxAnswers(tool string) map[string]proto.Message {
 // change something, so a refusal shows none.
 func TestVeritasCommands(t *testing.T) {
 	looks := regexp.MustCompile(`(?m)^→ \w+\.(Show|List|State|Watch).*\n`)
-	for _, tool := range vxTools() {
-		dir, d := t.TempDir(), &daemon{answers: vxAnswers(tool.name)}
+	for _, tool := range vxvm.Tools() {
+		dir, d := t.TempDir(), &daemon{answers: vxAnswers(tool.Name)}
 		d.listen(t, filepath.Join(dir, "vold.sock"))
 		d.listen(t, filepath.Join(dir, "iod.sock"))
-		script, err := os.ReadFile("testdata/vx/" + tool.name + ".golden")
+		script, err := os.ReadFile("testdata/vx/" + tool.Name + ".golden")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +105,7 @@ func TestVeritasCommands(t *testing.T) {
 				d.mu.Unlock()
 			}
 		}
-		golden(t, "vx/"+tool.name, b.String())
+		golden(t, "vx/"+tool.Name, b.String())
 	}
 }
 
@@ -113,46 +114,13 @@ func TestVeritasFormsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	short := strings.NewReplacer(vxLayout, " LAYOUT STORAGE", vxStorage, " STORAGE", vrAttributes, " SETTINGS")
-	for _, tool := range vxTools() {
-		for _, f := range tool.forms {
-			if form := "`" + tool.name + " " + short.Replace(f.synopsis) + "`"; !strings.Contains(string(page), form) {
+	short := strings.NewReplacer(vxvm.VxLayout, " LAYOUT STORAGE", vxvm.VxStorage, " STORAGE", vxvm.VrAttributes,
+		" SETTINGS")
+	for _, tool := range vxvm.Tools() {
+		for _, f := range tool.Forms {
+			if form := "`" + tool.Name + " " + short.Replace(f.Synopsis) + "`"; !strings.Contains(string(page), form) {
 				t.Errorf("the page lacks %s", form)
 			}
 		}
 	}
-}
-
-func TestVxstatShowsIntervals(t *testing.T) {
-	o := &vxCounted{kind: "vol", name: "web"}
-	for _, c := range [][2]int64{{10, 10}, {14, 4}, {3, 3}} { // iod restarts before the last one
-		line := o.advance(&iodpb.Counters{Reads: c[0], ReadBytes: c[0] * 512, ReadTime: c[0] * 250})
-		want := fmt.Sprintf("vol web %d 0 %[1]d 0 0.25 0.00", c[1])
-		if got := strings.Join(strings.Fields(line), " "); got != want {
-			t.Errorf("%s, want %s", got, want)
-		}
-	}
-}
-
-func FuzzVeritasArguments(f *testing.F) {
-	f.Add("make web 10g ncol=+2 layout=stripe,mirror !left")
-	f.Add("growto  9999999999t = ncol=")
-	f.Fuzz(func(t *testing.T, line string) {
-		args := strings.Split(line, " ")
-		for _, arg := range args {
-			if n, err := vxBytes(arg); err == nil && (n <= 0 || n%vxSector != 0) {
-				t.Errorf("%q is %d bytes", arg, n)
-			}
-		}
-		for _, form := range vxassist().forms {
-			var x vxCall
-			if meant, fault := x.match(form.synopsis, args); !meant || fault != "" {
-				continue
-			}
-			if len(parseSynopsis(form.synopsis).verbs)+len(x.operands)+len(x.attributes) != len(args) {
-				t.Errorf("%s ignores a part of %q", form.synopsis, line)
-			}
-			_, _ = x.rules(x.operands, nil)
-		}
-	})
 }

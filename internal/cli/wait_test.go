@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -79,7 +80,8 @@ func TestSwitchShowsProgress(t *testing.T) {
 	for _, terminal := range []bool{false, true} {
 		s, errs := moving(t, v1.OperationState_OPERATION_STATE_DONE, "web is online on n2")
 		var out strings.Builder
-		status := Main(t.Context(), Streams{Out: &out, Err: errs, Terminal: terminal}, []string{"--api", s.socket, "group", "switch", "web", "--to", "n2"})
+		status := Main(t.Context(), kit.Streams{Out: &out, Err: errs, Terminal: terminal},
+			[]string{"--api", s.socket, "group", "switch", "web", "--to", "n2"})
 		steps := []string{
 			"web stopping on n1: 2 of 2 online, web-server going offline",
 			"web starting on n2: 1 of 2 online, web-server going online",
@@ -96,7 +98,8 @@ func TestSwitchShowsProgress(t *testing.T) {
 
 func TestFailedOperation(t *testing.T) {
 	s, errs := moving(t, v1.OperationState_OPERATION_STATE_FAILED, "web-server faulted on n2")
-	status := Main(t.Context(), Streams{Out: io.Discard, Err: errs}, []string{"--api", s.socket, "group", "switch", "web", "--to", "n2"})
+	status := Main(t.Context(), kit.Streams{Out: io.Discard, Err: errs},
+		[]string{"--api", s.socket, "group", "switch", "web", "--to", "n2"})
 	want := "holdfast: switch group web to n2 failed: web-server faulted on n2 [HF3003]\n  holdfast explain group web says more\n"
 	if got := errs.shown.String(); !strings.HasSuffix(got, want) || status != errcode.ExitError {
 		t.Errorf("exit %d\n%s", status, got)
@@ -119,7 +122,8 @@ func TestStoppingTheOwnNode(t *testing.T) {
 		s, errs := moving(t, v1.OperationState_OPERATION_STATE_DONE, "")
 		errs.next = []func(){func() { s.Close() }}
 		var out strings.Builder
-		status := Main(t.Context(), Streams{Out: &out, Err: errs}, append([]string{"--api", s.socket, "node", "stop"}, args...))
+		status := Main(t.Context(), kit.Streams{Out: &out, Err: errs},
+			append([]string{"--api", s.socket, "node", "stop"}, args...))
 		return fmt.Sprintf("%sexit %d", out.String(), status)
 	}
 	if got := stop("n1", "--evacuate"); got != "n1 has stopped: its daemon answers no more\nexit 0" {
@@ -136,7 +140,7 @@ func TestEvacuatingStopThatEndsAService(t *testing.T) {
 	s.Change(func(st *statepb.State, _ *api.Local) { st.GroupStatus["web"].SwitchingOff = "by hand" })
 	args := []string{"--api", s.socket, "node", "stop", "n1", "--evacuate"}
 	errs.next = errs.next[1:]
-	status := Main(t.Context(), Streams{Out: io.Discard, Err: errs}, args)
+	status := Main(t.Context(), kit.Streams{Out: io.Discard, Err: errs}, args)
 	if got := errs.shown.String(); status != errcode.ExitError || !strings.Contains(got, "web could not move") {
 		t.Errorf("exit %d\n%s", status, got)
 	}
@@ -183,8 +187,8 @@ func TestStoppedNodeReturnsAtOnce(t *testing.T) {
 		e.AddDetail(detail)
 		daemon.errs = append(daemon.errs, e)
 	}
-	a := &app{Streams: Streams{Err: io.Discard}}
-	op, err := a.follow(t.Context(), &client{operations: daemon}, &v1.Operation{}, &progress{a: a}, "n1")
+	a := &kit.App{Streams: kit.Streams{Err: io.Discard}}
+	op, err := a.Follow(t.Context(), &kit.Client{Operations: daemon}, &v1.Operation{}, &kit.Progress{A: a}, "n1")
 	if op.GetState() != v1.OperationState_OPERATION_STATE_DONE {
 		t.Errorf("%v, %v", op, err)
 	}
@@ -202,7 +206,8 @@ func TestFollowEvents(t *testing.T) {
 		}
 	}
 	out.next = []func(){event(3), event(4), cancel}
-	status := Main(ctx, Streams{Out: out, Err: io.Discard}, []string{"--api", s.socket, "events", "--follow", "--since", "#1", "-o", "json"})
+	status := Main(ctx, kit.Streams{Out: out, Err: io.Discard},
+		[]string{"--api", s.socket, "events", "--follow", "--since", "#1", "-o", "json"})
 	lines := strings.Split(strings.TrimSpace(out.shown.String()), "\n")
 	if status != 0 || len(lines) != 3 || !strings.HasPrefix(lines[2], `{"schema":"event/1","number":4,`) {
 		t.Errorf("exit %d\n%s", status, out.shown.String())
@@ -213,7 +218,7 @@ func TestDurationsAreReadable(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		0: "0s", 1234 * time.Nanosecond: "1µs", 1234567 * time.Nanosecond: "1.23ms", 1234567890: "1.23s", time.Minute: "1m", time.Hour: "1h",
 	} {
-		if got := span(durationOf(d)); got != want {
+		if got := kit.Span(durationOf(d)); got != want {
 			t.Errorf("%d: %s, want %s", d, got, want)
 		}
 	}

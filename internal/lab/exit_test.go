@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 // Commands of labs end with the statuses of docs/reference/codes.md.
@@ -36,7 +37,8 @@ func TestExitStatuses(t *testing.T) {
 		"lab cut n1 " + lab:                     errcode.ExitNotFound,
 	} {
 		var out bytes.Buffer
-		status := cli.Main(t.Context(), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, strings.Fields(words), Command())
+		status := cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &out, Err: &out},
+			strings.Fields(words), Command())
 		if status != want {
 			t.Errorf("holdfast %s: exit %d, want %d:\n%s", words, status, want, out.String())
 		}

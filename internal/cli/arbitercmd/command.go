@@ -19,7 +19,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
-	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterbench"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterd"
@@ -60,7 +60,7 @@ clusters that it serves, best at a site of its own. One process serves thousands
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: errcode.ExitUsage,
+	return &kit.Exit{Status: errcode.ExitUsage,
 		Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
@@ -83,7 +83,7 @@ func explained(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, new(*cli.Exit)):
+	case errors.As(err, new(*kit.Exit)):
 		return err
 	case errors.Is(err, arbiterd.ErrUnknownCluster):
 		status = errcode.ExitNotFound
@@ -95,7 +95,7 @@ func explained(err error) error {
 	default:
 		status = errcode.ExitError
 	}
-	return &cli.Exit{Status: status, Err: err}
+	return &kit.Exit{Status: status, Err: err}
 }
 
 func (l *line) withOutput(c *cobra.Command) *cobra.Command {
@@ -198,7 +198,8 @@ func (l *line) serve() *cobra.Command {
 		Use: "serve", Short: "Run the arbiter", Args: exact(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			log := slog.New(slog.NewTextHandler(os.Stderr, nil)).With("daemon", "arbiter")
-			s, err := arbiterd.Open(arbiterd.Options{Dir: l.dir, Listen: listen, Metrics: metrics, Version: cli.Version(), Log: log})
+			s, err := arbiterd.Open(arbiterd.Options{Dir: l.dir, Listen: listen, Metrics: metrics,
+				Version: kit.Version(), Log: log})
 			if err != nil {
 				return explained(err)
 			}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
-	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterbench/testcluster"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterd"
@@ -32,7 +32,7 @@ func run(t *testing.T, args ...string) (out string, status int) {
 		return b.String(), 0
 	}
 	status = 2 // of an unknown flag
-	if exit := new(cli.Exit); errors.As(err, &exit) {
+	if exit := new(kit.Exit); errors.As(err, &exit) {
 		status = exit.Status
 	}
 	return b.String() + err.Error(), status

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
-	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
@@ -45,7 +45,7 @@ func Command() *cobra.Command {
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: errcode.ExitUsage,
+	return &kit.Exit{Status: errcode.ExitUsage,
 		Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
@@ -110,7 +110,7 @@ func inspect(ctx context.Context, w io.Writer, path string, asJSON bool) error {
 		if errors.Is(err, os.ErrNotExist) {
 			status = errcode.ExitUsage
 		}
-		return &cli.Exit{Status: status, Err: err}
+		return &kit.Exit{Status: status, Err: err}
 	}
 	r := &report{Schema: DiskSchema, Path: path, Bytes: size}
 	for i, h := range v.Headers {
@@ -153,7 +153,7 @@ func inspect(ctx context.Context, w io.Writer, path string, asJSON bool) error {
 		_, err = io.WriteString(w, text(r, v.View, config))
 	}
 	if err == nil && r.Problem != "" {
-		err = &cli.Exit{Status: errcode.ExitError, Err: fmt.Errorf("%s can't be used as it is: %s", path, r.Problem)}
+		err = &kit.Exit{Status: errcode.ExitError, Err: fmt.Errorf("%s can't be used as it is: %s", path, r.Problem)}
 	}
 	return err
 }

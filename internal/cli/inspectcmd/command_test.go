@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
@@ -25,7 +26,8 @@ import (
 func run(t *testing.T, args ...string) (out, err string, status int) {
 	t.Helper()
 	var o, e strings.Builder
-	status = cli.Main(t.Context(), cli.Streams{In: strings.NewReader(""), Out: &o, Err: &e}, append([]string{"inspect"}, args...), Command())
+	status = cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &o, Err: &e},
+		append([]string{"inspect"}, args...), Command())
 	return o.String(), e.String(), status
 }
 

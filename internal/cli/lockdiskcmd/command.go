@@ -19,7 +19,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
-	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk/device"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk/lockdiskpb"
@@ -62,7 +62,7 @@ decides which half goes on. It needs no reservations. Clusters can share one.`,
 }
 
 func usage(c *cobra.Command, format string, args ...any) error {
-	return &cli.Exit{Status: errcode.ExitUsage,
+	return &kit.Exit{Status: errcode.ExitUsage,
 		Err: fmt.Errorf(format+"; "+c.CommandPath()+" --help shows how it is used", args...)}
 }
 
@@ -71,14 +71,14 @@ func explained(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, new(*cli.Exit)):
+	case errors.As(err, new(*kit.Exit)):
 		return err
 	case errors.As(err, new(*device.RefusedError)):
-		return &cli.Exit{Status: errcode.ExitRefused, Err: err}
+		return &kit.Exit{Status: errcode.ExitRefused, Err: err}
 	case errors.Is(err, os.ErrNotExist):
-		return &cli.Exit{Status: errcode.ExitUsage, Err: err}
+		return &kit.Exit{Status: errcode.ExitUsage, Err: err}
 	}
-	return &cli.Exit{Status: errcode.ExitError, Err: err}
+	return &kit.Exit{Status: errcode.ExitError, Err: err}
 }
 
 // onPath is a subcommand that works on one disk.

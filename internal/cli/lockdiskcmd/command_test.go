@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk/device"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
@@ -18,7 +19,8 @@ import (
 func run(t *testing.T, args ...string) (out, err string, status int) {
 	t.Helper()
 	var o, e strings.Builder
-	status = cli.Main(t.Context(), cli.Streams{In: strings.NewReader(""), Out: &o, Err: &e}, append([]string{"lockdisk"}, args...), Command())
+	status = cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &o, Err: &e},
+		append([]string{"lockdisk"}, args...), Command())
 	return o.String(), e.String(), status
 }
 

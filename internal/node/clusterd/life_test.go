@@ -17,6 +17,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/clustercmd"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 )
@@ -111,10 +113,12 @@ func TestJoinRemoveAndJoinAgain(t *testing.T) {
 		t.Error("a node with one link of two is invited")
 	}
 	token := ask(t, n1.nodes().Invite, &v1.InviteNodeRequest{Node: node}).GetToken()
-	if n, c, err := cli.JoinCluster(t.Context(), token, third.state); err != nil || n != node.Name || c != "test" {
+	if n, c, err := clustercmd.JoinCluster(t.Context(), token, third.state); err != nil || n != node.Name ||
+		c != "test" {
 		t.Fatal(n, c, err)
 	}
-	if _, _, err := cli.JoinCluster(t.Context(), token, filepath.Join(t.TempDir(), "s")); err == nil || !strings.Contains(err.Error(), "another machine has used this token") {
+	if _, _, err := clustercmd.JoinCluster(t.Context(), token, filepath.Join(t.TempDir(), "s")); err == nil ||
+		!strings.Contains(err.Error(), "another machine has used this token") {
 		t.Errorf("the token is good twice: %v", err)
 	}
 	third.start()
@@ -152,11 +156,12 @@ func TestJoinRemoveAndJoinAgain(t *testing.T) {
 	old := ask(t, n1.nodes().Invite, &v1.InviteNodeRequest{Node: node})
 	ask(t, n1.nodes().Withdraw, &v1.WithdrawInvitationRequest{Id: old.GetId()})
 	again, _ := another(t, n1, "n3")
-	if _, _, err := cli.JoinCluster(t.Context(), old.GetToken(), again.state); err == nil || !strings.Contains(err.Error(), "withdrawn") {
+	if _, _, err := clustercmd.JoinCluster(t.Context(), old.GetToken(), again.state); err == nil ||
+		!strings.Contains(err.Error(), "withdrawn") {
 		t.Errorf("a withdrawn token: %v", err)
 	}
 	token = ask(t, ms["n2"].nodes().Invite, &v1.InviteNodeRequest{Node: node, Valid: durationpb.New(time.Minute)}).GetToken()
-	if _, _, err := cli.JoinCluster(t.Context(), token, again.state); err != nil {
+	if _, _, err := clustercmd.JoinCluster(t.Context(), token, again.state); err != nil {
 		t.Fatal(err)
 	}
 	again.start()
@@ -191,11 +196,12 @@ func TestTokenOfAnotherClusterAndDamagedTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(t.TempDir(), "state")
-	if _, _, err := cli.JoinCluster(t.Context(), token, dir); err == nil || !strings.Contains(err.Error(), "another authority") {
+	if _, _, err := clustercmd.JoinCluster(t.Context(), token, dir); err == nil ||
+		!strings.Contains(err.Error(), "another authority") {
 		t.Errorf("an impostor gets the secret: %v", err)
 	}
 	for _, text := range []string{"", "x", token[:len(token)-3], token + "x", "holdfast-join-1.", "holdfast-join-1.AAAA"} {
-		if _, _, err := cli.JoinCluster(t.Context(), text, dir); err == nil {
+		if _, _, err := clustercmd.JoinCluster(t.Context(), text, dir); err == nil {
 			t.Errorf("%q is a token", text)
 		}
 	}
@@ -390,7 +396,7 @@ func TestUsersOnSocketAndByCertificate(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "alice")
 	run := func(args ...string) string {
 		var out strings.Builder
-		cli.Main(t.Context(), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, args)
+		cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, args)
 		return out.String()
 	}
 	socket := filepath.Join(m.run, APISocket)
@@ -433,7 +439,7 @@ func TestDestroy(t *testing.T) {
 	}
 	var out strings.Builder
 	args := []string{"--api", filepath.Join(n1.run, APISocket), "cluster", "destroy", "--yes-destroy"}
-	streams := cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}
+	streams := kit.Streams{In: strings.NewReader(""), Out: &out, Err: &out}
 	if status := cli.Main(t.Context(), streams, append(args, "tset")); status != 2 {
 		t.Errorf("another name: status %d: %s", status, out.String())
 	}
@@ -480,7 +486,7 @@ func TestNewLineage(t *testing.T) {
 	var out strings.Builder
 	run := func(args ...string) int {
 		out.Reset()
-		return cli.Main(t.Context(), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, args)
+		return cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, args)
 	}
 	if status := run("cluster", "reseed", "--new-lineage", "--state-dir", n1.state); status != 2 || !strings.Contains(out.String(), "--others-are-down") {
 		t.Errorf("without the word that the others are down: %d %s", status, out.String())
@@ -530,7 +536,7 @@ func TestBackupIsRestored(t *testing.T) {
 	var out strings.Builder
 	run := func(args ...string) int {
 		out.Reset()
-		return cli.Main(t.Context(), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, args)
+		return cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, args)
 	}
 	for _, args := range [][]string{
 		{"--api", filepath.Join(n1.run, APISocket), "cluster", "backup", file, "--passphrase-file", passphrase},
@@ -579,7 +585,7 @@ func (m *machine) rejoin(member *machine) {
 		m.t.Fatal(err)
 	}
 	token := ask(m.t, member.nodes().Invite, &v1.InviteNodeRequest{Node: &v1.Node{Name: m.name}}).GetToken()
-	if _, _, err := cli.JoinCluster(m.t.Context(), token, m.state); err != nil {
+	if _, _, err := clustercmd.JoinCluster(m.t.Context(), token, m.state); err != nil {
 		m.t.Fatal(err)
 	}
 	if err := os.RemoveAll(m.run); err != nil { // as after a reboot

@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 // everything below a directory: names, modes, times and contents.
@@ -44,7 +45,8 @@ func everything(t *testing.T, dir string) string {
 
 func setupNode(t *testing.T, args ...string) (out string, status int) {
 	var b strings.Builder
-	status = cli.Main(t.Context(), cli.Streams{In: strings.NewReader(""), Out: &b, Err: &b}, append([]string{"setup"}, args...))
+	status = cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &b, Err: &b},
+		append([]string{"setup"}, args...))
 	return b.String(), status
 }
 

@@ -1,0 +1,318 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/groupcmd"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/points"
+)
+
+// What befalls a cluster as a whole: keys and certificates, backup, a new lineage, its end.
+func lifeCommands(a *kit.App) []*cobra.Command {
+	return []*cobra.Command{
+		securityCommand(a),
+		rotateCommand(a, "rotate-key", "Replace the heartbeat key on all nodes, without a gap",
+			v1.Rotatable_ROTATABLE_HEARTBEAT_KEY,
+			`Replace the key that heartbeats are encrypted with. All members get the next one
+from each other over TLS and accept it; then they send with it; then the one
+before is refused. No heartbeat is lost meanwhile. A node that is down gets it when it comes back.`),
+		rotateCommand(a, "rotate-certs", "Renew the certificates of all nodes", v1.Rotatable_ROTATABLE_CERTIFICATES,
+			`Renew the certificate and the key of each node, while it runs.`),
+		rotateCommand(a, "rotate-authority", "Replace the authority that signs certificates",
+			v1.Rotatable_ROTATABLE_AUTHORITY,
+			`Replace the authority that signs certificates. All nodes trust the next one first;
+then their certificates are issued anew; then the one before is dropped. It waits
+for every node that has ever joined: remove those that will not come back.
+
+Certificates of users end with the authority that has signed them: issue new ones.`),
+		seedCommand(a), destroyCommand(a), backupCommand(a), groupcmd.SnapshotCommand(a), restoreCommand(a),
+		reseedCommand(a),
+	}
+}
+
+func securityCommand(a *kit.App) *cobra.Command {
+	return a.WithOutput(&cobra.Command{
+		Use: "security", Short: "Show certificates, keys, rotations under way and the protocol version",
+		Args: kit.Args(0, 0),
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
+			m, err := kit.Call(ctx, c, c.Cluster.Security, &v1.SecurityRequest{})
+			if err != nil {
+				return err
+			}
+			return a.Show("security/1", m, func(w io.Writer) { writeSecurity(w, m) })
+		}),
+	})
+}
+
+func writeSecurity(w io.Writer, m *v1.SecurityResponse) {
+	kit.Heading(w, m.GetSource())
+	how := func(r *v1.RotationInfo) string {
+		text := fmt.Sprintf("generation %d", r.GetGeneration())
+		if r.GetProgress() != "" {
+			text += "; " + r.GetProgress()
+		}
+		return text
+	}
+	lineage := m.GetLineage()
+	if lineage == "" {
+		lineage = "first"
+	}
+	kit.Pairs(w, [2]string{"Protocol", fmt.Sprintf("version %d", m.GetProtocol())}, [2]string{"Lineage", lineage},
+		[2]string{"Heartbeat key", how(m.GetHeartbeatKey())}, [2]string{"Authority", how(m.GetAuthority())},
+		[2]string{"Fingerprint", m.GetAuthorityFingerprint()}, [2]string{"Authority ends", day(m.GetAuthorityEndsMs())})
+	rows := [][]string{{"NODE", "VERSION", "PROTOCOL", "KEY", "AUTHORITY", "CERTIFICATE ENDS"}}
+	for _, n := range m.GetNodes() {
+		if n.GetProtocolMax() == 0 {
+			rows = append(rows, []string{n.GetNode(), "never seen", "", "", "", ""})
+			continue
+		}
+		rows = append(rows, []string{n.GetNode(), n.GetVersion(), fmt.Sprintf("%d to %d", n.GetProtocolMin(), n.GetProtocolMax()),
+			fmt.Sprint(n.GetHeartbeatKey()), fmt.Sprint(n.GetAuthority()), day(n.GetCertificateEndsMs())})
+	}
+	kit.Section(w, "Nodes", rows...)
+}
+
+func day(ms int64) string {
+	if ms == 0 {
+		return ""
+	}
+	return time.UnixMilli(ms).UTC().Format(time.DateOnly)
+}
+
+func rotateCommand(a *kit.App, use, short string, what v1.Rotatable, long string) *cobra.Command {
+	var no bool
+	var timeout time.Duration
+	c := a.WithOutput(&cobra.Command{
+		Use: use, Short: short, Long: long, Args: kit.Args(0, 0),
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
+			before, err := kit.Call(ctx, c, c.Cluster.Security, &v1.SecurityRequest{})
+			if err != nil {
+				return err
+			}
+			if _, err := kit.Call(ctx, c, c.Cluster.Rotate, &v1.RotateRequest{What: what}); err != nil {
+				return err
+			}
+			if no {
+				return a.Did(use, "begun; holdfast cluster security shows how far it is")
+			}
+			return awaitRotation(ctx, a, c, what, before, timeout)
+		}),
+	})
+	c.Flags().BoolVar(&no, "no-wait", false, "only begin")
+	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "stop waiting after this time; the operation continues")
+	return c
+}
+
+// rotatePoll is how often a rotation is looked at.
+const rotatePoll = 100 * time.Millisecond
+
+func awaitRotation(
+	ctx context.Context, a *kit.App, c *kit.Client, what v1.Rotatable, before *v1.SecurityResponse,
+	timeout time.Duration,
+) error {
+	end := time.After(timeout)
+	said := ""
+	for {
+		m, err := kit.Call(ctx, c, c.Cluster.Security, &v1.SecurityRequest{})
+		if err != nil {
+			return err
+		}
+		open := rotationOpen(what, before, m)
+		if open == "" {
+			return a.Did("cluster", "done on all nodes")
+		}
+		if open != said {
+			fmt.Fprintln(a.Err, open)
+			said = open
+		}
+		select {
+		case <-time.After(rotatePoll):
+		case <-end:
+			return &kit.Failure{Code: errcode.WaitedTooLong, Message: "not done yet: " + open,
+				Next: "the rotation continues; holdfast cluster security shows its progress"}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// rotationOpen says what is still waited for, empty: nothing.
+func rotationOpen(what v1.Rotatable, before, now *v1.SecurityResponse) string {
+	switch what {
+	case v1.Rotatable_ROTATABLE_HEARTBEAT_KEY:
+		return now.GetHeartbeatKey().GetProgress()
+	case v1.Rotatable_ROTATABLE_AUTHORITY:
+		return now.GetAuthority().GetProgress()
+	}
+	was := map[string]int64{}
+	for _, n := range before.GetNodes() {
+		was[n.GetNode()] = n.GetCertificateEndsMs()
+	}
+	var waits []string
+	for _, n := range now.GetNodes() {
+		if n.GetProtocolMax() != 0 && n.GetCertificateEndsMs() == was[n.GetNode()] {
+			waits = append(waits, n.GetNode())
+		}
+	}
+	if len(waits) == 0 {
+		return ""
+	}
+	return "waiting for " + strings.Join(waits, ", ")
+}
+
+func seedCommand(a *kit.App) *cobra.Command {
+	return a.WithOutput(&cobra.Command{
+		Use: "seed", Short: "Override: start groups without waiting for more nodes", Args: kit.Args(0, 0),
+		Long: `Start groups without waiting for the seed count. This still needs quorum; without it,
+see holdfast cluster reseed. Groups may start on other nodes than before. Missing nodes
+have no lease, so they cannot be running them.`,
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
+			if _, err := kit.Call(ctx, c, c.Cluster.Seed, &v1.SeedClusterRequest{}); err != nil {
+				return err
+			}
+			return a.Did("cluster", "the cluster has started: groups come online by their auto start lists")
+		}),
+	})
+}
+
+func destroyCommand(a *kit.App) *cobra.Command {
+	var name string
+	c := a.WithOutput(&cobra.Command{
+		Use: "destroy --yes-destroy NAME", Short: "Stop all groups and delete the cluster from all nodes",
+		Args: kit.Args(0, 0),
+		Long: `Stop all groups. Each node then deletes its keys, certificates and logs, and exits. Only
+a backup can undo this. On a node that is down, remove the state directory by hand.`,
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
+			m, err := kit.Call(ctx, c, c.Cluster.Show, &v1.ShowClusterRequest{})
+			if err != nil {
+				return err
+			}
+			if have := m.GetCluster().GetName(); name != have {
+				return kit.Usage("this stops all groups and deletes the cluster; confirm with --yes-destroy %s", have)
+			}
+			if err := stopGroups(ctx, a, c); err != nil {
+				return err
+			}
+			if _, err := kit.Call(ctx, c, c.Cluster.Destroy, &v1.DestroyClusterRequest{Name: name}); err != nil {
+				return err
+			}
+			return a.Did(name, fmt.Sprintf("cluster %s is destroyed; its nodes end and forget it", name))
+		}),
+	})
+	c.Flags().StringVar(&name, "yes-destroy", "", "name of the cluster, as a confirmation")
+	return c
+}
+
+func reseedCommand(a *kit.App) *cobra.Command {
+	var stateDir string
+	var lineage, sure, despite bool
+	c := &cobra.Command{
+		Use:   "reseed --new-lineage --others-are-down",
+		Short: "Override: continue with this node alone when quorum is lost for good", Args: kit.Args(0, 0),
+		Long: `Continue with this node alone when quorum is lost for good. Stop its daemon first.
+Afterwards, start it and run holdfast cluster seed.
+
+This overrides split-brain protection. Changes that the other nodes committed without
+this one are lost. If one of them runs or restarts before it has rejoined, both sides
+run the same groups. Switch them off, and confirm that with --others-are-down.
+
+The cluster gets a new lineage and heartbeat key. To bring an old node back, move its
+state directory aside and use a new token (holdfast node token). Add the coordination
+points again.
+
+The command checks the coordination points first. It refuses if they have seen another
+node recently, if one has voted against this node, or if no majority can answer; a point
+that has just started cannot. --despite-points overrides that.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if !lineage || !sure {
+				return kit.Usage("this risks a split brain: read holdfast cluster reseed --help, then give both " +
+					"--new-lineage and --others-are-down")
+			}
+			id, s, err := identity.LastKnown(stateDir)
+			if err != nil {
+				return &kit.Failure{Code: errcode.Conflict, Message: err.Error()}
+			}
+			if err := othersAreGone(c.Context(), a, id, s, true, despite); err != nil {
+				return err
+			}
+			r, err := identity.Reseed(stateDir, time.Now())
+			if err != nil {
+				return &kit.Failure{Code: errcode.Conflict, Message: err.Error()}
+			}
+			fmt.Fprintf(a.Out, "cluster %s goes on with %s alone, as lineage %s, from entry %d (%d were known to be committed)\n", r.Cluster, r.Node, r.Lineage, r.Index, r.Committed)
+			if len(r.Others) > 0 {
+				fmt.Fprintf(a.Out, "refused until they rejoin with a token: %s\n", strings.Join(r.Others, ", "))
+			}
+			fmt.Fprintln(a.Out, "start it with: systemctl start holdfast")
+			fmt.Fprintln(a.Out, "then start the groups without the other nodes: holdfast cluster seed")
+			return nil
+		},
+	}
+	c.Flags().StringVar(&stateDir, "state-dir", kit.DefaultStateDir, "state directory of this node")
+	c.Flags().BoolVar(&lineage, "new-lineage", false, "make this node the beginning of a new lineage")
+	c.Flags().BoolVar(&sure, "others-are-down", false, "all other nodes are switched off, and stay so until they rejoin")
+	c.Flags().BoolVar(&despite, "despite-points", false, "continue even if coordination points object or do not answer")
+	return c
+}
+
+// othersAreGone asks the coordination points that a state names whether the other side of a split that was there
+// before lives (docs/tasks/backup.md). What they hold against the node itself counts if the state is its newest, not if
+// it is a backup's.
+func othersAreGone(
+	ctx context.Context, a *kit.App, id *identity.Identity, s *statepb.State, newest, despite bool,
+) error {
+	if w := s.GetWitness(); len(w.GetPoints())+len(w.GetWanted().GetPoints()) == 0 {
+		return nil
+	}
+	fmt.Fprintln(a.Err, "asking the coordination points who else has been there lately …")
+	told := points.OthersAlive(ctx, id, s)
+	if !newest {
+		told.Suspecting = nil
+	}
+	for _, u := range told.Unasked {
+		fmt.Fprintf(a.Err, "coordination point %s does not tell: %v\n", u.Point, u.Err)
+	}
+	for _, sign := range told.Signs {
+		fmt.Fprintf(a.Err, "coordination point %s has seen %s %s ago\n", sign.Point, sign.Node, sign.Age.Round(time.Second))
+	}
+	if despite {
+		return nil
+	}
+	return judgeOthers(id.Node, told)
+}
+
+// judgeOthers by what points have told. A majority has to speak: the other side of a split lives by the points that
+// this node does not reach.
+func judgeOthers(node string, told points.Answers) error {
+	conflict := func(next, format string, args ...any) error {
+		return &kit.Failure{Code: errcode.Conflict, Message: fmt.Sprintf(format, args...), Next: next}
+	}
+	switch {
+	case len(told.Signs) > 0:
+		return conflict("switch it off, wait a minute and retry; if you are sure that it is off: --despite-points",
+			"%s lives: both sides would run the same groups", told.Signs[0].Node)
+	case len(told.Suspecting) > 0:
+		return conflict("use a node of the side that continued, which has newer state; "+
+			"if none is left: --despite-points",
+			"coordination point %s has sided against %s: the others went on without it, and what they have committed since is not known here", told.Suspecting[0], node)
+	}
+	for _, set := range told.Sets {
+		if set.Points > 0 && set.Told <= set.Points/2 {
+			return conflict("make more points reachable, or wait as they say; "+
+				"if you have checked the nodes: --despite-points",
+				"%d of %d coordination points say that the other nodes are gone: that is no majority, and by the others the other side may live", set.Told, set.Points)
+		}
+	}
+	return nil
+}

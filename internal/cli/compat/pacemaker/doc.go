@@ -1,0 +1,2 @@
+// Package pacemaker has the commands of Pacemaker.
+package pacemaker

@@ -1,0 +1,2 @@
+// Package serviceguard has the commands of Serviceguard.
+package serviceguard

@@ -1,0 +1,2 @@
+// Package tool reads the command lines of VCS, Serviceguard and Pacemaker, and has what their commands share.
+package tool

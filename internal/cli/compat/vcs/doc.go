@@ -1,0 +1,2 @@
+// Package vcs has the commands of Veritas Cluster Server.
+package vcs

@@ -1,0 +1,91 @@
+package groupcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+)
+
+func migrateCommand(a *kit.App) *cobra.Command {
+	o := &operationFlags{}
+	var bandwidth kit.SizeValue
+	var cancel bool
+	c := a.WithOutput(&cobra.Command{
+		Use: "migrate GROUP --to NODE", Short: "Move a group to another node while it runs",
+		Args: kit.Args(1, 1), ValidArgsFunction: a.Complete(kit.GroupNames),
+		Long: `Move a running group, such as a virtual machine, to another node. Its type must support
+migrate. If the migration fails, the group keeps running where it is.`,
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
+			switch {
+			case cancel && (o.dry || o.node != ""):
+				return kit.Usage("--cancel takes only the group")
+			case cancel:
+				return cancelMigration(ctx, a, c, args)
+			case o.node == "":
+				return kit.Usage("name the target of %s with --to NODE", args[0])
+			case o.dry:
+				return previewMigration(ctx, a, c, args[0], o.node)
+			}
+			m, err := kit.Call(ctx, c, c.Groups.Migrate, &v1.MigrateGroupRequest{
+				Group: args[0], Node: o.node, Bandwidth: uint64(bandwidth),
+			})
+			if err != nil {
+				return err
+			}
+			return a.Finish(ctx, c, m.GetOperation(), &o.Waiting, "")
+		}),
+	})
+	a.NodeFlag(c, &o.node, "to", "to this node")
+	c.Flags().Var(&bandwidth, "bandwidth",
+		"most bytes per second, such as 100M (default: MigrateBandwidth of the resource)")
+	c.Flags().BoolVar(&cancel, "cancel", false, "the same as holdfast group cancel-migration")
+	DryFlag(c, &o.dry)
+	o.Waiting.Flags(c)
+	return c
+}
+
+// previewMigration adds the target's own checks to the planner's. A viewer may not run them, and gets only the plan.
+func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, group, node string) error {
+	drill, _ := kit.CallUnlimited(ctx, c, c.Groups.Drill, &v1.DrillGroupRequest{Group: group, Node: node})
+	for _, check := range drill.GetChecks() {
+		if check.GetResource() != "" && check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED {
+			return &kit.Failure{Code: errcode.Failed, Next: "repair that, or name another node with --to",
+				Message: fmt.Sprintf("the migration of %s would fail on %s: %s", group, node, check.GetMessage())}
+		}
+	}
+	target := &v1.GroupOnNodeName{Group: group, Node: node}
+	return Preview(ctx, a, c, &v1.SimulateStep{Step: &v1.SimulateStep_Migrate{Migrate: target}})
+}
+
+func cancelMigrationCommand(a *kit.App) *cobra.Command {
+	return a.WithOutput(&cobra.Command{
+		Use: "cancel-migration GROUP", Short: "Break off a migration; the group keeps running where it is",
+		Args: kit.Args(1, 1), ValidArgsFunction: a.Complete(kit.GroupNames),
+		Long: `Break off the migration of a group. If its node is being stopped, the group is then
+stopped there and started elsewhere.`,
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
+			return cancelMigration(ctx, a, c, args)
+		}),
+	})
+}
+
+func cancelMigration(ctx context.Context, a *kit.App, c *kit.Client, args []string) error {
+	group := args[0]
+	m, err := kit.CallUnlimited(ctx, c, c.Groups.CancelMigration, &v1.CancelMigrationRequest{Group: group})
+	switch {
+	case err != nil:
+		return err
+	case m.GetNode() == "":
+		return a.Did(group, "the migration is cancelled; holdfast explain group "+group+" says where it goes")
+	case m.GetTooLate():
+		return &kit.Failure{Code: errcode.Failed,
+			Message: fmt.Sprintf("%s has moved to %s already", group, m.GetNode()),
+			Next:    "move it back with holdfast group migrate"}
+	}
+	return a.Did(group, fmt.Sprintf("the migration is cancelled, and %s stays on %s", group, m.GetNode()))
+}

@@ -1,0 +1,253 @@
+package kit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+)
+
+const (
+	DefaultAPI = "/run/holdfast/api.sock"
+	// CallLimit is how long one answer may take.
+	CallLimit = 30 * time.Second
+	// CompleteLimit is how long a shell may have to wait for names.
+	CompleteLimit = time.Second
+)
+
+// Client has a client of each service.
+type Client struct {
+	Address    string
+	start      string // how its daemon is started; empty: as a node is
+	Cluster    v1.ClusterServiceClient
+	Users      v1.UserServiceClient
+	SignIn     v1.SignInServiceClient
+	Nodes      v1.NodeServiceClient
+	Links      v1.LinkServiceClient
+	Quorum     v1.QuorumServiceClient
+	Fence      v1.FenceServiceClient
+	Groups     v1.GroupServiceClient
+	Resources  v1.ResourceServiceClient
+	Signals    v1.SignalServiceClient
+	Attributes v1.NodeAttributeServiceClient
+	Types      v1.TypeServiceClient
+	Config     v1.ConfigServiceClient
+	Events     v1.EventServiceClient
+	Notifiers  v1.NotifierServiceClient
+	Explain    v1.ExplainServiceClient
+	Maps       v1.MapServiceClient
+	Simulate   v1.SimulateServiceClient
+	Operations v1.OperationServiceClient
+}
+
+// Dial makes clients for the address that was asked for. It connects with the
+// first call.
+func (a *App) Dial() (*Client, error) {
+	address := cmp.Or(a.API, os.Getenv("HOLDFAST_API"), DefaultAPI)
+	h, base, err := a.Transport(address)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{
+		Address:    address,
+		Cluster:    v1.NewClusterServiceClient(h, base),
+		Users:      v1.NewUserServiceClient(h, base),
+		SignIn:     v1.NewSignInServiceClient(h, base),
+		Nodes:      v1.NewNodeServiceClient(h, base),
+		Links:      v1.NewLinkServiceClient(h, base),
+		Quorum:     v1.NewQuorumServiceClient(h, base),
+		Fence:      v1.NewFenceServiceClient(h, base),
+		Groups:     v1.NewGroupServiceClient(h, base),
+		Resources:  v1.NewResourceServiceClient(h, base),
+		Signals:    v1.NewSignalServiceClient(h, base),
+		Attributes: v1.NewNodeAttributeServiceClient(h, base, agentOptions()...),
+		Types:      v1.NewTypeServiceClient(h, base),
+		Config:     v1.NewConfigServiceClient(h, base),
+		Events:     v1.NewEventServiceClient(h, base),
+		Notifiers:  v1.NewNotifierServiceClient(h, base),
+		Explain:    v1.NewExplainServiceClient(h, base),
+		Maps:       v1.NewMapServiceClient(h, base),
+		Simulate:   v1.NewSimulateServiceClient(h, base),
+		Operations: v1.NewOperationServiceClient(h, base),
+	}, nil
+}
+
+// restartPatience with a socket that is there and that nobody serves: its daemon has died a moment ago, and is started again at once.
+const restartPatience = time.Second
+
+func (a *App) Transport(address string) (*http.Client, string, error) {
+	socket, isSocket := strings.CutPrefix(address, "unix:")
+	if isSocket || strings.HasPrefix(address, "/") || strings.HasPrefix(address, ".") {
+		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+			for end := time.Now().Add(restartPatience); ; {
+				c, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
+				if !errors.Is(err, unix.ECONNREFUSED) || time.Now().After(end) {
+					return c, err
+				}
+				select {
+				case <-ctx.Done():
+					return nil, err
+				case <-time.After(20 * time.Millisecond):
+				}
+			}
+		}
+		return &http.Client{Transport: &http.Transport{DialContext: dial}}, "http://holdfast", nil // the name is not looked up
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "https" || u.Host == "" {
+		return nil, "", Usage("%q is not an API address; use the path of a unix socket, or https://HOST:PORT", address)
+	}
+	dir := cmp.Or(a.ClientDir, os.Getenv("HOLDFAST_CLIENT_DIR"))
+	if dir == "" {
+		return nil, "", &Failure{Code: errcode.Usage,
+			Message: "https needs a client certificate of the cluster: name its directory with --client-dir",
+			Next:    "holdfast cluster client NAME --authority DIR --out DIR makes one"}
+	}
+	cfg, err := identity.LoadClient(dir)
+	if err != nil {
+		return nil, "", &Failure{Code: errcode.NotAllowed, Message: err.Error()}
+	}
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: cfg, ForceAttemptHTTP2: true}}, "https://" + u.Host, nil
+}
+
+// Call makes one call with a limit, and turns its error into a failure.
+func Call[Q, R any](
+	ctx context.Context, c *Client, f func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q,
+) (*R, error) {
+	ctx, cancel := context.WithTimeout(ctx, CallLimit)
+	defer cancel()
+	r, err := f(ctx, connect.NewRequest(q))
+	if connect.CodeOf(err) == connect.CodeCanceled && ctx.Err() == nil || c.hungUp(err) { // not by us
+		return nil, &Failure{Code: errcode.NotAllowed,
+			Message: fmt.Sprintf("the daemon at %s has closed the connection", c.Address),
+			Next:    "its log says why; it may refuse this certificate"}
+	}
+	if err != nil {
+		return nil, c.Failed(err)
+	}
+	return r.Msg, nil
+}
+
+// NotThere is the failure for a name of which this program has found out that it does not exist.
+func NotThere(what, name string, names []string) *Failure {
+	return &Failure{Code: errcode.NotFound, Message: fmt.Sprintf("there is no %s %q", what, name),
+		Next: protoyaml.DidYouMean(name, names, what+"s")}
+}
+
+// WithClient makes what a command does from what it does with a client.
+func (a *App) WithClient(
+	f func(ctx context.Context, c *Client, args []string) error,
+) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := a.Dial()
+		if err != nil {
+			return err
+		}
+		return f(cmd.Context(), c, args)
+	}
+}
+
+// hungUp: a node ends the connections of those whose certificate it does not accept, after the handshake and without a word.
+func (c *Client) hungUp(err error) bool {
+	if err == nil || !strings.HasPrefix(c.Address, "https:") {
+		return false
+	}
+	is := func(target error) bool { return errors.Is(err, target) }
+	return is(io.EOF) || is(io.ErrUnexpectedEOF) || is(unix.EPIPE) || is(unix.ECONNRESET) ||
+		strings.Contains(err.Error(), "server closed idle connection") // of net/http, without a name
+}
+
+// Failed turns the error of a call into a failure.
+func (c *Client) Failed(err error) error {
+	var e *connect.Error
+	if !errors.As(err, &e) {
+		return err
+	}
+	if d := DetailOf(e); d != nil {
+		f := &Failure{Code: d.GetCode(), Message: e.Message(), Next: d.GetNextStep()}
+		for _, fault := range d.GetFaults() {
+			f.Faults = append(f.Faults, LocalFault(fault).String())
+		}
+		return f
+	}
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return &Failure{Code: errcode.NotAllowed, Message: fmt.Sprintf("the daemon at %s does not talk to this user",
+			c.Address), Next: "run the command as root, or have an administrator add this user: holdfast user add"}
+	case e.Code() == connect.CodeResourceExhausted:
+		return &Failure{Code: errcode.BadRequest, Message: "the request is too large: " + e.Message(),
+			Next: "send fewer documents at once"}
+	case e.Code() == connect.CodeCanceled:
+		return context.Canceled
+	case e.Code() == connect.CodeDeadlineExceeded:
+		return &Failure{Code: errcode.Unknown, Message: fmt.Sprintf("the daemon at %s did not answer in %s", c.Address,
+			CallLimit), Next: "try again, or ask another node"}
+	case e.Code() == connect.CodeUnavailable && c.Address == DefaultAPI && !IsNode():
+		return &Failure{Code: errcode.Unreachable,
+			Message: "no daemon answers at " + c.Address + ": this machine is in no cluster",
+			Next:    WithoutNode() + ", or name a node's API with --api or HOLDFAST_API"}
+	case e.Code() == connect.CodeUnavailable || e.Code() == connect.CodeUnknown:
+		return &Failure{Code: errcode.Unreachable,
+			Message: fmt.Sprintf("no daemon answers at %s: %s", c.Address, e.Message()),
+			Next: cmp.Or(c.start,
+				"start it with systemctl start holdfast, or name another node's API with --api or HOLDFAST_API")}
+	}
+	return &Failure{Code: errcode.Internal, Message: e.Message()}
+}
+
+func DetailOf(e *connect.Error) *v1.ErrorDetail {
+	for _, d := range e.Details() {
+		if v, err := d.Value(); err == nil {
+			if detail, ok := v.(*v1.ErrorDetail); ok {
+				return detail
+			}
+		}
+	}
+	return nil
+}
+
+const DefaultStateDir = "/var/lib/holdfast"
+
+// agentOptions mark the calls of an OCF agent.
+func agentOptions() []connect.ClientOption {
+	if os.Getenv("OCF_RESOURCE_INSTANCE") == "" {
+		return nil
+	}
+	return []connect.ClientOption{audit.AsAgent}
+}
+
+// IsNode says whether this machine was set up, or may have been: only root can tell.
+func IsNode() bool {
+	_, err := os.Stat(filepath.Join(DefaultStateDir, identity.FileIdentity))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// WithoutNode says what to type on a machine that is in no cluster.
+func WithoutNode() string {
+	if _, err := os.Stat("/var/lib/holdfast-arbiter/arbiter.db"); err == nil {
+		return "it is an arbiter: run holdfast arbiter status"
+	}
+	return "make or join one with holdfast setup"
+}
+
+// AskAgain is how long to wait before a node that is not ready is asked again.
+const AskAgain = 200 * time.Millisecond

@@ -1,0 +1,152 @@
+package kit
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
+)
+
+// VolumeClient has a client of each service of vold.
+type VolumeClient struct {
+	*Client
+	FileSystems v1.FileSystemServiceClient
+	Paths       v1.PathServiceClient
+	Space       v1.SpaceServiceClient
+
+	Snapshots v1.SnapshotServiceClient
+
+	Sites    v1.SiteServiceClient
+	Replicas v1.ReplicaServiceClient
+	Messages v1.MessageServiceClient
+	Loads    v1.LoadServiceClient
+
+	Moves   v1.MoveServiceClient
+	Disks   v1.DiskServiceClient
+	Groups  v1.DiskGroupServiceClient
+	Volumes v1.VolumeServiceClient
+	Tasks   v1.TaskServiceClient
+}
+
+// Beside is a socket in the directory of the node's API.
+func (a *App) Beside(name string) (string, error) {
+	address := strings.TrimPrefix(cmp.Or(a.API, os.Getenv("HOLDFAST_API"), DefaultAPI), "unix:")
+	if strings.HasPrefix(address, "https:") {
+		return "", &Failure{Code: errcode.Usage, Message: "disk and volume commands work only on the local machine",
+			Next: "run the command on that machine, without --api or with the path of its unix socket"}
+	}
+	return filepath.Join(filepath.Dir(address), name), nil
+}
+
+const startVolumes = "volumes need holdfast volumed on their machine: run systemctl enable --now holdfast-volumes, " +
+	"or in a cluster add a resource of type VolumeDaemon (docs/tasks/database.md)"
+
+func (a *App) DialVolumes() (*VolumeClient, error) {
+	address, err := a.Beside("vold.sock")
+	if err != nil {
+		return nil, err
+	}
+	h, base, err := a.Transport(address)
+	if err != nil {
+		return nil, err
+	}
+	return &VolumeClient{
+		FileSystems: v1.NewFileSystemServiceClient(h, base),
+		Paths:       v1.NewPathServiceClient(h, base),
+		Space:       v1.NewSpaceServiceClient(h, base),
+
+		Snapshots: v1.NewSnapshotServiceClient(h, base),
+
+		Sites:    v1.NewSiteServiceClient(h, base),
+		Replicas: v1.NewReplicaServiceClient(h, base),
+		Messages: v1.NewMessageServiceClient(h, base),
+		Loads:    v1.NewLoadServiceClient(h, base),
+
+		Client:  &Client{Address: address, start: startVolumes},
+		Moves:   v1.NewMoveServiceClient(h, base),
+		Disks:   v1.NewDiskServiceClient(h, base),
+		Groups:  v1.NewDiskGroupServiceClient(h, base),
+		Volumes: v1.NewVolumeServiceClient(h, base),
+		Tasks:   v1.NewTaskServiceClient(h, base),
+	}, nil
+}
+
+func (a *App) WithVolumes(
+	f func(ctx context.Context, v *VolumeClient, args []string) error,
+) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		v, err := a.DialVolumes()
+		if err != nil {
+			return err
+		}
+		return f(cmd.Context(), v, args)
+	}
+}
+
+// CompleteVolumes completes the first argument with names that vold knows.
+func (a *App) CompleteVolumes(names func(ctx context.Context, v *VolumeClient) []string) Completion {
+	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cobra.ShellCompDirectiveDefault // mostly paths
+		}
+		ctx, cancel := context.WithTimeout(CommandContext(cmd), CompleteLimit)
+		defer cancel()
+		v, err := a.DialVolumes()
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveError
+		}
+		return names(ctx, v), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func VolumeNames(ctx context.Context, v *VolumeClient) (names []string) {
+	m, err := Call(ctx, v.Client, v.Volumes.List, &v1.ListVolumesRequest{})
+	if err != nil {
+		return nil
+	}
+	for _, x := range m.GetVolumes() {
+		names = append(names, x.GetGroup()+"/"+x.GetName())
+	}
+	return names
+}
+
+func DiskGroupNames(ctx context.Context, v *VolumeClient) []string {
+	m, err := Call(ctx, v.Client, v.Groups.List, &v1.ListDiskGroupsRequest{})
+	if err != nil {
+		return nil
+	}
+	return NamesOf(m.GetGroups())
+}
+
+// SizeValue is a flag that takes "10G", "512M", "1.5TiB": powers of 1024.
+type SizeValue int64
+
+func (s *SizeValue) Type() string { return "size" }
+func (s *SizeValue) String() string {
+	if *s == 0 {
+		return "0" // help leaves that out
+	}
+	return Size(int64(*s))
+}
+func (s *SizeValue) Set(text string) error {
+	n, err := ParseSize(text)
+	*s = SizeValue(n)
+	return err
+}
+
+func ParseSize(text string) (int64, error) {
+	n, err := human.ParseSize(text)
+	if err != nil {
+		return 0, Usage("%v", err)
+	}
+	return n, nil
+}
+
+func Size(n int64) string { return human.Size(n) }

@@ -1,0 +1,2 @@
+// Package replicacmd has the commands for replicas and sites.
+package replicacmd

@@ -1,0 +1,22 @@
+package replicacmd
+
+import "testing"
+
+func TestBandwidthsAndSpans(t *testing.T) {
+	for text, want := range map[string]int64{
+		"200Mbit": 25e6, "1gbps": 125e6, "1.5Mbit/s": 187500, "25M": 25 << 20, "1MiB/s": 1 << 20, "0": 0, "1bit": 1,
+		"200Mb": -1, "200Mb/s": -1, "-1": -1, "fast": -1, "1.2.3Mbit": -1, "": -1,
+	} {
+		if got, err := parseBandwidth(text); err != nil != (want < 0) || err == nil && got != want {
+			t.Errorf("%q is %d, %v", text, got, err)
+		}
+	}
+	for text, want := range map[string]string{
+		"2d": "2d", "10d": "10d", "2d10h": "2d10h", "1d": "24h", "90s": "1m30s", "0": "0s", "-1s": "", "d": "", "5": "",
+		"1d-1h": "", "1.5d": "",
+	} {
+		if d, err := parseSpan(text); OnlyIf(err == nil, roughly(d)) != want {
+			t.Errorf("%q is %v, %v", text, d, err)
+		}
+	}
+}

@@ -1,0 +1,167 @@
+package replicacmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
+)
+
+func rest(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+const pollEvery = 200 * time.Millisecond
+
+// calmProgress changes with every look. Where its lines stay, it prints one in five seconds.
+type calmProgress struct {
+	kit.Progress
+	shown time.Time
+}
+
+func newCalmProgress(a *kit.App) *calmProgress { return &calmProgress{Progress: kit.Progress{A: a}} }
+
+// pause between two looks.
+func (p *calmProgress) pause(ctx context.Context, text string) error {
+	if p.A.Terminal || time.Since(p.shown) >= 5*time.Second {
+		p.shown = time.Now()
+		p.Show(text)
+	}
+	return rest(ctx, pollEvery)
+}
+
+func memberOf(r *v1.ReplicaInfo, site string) (*v1.ReplicaMember, error) {
+	var sites []string
+	for _, m := range r.GetMembers() {
+		if sites = append(sites, m.GetSite()); m.GetSite() == site {
+			return m, nil
+		}
+	}
+	return nil, kit.NotThere("other site", site, sites)
+}
+
+// LinksOf a member are those over which writes flow: all of a Primary, and a Secondary's to the Primary.
+func LinksOf(r *v1.ReplicaInfo) []*v1.ReplicaMember {
+	return slices.DeleteFunc(slices.Clone(r.GetMembers()), func(m *v1.ReplicaMember) bool {
+		return r.GetRole() != "primary" && m.GetSite() != r.GetPrimary()
+	})
+}
+
+// SecondaryUsable is about the Secondary of a link, which may be this member.
+func SecondaryUsable(r *v1.ReplicaInfo, m *v1.ReplicaMember) bool {
+	if r.GetRole() == "primary" {
+		return m.GetUsable()
+	}
+	return r.GetUsable()
+}
+
+func secondaryFitness(r *v1.ReplicaInfo, m *v1.ReplicaMember) *v1.ReplicaFitness {
+	if r.GetRole() == "primary" {
+		return m.GetFitness()
+	}
+	return r.GetFitness()
+}
+
+func whyUnfit(f *v1.ReplicaFitness) string { return strings.Join(f.GetReasons(), "; ") }
+
+func replicaWait(a *kit.App) *cobra.Command {
+	var site string
+	var limit time.Duration
+	c := onReplica(a, "wait REPLICA", "Wait until the copies are usable and have caught up", 0, 0,
+		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, _ []string) error {
+			info, err := awaitReplica(ctx, a, v, r, site, limit)
+			return changed(a, info, err)
+		})
+	c.Long = `Wait until the copies are usable, and links that should be synchronous are. On the Primary,
+the Secondaries then have all that was written before the command. An interrupt ends only the wait.`
+	siteFlag(a, c, &site, "site", "only this Secondary (default: all)")
+	c.Flags().Var(parsed("duration", parseSpan, into(&limit)), "timeout", "give up after this time (default: never)")
+	return c
+}
+
+// awaitReplica until its Secondaries have what the Primary has now. Under load they never have all.
+func awaitReplica(
+	ctx context.Context, a *kit.App, v *kit.VolumeClient, ref volumecmd.ReplicaRef, site string, limit time.Duration,
+) (*v1.ReplicaInfo, error) {
+	p := newCalmProgress(a)
+	defer p.End()
+	goal := int64(-1)
+	for began := time.Now(); ; {
+		r, err := ShowReplica(ctx, v, ref)
+		if err != nil {
+			return nil, err
+		}
+		links := LinksOf(r)
+		if site != "" && site != r.GetSite() {
+			m, err := memberOf(r, site)
+			if err != nil {
+				return nil, err
+			}
+			links = []*v1.ReplicaMember{m}
+		}
+		var open []string
+		for _, v := range r.GetVolumes() {
+			if v.GetObstacle() != "" && time.Since(began) > settle {
+				return nil, &kit.Failure{Code: errcode.Conflict, Next: "holdfast replica wait " + ref.String(),
+					Message: fmt.Sprintf("volume %s is not copied further: %s", v.GetName(), v.GetObstacle())}
+			}
+			if v.GetUncopied() > 0 {
+				open, goal = append(open, fmt.Sprintf("%s: %s to copy", v.GetName(), kit.Size(v.GetUncopied()))), -1
+			}
+		}
+		if r.GetState() != "ok" && r.GetState() != "degraded" || r.GetRole() != "primary" && len(links) == 0 {
+			open, goal = append(open, r.GetSummary()), -1
+		}
+		steady := len(open) == 0
+		for _, m := range links {
+			if slices.Contains([]string{"paused", "stopped", "stale", "conflict"}, m.GetState()) &&
+				time.Since(began) > settle {
+				return nil, &kit.Failure{Code: errcode.Conflict, Next: m.GetNext(),
+					Message: fmt.Sprintf("the link to %s does not catch up by itself: %s", m.GetSite(), m.GetSummary())}
+			}
+			has, end := r.GetPosition()-m.GetBehindBytes(), r.GetPosition()
+			if r.GetRole() != "primary" {
+				has, end = r.GetPosition(), r.GetPosition()+m.GetBehindBytes()
+			}
+			if goal < 0 && steady && (r.GetRole() == "primary" || m.GetState() == "replicating") {
+				goal = end
+			}
+			if m.GetState() != "replicating" || !SecondaryUsable(r, m) || has < goal ||
+				wantsSynchronous(m.GetSettings()) && !m.GetSynchronous() {
+				why := m.GetReason()
+				if m.GetState() == "replicating" {
+					why = cmp.Or(whyUnfit(secondaryFitness(r, m)), why)
+				}
+				open = append(open, m.GetSite()+": "+listed(m.GetState(), describeBehind(m), describeRest(m), why))
+			}
+		}
+		if len(open) == 0 {
+			return r, nil
+		}
+		if limit > 0 && time.Since(began) >= limit {
+			return nil, &kit.Failure{Code: errcode.WaitedTooLong,
+				Next:    "holdfast replica status " + ref.String() + " follows it",
+				Message: fmt.Sprintf("not caught up after %s: %s", roughly(limit), strings.Join(open, "; "))}
+		}
+		if err := p.pause(ctx, strings.Join(open, "; ")); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// settle is how long a link may still look paused after it was resumed.
+const settle = 3 * time.Second

@@ -1,0 +1,2 @@
+// Package setupcmd is holdfast setup. It carries out the plan that package setup makes.
+package setupcmd

@@ -1,0 +1,2 @@
+// Package upgradecmd is holdfast upgrade. It carries out the steps that package upgrade chooses.
+package upgradecmd

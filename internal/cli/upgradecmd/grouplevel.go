@@ -1,0 +1,35 @@
+package upgradecmd
+
+import (
+	"context"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+)
+
+// checkLevels refuses to go back to a program that could not import this machine's disk groups.
+func (u *upgradeRun) checkLevels(ctx context.Context) error {
+	if daemonProcess("volumed") == 0 {
+		return nil
+	}
+	m, err := kit.Call(ctx, u.v.Client, u.v.Groups.List, &v1.ListDiskGroupsRequest{})
+	if err != nil && !u.force {
+		return &kit.Failure{Code: errcode.Conflict, Message: "the levels of the disk groups are unknown: " +
+			err.Error(),
+			Next: "if no disk group was created or upgraded since the last upgrade, add --force"}
+	}
+	for _, g := range m.GetGroups() {
+		if err := u.record.MayImport(g.GetName(), g.GetLevel()); err != nil && (g.GetImported() || !u.force) {
+			return &kit.Failure{Code: errcode.Conflict, Message: "there is no way back: " + err.Error(),
+				Next: "if this machine can do without the group, deport it and add --force"}
+		}
+	}
+	return nil
+}
+
+// runningLevel is the highest level that the running vold knows; 0 if it does not tell.
+func (u *upgradeRun) runningLevel(ctx context.Context) uint32 {
+	m, _ := kit.Call(ctx, u.v.Client, u.v.Groups.List, &v1.ListDiskGroupsRequest{})
+	return m.GetMaxLevel()
+}

@@ -1,0 +1,179 @@
+package volumecmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+)
+
+func volumeDiff(a *kit.App) *cobra.Command {
+	c := a.WithOutput(&cobra.Command{
+		Use: "diff GROUP/SNAPSHOT [GROUP/SNAPSHOT]", Short: "Print or copy what has changed since a snapshot",
+		Args: kit.Args(1, 2), ValidArgsFunction: a.CompleteVolumes(snapshotNames),
+		Long: `Print the ranges of bytes in which a snapshot may differ from its source, or from a
+second snapshot. All else is equal, or zeroes where the volume has grown. The answer
+comes from maps; no data is compared.
+
+--stream and --into copy these ranges of the second snapshot, for incremental backups.
+Run them on the group's master, or attach the snapshot with --here first.
+
+--into refuses a file that is no image of the first snapshot. It reads all of a file to
+find that out, unless it has written the file itself last time.`,
+		Example: `  holdfast volume diff data/db.monday
+  holdfast volume diff data/db.monday data/db.tuesday --into /backup/db.img`,
+	})
+	stream := c.Flags().Bool("stream", false, `write the data to standard output, in the format "rbd diff v1"`)
+	into := c.Flags().String("into", "", "update this file, which is an image of the first snapshot")
+	c.RunE = onNames(a, func(ctx context.Context, v *kit.VolumeClient, group string, names []string) error {
+		q, copies := &v1.DiffSnapshotsRequest{Group: group, From: names[0]}, *stream || *into != ""
+		switch {
+		case *stream && (*into != "" || a.Width > 0):
+			return kit.Usage("--stream writes binary data: send it to a file or a pipe, or use --into instead")
+		case len(names) == 2:
+			q.To = names[1]
+		case copies:
+			return kit.Usage("a volume changes while it is read: take a second snapshot, and name both")
+		}
+		var data io.ReaderAt
+		if copies { // first, since a snapshot that is open can't be refreshed
+			opened, done, err := openSnapshot(ctx, a, v, group+"/"+q.To)
+			if err != nil {
+				return err
+			}
+			defer done()
+			data = opened
+		}
+		m, err := changedRanges(ctx, v, q)
+		switch {
+		case err != nil:
+			return err
+		case *stream:
+			second, err := findImaged(ctx, v, group+"/"+q.To)
+			if err != nil {
+				return err
+			}
+			if second.flaw != "" {
+				fmt.Fprintln(a.Err, "warning:", second.flaw)
+			}
+			return streamDiff(ctx, a, m, data)
+		case *into != "":
+			return updateImage(ctx, a, v, group+"/"+q.From, group+"/"+q.To, *into, m, data)
+		}
+		return a.Show("volume-diff/1", m, func(w io.Writer) {
+			rows := [][]string{{"OFFSET", "LENGTH"}}
+			for _, r := range m.Ranges {
+				rows = append(rows, []string{fmt.Sprint(r.Offset), fmt.Sprint(r.Length)})
+			}
+			kit.Table(w, rows...)
+			fmt.Fprintf(a.Err, "%s of %s may differ\n", kit.Size(changedBytes(m)), kit.Size(m.Size))
+		})
+	})
+	return c
+}
+
+func changedRanges(
+	ctx context.Context, v *kit.VolumeClient, q *v1.DiffSnapshotsRequest,
+) (*v1.DiffSnapshotsResponse, error) {
+	all := &v1.DiffSnapshotsResponse{}
+	for {
+		m, err := kit.Call(ctx, v.Client, v.Snapshots.Diff, q)
+		if err != nil {
+			return nil, err
+		}
+		all.Ranges, all.Size = append(all.Ranges, m.Ranges...), m.Size
+		if q.Offset = m.Next; m.Next == 0 {
+			return all, nil
+		}
+	}
+}
+
+func changedBytes(m *v1.DiffSnapshotsResponse) (n int64) {
+	for _, r := range m.Ranges {
+		n += r.Length
+	}
+	return n
+}
+
+// openSnapshot at its NBD socket on this machine.
+func openSnapshot(ctx context.Context, a *kit.App, v *kit.VolumeClient, name string) (io.ReaderAt, func(), error) {
+	m, err := kit.Call(ctx, v.Client, v.Volumes.Show, &v1.ShowVolumeRequest{Volume: name})
+	if err != nil {
+		return nil, nil, err
+	}
+	if m.Volume.GetRole() != "snapshot" {
+		return nil, nil, kit.Usage("%s changes while it is read: take a second snapshot, and name that", name)
+	}
+	for _, where := range []string{"nbd/" + name, "here/" + name, "nbd/" + m.Volume.Id, "here/" + m.Volume.Id} {
+		socket, err := a.Beside(where)
+		if err != nil {
+			return nil, nil, err
+		}
+		if c, err := remote.DialURI(ctx, "nbd+unix:///?socket="+url.QueryEscape(socket), time.Minute); err == nil {
+			return c, c.Close, nil
+		}
+	}
+	return nil, nil, &kit.Failure{Code: errcode.Conflict, Message: "this machine does not serve " + name,
+		Next: "run this on the group's master, or first: holdfast volume attach " + name + " --here --read-only"}
+}
+
+// readRanges hands on ranges piece by piece, with progress.
+func readRanges(
+	ctx context.Context, a *kit.App, verb string, m *v1.DiffSnapshotsResponse, data io.ReaderAt,
+	to func(piece []byte, at int64) error,
+) error {
+	const most = 1 << 20
+	p, buffer := &kit.Progress{A: a}, make([]byte, most)
+	defer p.End()
+	done, total := int64(0), changedBytes(m)
+	for _, r := range m.Ranges {
+		for at, end := r.Offset, r.Offset+r.Length; at < end; at += most {
+			piece := buffer[:min(most, end-at)]
+			if _, err := data.ReadAt(piece, at); err != nil {
+				return fmt.Errorf("read the snapshot at byte %d: %w", at, err)
+			}
+			if err := cmp.Or(to(piece, at), ctx.Err()); err != nil {
+				return err
+			}
+			if done += int64(len(piece)); a.Terminal {
+				p.Show(fmt.Sprintf("%s %d %% of %s", verb, 100*done/total, kit.Size(total)))
+			}
+		}
+	}
+	return nil
+}
+
+// streamDiff writes the format of docs/formats/volume-diff.md.
+func streamDiff(ctx context.Context, a *kit.App, m *v1.DiffSnapshotsResponse, data io.ReaderAt) error {
+	w := bufio.NewWriter(a.Out) // it keeps its first error
+	record := func(tag string, payload []byte, numbers ...int64) error {
+		_, _ = w.WriteString(tag)
+		_ = binary.Write(w, binary.LittleEndian, numbers)
+		_, err := w.Write(payload)
+		return err
+	}
+	_ = record("rbd diff v1\ns", nil, m.Size)
+	err := readRanges(ctx, a, "copied", m, data, func(piece []byte, at int64) error {
+		if !slices.ContainsFunc(piece, func(b byte) bool { return b != 0 }) {
+			return record("z", nil, at, int64(len(piece)))
+		}
+		return record("w", piece, at, int64(len(piece)))
+	})
+	if err != nil {
+		return err
+	}
+	_ = record("e", nil)
+	return w.Flush()
+}

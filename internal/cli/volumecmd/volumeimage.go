@@ -1,0 +1,165 @@
+package volumecmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+)
+
+// imageAttribute of a file says which snapshot it shows: docs/formats/volume-diff.md.
+const imageAttribute = "user.holdfast.snapshot"
+
+// An imaged snapshot is one content of a name: a refresh makes it another one.
+type imaged struct {
+	name, identity string
+	size           int64
+	// flaw says why it is no good backup; "": it is one.
+	flaw string
+}
+
+func findImaged(ctx context.Context, v *kit.VolumeClient, name string) (imaged, error) {
+	shown, err := kit.Call(ctx, v.Client, v.Volumes.Show, &v1.ShowVolumeRequest{Volume: name})
+	if err != nil {
+		return imaged{}, err
+	}
+	m, err := kit.Call(ctx, v.Client, v.Snapshots.List, &v1.ListSnapshotsRequest{Group: shown.Volume.GetGroup()})
+	if err != nil {
+		return imaged{}, err
+	}
+	for _, s := range m.Snapshots {
+		if s.Name == shown.Volume.GetName() {
+			identity := fmt.Sprintf("%s %d", shown.Volume.Id, s.Taken.AsTime().UnixNano())
+			found := imaged{name: name, identity: identity, size: s.Size}
+			if s.State == "torn" {
+				found.flaw = fmt.Sprintf("snapshot %s is torn: %s", name, s.Reason)
+			}
+			return found, nil
+		}
+	}
+	return imaged{}, kit.Usage("%s is no snapshot", name)
+}
+
+func updateImage(
+	ctx context.Context, a *kit.App, v *kit.VolumeClient, from, to, path string, m *v1.DiffSnapshotsResponse,
+	data io.ReaderAt,
+) error {
+	first, err := findImaged(ctx, v, from)
+	if err != nil {
+		return err
+	}
+	second, err := findImaged(ctx, v, to)
+	if err != nil {
+		return err
+	}
+	if err := patchImage(ctx, a, first, second, path, m, data); err != nil {
+		return err
+	}
+	return a.Did(path, fmt.Sprintf("copied %s of %s to %s", kit.Size(changedBytes(m)), kit.Size(m.Size), path))
+}
+
+// patchImage makes an image of the second snapshot of one of the first. After an interruption it can be repeated.
+func patchImage(
+	ctx context.Context, a *kit.App, first, second imaged, path string, m *v1.DiffSnapshotsResponse, data io.ReaderAt,
+) error {
+	if second.flaw != "" {
+		return &kit.Failure{Code: errcode.Conflict, Message: second.flaw + "; the image stays as it is",
+			Next: "to keep that snapshot too, copy all of it to another file"}
+	}
+	info, err := os.Stat(path)
+	if err == nil && !info.Mode().IsRegular() {
+		return kit.Usage("%s is no regular file, and --into updates only those: keep the image in a file, or copy all "+
+			"of %s there", path, second.name)
+	}
+	if err != nil || info.Size() != first.size && info.Size() != m.Size {
+		return kit.Usage("%s is no image of %s, which has %d bytes: copy all of that snapshot there first",
+			path, first.name, first.size)
+	}
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close() // Sync reports the errors
+	// Other errors come from file systems without locks.
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
+		return kit.Usage("another program is updating %s: wait until that has ended", path)
+	}
+	if !isStamped(f, first) {
+		if err := compareImage(ctx, a, f, first, m, data); err != nil {
+			return err
+		}
+	}
+	_ = unix.Fremovexattr(int(f.Fd()), imageAttribute) // it may have none
+	if err = errors.Join(f.Sync(), f.Truncate(m.Size)); err == nil {
+		write := func(piece []byte, at int64) error { return writeSparse(f, piece, at) }
+		err = readRanges(ctx, a, "copied", m, data, write)
+	}
+	if err := errors.Join(err, f.Sync()); err != nil {
+		return fmt.Errorf("%w; %s is half updated: repeat this command", err, path)
+	}
+	_ = unix.Fsetxattr(int(f.Fd()), imageAttribute, stamp(f, second), 0) // without it the next run compares
+	return nil
+}
+
+// stamp of a file that shows a snapshot. Any other write to the file makes it another one.
+func stamp(f *os.File, s imaged) []byte {
+	info, err := f.Stat()
+	if err != nil {
+		return nil
+	}
+	return fmt.Appendf(nil, "1 %s %d %d", s.identity, info.Size(), info.ModTime().UnixNano())
+}
+
+func isStamped(f *os.File, s imaged) bool {
+	has := make([]byte, 256)
+	n, err := unix.Fgetxattr(int(f.Fd()), imageAttribute, has)
+	return err == nil && n > 0 && bytes.Equal(has[:n], stamp(f, s))
+}
+
+// compareImage with the second snapshot, wherever nothing will be copied.
+func compareImage(
+	ctx context.Context, a *kit.App, f *os.File, first imaged, m *v1.DiffSnapshotsResponse, data io.ReaderAt,
+) error {
+	rest, from := &v1.DiffSnapshotsResponse{}, int64(0)
+	for _, r := range slices.Concat(m.Ranges, []*v1.ChangedRange{{Offset: m.Size}}) {
+		rest.Ranges = append(rest.Ranges, &v1.ChangedRange{Offset: from, Length: r.Offset - from})
+		from = r.Offset + r.Length
+	}
+	var has []byte
+	return readRanges(ctx, a, "compared", rest, data, func(piece []byte, at int64) error {
+		has = slices.Grow(has[:0], len(piece))[:len(piece)]
+		n, err := f.ReadAt(has, at)
+		if err != nil && err != io.EOF {
+			return fmt.Errorf("read %s at byte %d: %w", f.Name(), at, err)
+		}
+		clear(has[n:]) // the file will grow by zeroes
+		if bytes.Equal(has, piece) {
+			return nil
+		}
+		return &kit.Failure{
+			Code: errcode.Conflict,
+			Message: fmt.Sprintf("%s is no image of %s: it differs in the %s from byte %d on, and stays as it is",
+				f.Name(), first.name, kit.Size(int64(len(piece))), at),
+			Next: "name the snapshot that the file shows first, or copy all of the second snapshot there",
+		}
+	})
+}
+
+// writeSparse leaves a hole for zeroes, so that the image of a volume that has grown takes no more space.
+func writeSparse(f *os.File, piece []byte, at int64) error {
+	const punch = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
+	if bytes.Count(piece, []byte{0}) == len(piece) && unix.Fallocate(int(f.Fd()), punch, at, int64(len(piece))) == nil {
+		return nil
+	}
+	_, err := f.WriteAt(piece, at)
+	return err
+}
