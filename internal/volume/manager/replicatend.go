@@ -99,7 +99,9 @@ func (r replica) follow(ctx context.Context, want *replicapb.Config) error {
 		return err
 	}
 	var o *outfit
+	mixed := r.glance(ctx).GetMixed()
 	take := r.editing(func(next *recordpb.Group, log *recordpb.Volume) error {
+		markLeftHalfWritten(next, log, want, mixed)
 		o = r.following(next, want, true)
 		record, c := log.Replica, stored(want)
 		history := editionOf(want).compare(joined(record)) < 0

@@ -481,6 +481,9 @@ func (w *wire) later(f func()) {
 	}
 }
 
+// Arrived has nothing to add: frames arrive whole here.
+func (w *wire) Arrived() int64 { return 0 }
+
 func (w *wire) Send(f *replicapb.Frame, data []byte) {
 	f, data = proto.CloneOf(f), slices.Clone(data)
 	w.later(func() {

@@ -97,6 +97,20 @@ func recordTorn(next *recordpb.Group, log *recordpb.Volume, live *replicapb.Stat
 	}
 }
 
+// markLeftHalfWritten marks the volumes that a new configuration drops in the middle of a restore or a
+// resynchronisation. The rest of that never comes.
+func markLeftHalfWritten(next *recordpb.Group, log *recordpb.Volume, want *replicapb.Config, mixed []uint32) {
+	for _, was := range log.Replica.Config.GetVolumes() {
+		v := layout.BoundAs(next, log, was.Number)
+		if v == nil || layout.Configured(want, was.Number) != nil {
+			continue
+		}
+		if was.Restoring || slices.Contains(mixed, was.Number) {
+			v.Torn = true
+		}
+	}
+}
+
 // tornOutsideReplicas returns the named volumes if all are torn and in no replica, and else nil.
 func tornOutsideReplicas(c *recordpb.Group, names []string) (list []*recordpb.Volume) {
 	for _, name := range names {

@@ -127,6 +127,24 @@ func TestSnapshotsInTheMiddleOfARestoreAreTorn(t *testing.T) {
 	west.has("db.good", "aa..")
 }
 
+func TestVolumeThatLeavesInTheMiddleOfARestoreIsTorn(t *testing.T) {
+	c, east, west := apart(t, nil)
+	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "wal", Size: 2 * mib})
+	east.do(&v1.AddReplicaVolumesRequest{Volumes: []string{"wal"}})
+	east.settles()
+	east.snapshotAs("db", "night", "ready")
+	east.put("db", 0, 4, 'b')
+	east.settles()
+	east.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(mib / 8))})
+	east.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"db.night"}})
+	west.says("half restored")
+	east.do(&v1.RemoveReplicaVolumesRequest{Volumes: []string{"db"}})
+	c.eventually("west has released it", func() bool { return layout.Find(west.config(), "db").Binding == nil })
+	if got := west.health("db"); got != degradedVolume {
+		t.Errorf("UNSAFE: the half-restored copy is %s", got)
+	}
+}
+
 func TestSnapshotOfAHalfAddedVolumeIsTorn(t *testing.T) {
 	c, east, west := apart(t, nil)
 	east.do(&v1.CreateVolumeRequest{

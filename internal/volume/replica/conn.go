@@ -17,6 +17,8 @@ const MaxData = 1 << 20
 type Conn interface {
 	// Send a frame and the bytes beside it. Both are the caller's again when it returns.
 	Send(f *replicapb.Frame, data []byte)
+	// Arrived is a count that grows with all that the other side has sent, also with a part of a frame.
+	Arrived() int64
 	// Close it. The [Receiver] hears nothing more.
 	Close(why error)
 }

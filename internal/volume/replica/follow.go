@@ -21,6 +21,12 @@ const (
 type follower struct {
 	// session that is under way; nil: none.
 	session *session
+	// fetch of a takeover that is under way, or whose outcome no order has taken yet; nil: none.
+	fetch *fetch
+	// patched are the volumes that the present repair has written, by number. patchedUnknown: it began before this
+	// process.
+	patched        map[uint32]bool
+	patchedUnknown bool
 	// told is the offset up to which the Primary has called the log durable.
 	told int64
 	// last is what the Primary has said last about itself and this member.

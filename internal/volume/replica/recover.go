@@ -27,6 +27,7 @@ func (r *replica) recover() error {
 	r.applied = markOf(h.Applied)
 	r.head = r.applied
 	r.setLost(h.Lost)
+	r.patchedUnknown = h.Repair != nil
 	err := r.readChanges(max(h.Applied.Offset, h.Repair.GetSince(), h.Repair.GetKept().GetOffset()))
 	durable := max(h.Bound, r.promised.durable)
 	if err == nil {

@@ -81,6 +81,8 @@ func (s *session) beginRepair() bool {
 	}
 	var branch *replicapb.Branch
 	if was == nil {
+		s.patched = nil
+		s.patchedUnknown = false
 		if branch = s.branch(); !s.keepState(repair, branch) {
 			return false
 		}
@@ -301,6 +303,10 @@ func (s *session) patch(p *replicapb.Patch, data []byte) error {
 	if err != nil {
 		return err
 	}
+	if s.patched == nil {
+		s.patched = map[uint32]bool{}
+	}
+	s.patched[v.number()] = true
 	t := transfer{host: s.Host}
 	for _, run := range p.Runs {
 		if run.Offset < 0 || run.Offset%page != 0 || run.Length <= 0 || run.Length > p.Chunk.Length-run.Offset ||

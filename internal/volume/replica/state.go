@@ -72,6 +72,12 @@ func (r *replica) mixedVolumes() (now, ahead []uint32) {
 			now = append(now, v.Number)
 		}
 	}
+	for _, v := range r.bound {
+		n := v.number()
+		if !r.usable() && (r.patched[n] || r.patchedUnknown) && !slices.Contains(now, n) {
+			now = append(now, n)
+		}
+	}
 	for _, b := range r.batches {
 		for _, v := range b.note.GetConfig().GetVolumes() {
 			if v.Restoring && !slices.Contains(ahead, v.Number) {

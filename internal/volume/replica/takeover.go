@@ -3,43 +3,61 @@ package replica
 import (
 	"cmp"
 	"fmt"
-	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
-
-// fetchPatience is how long one order fetches from a member that has more of the log.
-const fetchPatience = 3 * time.Second
 
 // foresee answers as a takeover would, and changes nothing.
 func (r *replica) foresee(force bool) (*replicapb.Answer, error) {
 	return r.prepareTakeover(force).decide()
 }
 
-// takeOver makes this member Primary because a person says so: L11.
+// takeOver makes this member Primary because a person says so: L11. An answer that names a source asks for the same
+// order again.
 func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
+	earlier := r.fetch
+	if earlier != nil && earlier.abandoned() {
+		earlier = nil
+	}
+	if earlier != nil && !earlier.await() {
+		return earlier.answer, r.failure
+	}
 	t := r.prepareTakeover(force)
+	if earlier != nil {
+		t.heardLoss = earlier.heardLoss
+		t.silent = earlier.silent
+	}
 	if r.header.Repair.GetReverting() { // going back has r.changing for as long as it takes
 		return t.decide()
 	}
-	defer r.fibers.Lock(&r.changing)()
-	if !r.wait(func() bool { return r.session == nil }) {
-		return nil, errStopped
-	}
-	answer, err := t.decide()
-	for err == nil && answer.Source != "" {
-		if t.fetch(r.link(answer.Source)) {
+	for {
+		unlock := r.fibers.Lock(&r.changing)
+		if !r.wait(func() bool { return r.session == nil }) {
+			unlock()
+			return nil, errStopped
+		}
+		answer, err := t.decide()
+		if err != nil {
+			unlock()
+			return nil, err
+		}
+		if answer.Source == "" {
+			defer unlock()
+			return t.conclude(answer)
+		}
+		if !t.beginFetch(answer, unlock).await() {
 			return answer, r.failure
 		}
-		answer, err = t.decide()
 	}
-	if err != nil {
-		return nil, err
-	}
+}
+
+// conclude a takeover that is decided. The caller has r.changing.
+func (t *candidacy) conclude(answer *replicapb.Answer) (*replicapb.Answer, error) {
+	r := t.replica
 	switch {
 	case r.header.Repair.GetReverting():
 		return answer, nil
-	case r.primary() && force:
+	case r.primary() && t.force:
 		r.raiseTerm(t.nextTerm())
 		return answer, cmp.Or(r.failure, r.overtaken())
 	case r.primary(): // it has accepted an offer meanwhile
@@ -63,27 +81,6 @@ func (r *replica) overtaken() error {
 		return fmt.Errorf("another site has taken over meanwhile: see holdfast replica status %s", r.ref())
 	}
 	return nil
-}
-
-// fetch what another Secondary has of this history beyond this log's end. It reports whether the time has run out
-// while writes were still coming: then the order is to be repeated.
-func (t *candidacy) fetch(l *link) (again bool) {
-	r := t.replica
-	hello, began := l.hello, r.head.offset
-	deadline := r.Loop.Now() + fetchPatience
-	complete := func() bool {
-		return r.head.offset >= hello.End && r.head.epoch().GetId() == lastEpoch(hello.Epochs).GetId()
-	}
-	r.follow(l, func() bool { return !complete() && r.Loop.Now() < deadline })
-	switch {
-	case complete():
-		t.heardLoss = hello.Loss
-	case r.head.offset > began:
-		return true
-	default:
-		t.silent = append(t.silent, l)
-	}
-	return false
 }
 
 // giveUpHistory gives up a history that the volumes do not fit. All other members will compare everything.

@@ -90,6 +90,25 @@ func TestTakeoverWaitsForASlowMember(t *testing.T) {
 	}
 }
 
+func TestFetchOverALinkThatTakesLongForOneBatch(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		w, a, b, c := threeSites(t, protectionOverride)
+		w.disconnect(a, b)
+		a.putsDurably(5)
+		b.debt = &debt{reign: a.reign, all: w.tick(), why: "that c has"}
+		a.crash(true)
+		w.wire(b, c).perKiB = time.Second
+		answer := b.must(takeover(force))
+		for answer.Source != "" {
+			answer = b.must(takeover(force))
+		}
+		if !answer.Listed || len(answer.PassedOver) > 0 {
+			t.Errorf("UNSAFE: the takeover has done without c: %v", answer)
+		}
+		b.reigns()
+	}
+}
+
 func TestTakeoverRefusesBesideAMemberThatDoesNotAnswer(t *testing.T) {
 	w, a, b, c := threeSites(t, protectionOff)
 	a.crash(true)

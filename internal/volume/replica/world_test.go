@@ -513,6 +513,14 @@ type plug struct {
 	free, arrives time.Duration
 }
 
+// Arrived grows while the other end sends.
+func (p *plug) Arrived() int64 {
+	if p.other == nil {
+		return 0
+	}
+	return int64(min(p.other.free, p.wire.w.loop.Now()))
+}
+
 func (w *world) wire(a, b *site) *wire {
 	return w.wires[slices.IndexFunc(w.wires, func(x *wire) bool {
 		return x.sites == [2]*site{a, b} || x.sites == [2]*site{b, a}

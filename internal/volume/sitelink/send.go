@@ -39,6 +39,9 @@ type piece struct {
 
 func (p *piece) full() bool { return len(p.plain) == headerSize+p.size }
 
+// Arrived implements [replica.Conn]. It counts pieces, so heartbeats add nothing.
+func (l *link) Arrived() int64 { return int64(l.expected) }
+
 // Send implements [replica.Conn].
 func (l *link) Send(f *replicapb.Frame, data []byte) {
 	if l.ended || l.fault != nil {

@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+const (
+	// orderPatience is how long one order waits for a fetch. Then it answers, and its caller repeats it.
+	orderPatience = 3 * time.Second
+	// repeatPatience is how long a fetch goes on, or its outcome is kept, without such an order.
+	repeatPatience = 3 * orderPatience
+	// fetchSilence is how long nothing may move before a fetch gives its source up.
+	fetchSilence = 5 * time.Second
+	// fetchTries is how many sessions in a row may end without a new batch.
+	fetchTries = 3
+)
+
+// A fetch gets what another Secondary has of this history beyond this log's end, for a takeover. It outlasts the order
+// that began it: a slow link needs longer for one batch than an order may take.
+type fetch struct {
+	*candidacy
+	source *link
+	// answer is that of each order while the fetch is under way.
+	answer *replicapb.Answer
+	// askedAt is when an order last waited for it.
+	askedAt time.Duration
+	ended   bool
+}
+
+// beginFetch takes r.changing over from its caller, and releases it in the end.
+func (t *candidacy) beginFetch(answer *replicapb.Answer, unlock func()) *fetch {
+	r := t.replica
+	f := &fetch{candidacy: t, source: r.link(answer.Source), answer: answer, askedAt: r.Loop.Now()}
+	r.fetch = f
+	r.work(func() {
+		f.run()
+		f.ended = true
+		unlock()
+	})
+	return f
+}
+
+// await the end of the fetch for as long as an order may; false: it goes on.
+func (f *fetch) await() bool {
+	r := f.replica
+	f.askedAt = r.Loop.Now()
+	r.waitFor(orderPatience, func() bool { return f.ended })
+	f.askedAt = r.Loop.Now()
+	if f.ended && r.fetch == f {
+		r.fetch = nil
+	}
+	return f.ended
+}
+
+func (f *fetch) abandoned() bool { return f.replica.Loop.Now() >= f.askedAt+repeatPatience }
+
+// wanted: somebody still waits for the takeover, and no Primary has returned that would end it.
+func (f *fetch) wanted() bool {
+	r := f.replica
+	returned := func(l *link) bool { return l.end != nil && f.isPrimary(l) }
+	return !f.abandoned() && !r.outranked() && (f.force || !slices.ContainsFunc(r.links, returned))
+}
+
+func (f *fetch) run() {
+	r, l := f.replica, f.source
+	for fruitless := 0; fruitless < fetchTries; {
+		hello, began := l.hello, r.head.offset
+		if _, diverged := r.meet(hello); diverged || hello.GetRole() != secondary || !hello.Usable {
+			return // the takeover decides anew
+		}
+		complete := func() bool {
+			return r.head.offset >= hello.End && r.head.epoch().GetId() == lastEpoch(hello.Epochs).GetId()
+		}
+		moves := f.watchProgress()
+		r.follow(l, func() bool { return !complete() && f.wanted() && moves() })
+		switch {
+		case complete():
+			f.heardLoss = hello.Loss
+			return
+		case r.over() || !f.wanted() || r.head.offset > began:
+			return
+		case !moves():
+			fruitless = fetchTries
+		default: // the source has greeted again, or is gone
+			fruitless++
+		}
+		if l.hello == nil || f.harmOfFetch(l) != "" {
+			return
+		}
+	}
+	f.silent = append(f.silent, l)
+}
+
+// watchProgress returns a function that reports whether bytes have arrived lately, or have gone to the volumes.
+func (f *fetch) watchProgress() func() bool {
+	r, conn := f.replica, f.source.end.conn
+	progress := func() int64 { return conn.Arrived() + r.head.offset + r.applied.offset }
+	last, movedAt := progress(), r.Loop.Now()
+	return func() bool {
+		if now := progress(); now != last {
+			last, movedAt = now, r.Loop.Now()
+		}
+		return r.Loop.Now() < movedAt+fetchSilence
+	}
+}
