@@ -78,6 +78,8 @@ type findings struct {
 	// pending are the resources that would come online first, and nodes those that the group may run on.
 	pending []agent.Pending
 	nodes   []string
+	// found are the programs and directories that are there.
+	found []usedPath
 	// See agent.Result.
 	unready, account string
 }
@@ -164,6 +166,11 @@ func (d *findings) executable(what, name string) {
 		d.missing("%s: its first line names the interpreter %s, which is not there", what, interpreterOf(name))
 	default:
 		d.ok("%s is there and executable", name)
+		mode := uint32(unix.X_OK)
+		if interpreterOf(name) != "" {
+			mode |= unix.R_OK
+		}
+		d.found = append(d.found, usedPath{name, mode})
 	}
 }
 
@@ -198,6 +205,7 @@ func (d *findings) directory(what, name string) {
 		d.missing("%s: %s is no directory", what, name)
 	default:
 		d.ok("directory %s is there", name)
+		d.found = append(d.found, usedPath{name, unix.X_OK})
 	}
 }
 
@@ -219,6 +227,7 @@ func drillProcess(_ context.Context, a map[string]string, d *findings) {
 	d.executable("PathName", a["PathName"])
 	d.user(a["User"])
 	d.directory("WorkDir", a["WorkDir"])
+	d.reachableBy(a["User"])
 	if p := a["PidFile"]; p != "" {
 		d.directory("PidFile", filepath.Dir(p))
 	}
@@ -230,11 +239,13 @@ func drillApplication(_ context.Context, a map[string]string, d *findings) {
 	}
 	d.user(a["User"])
 	d.directory("WorkDir", a["WorkDir"])
+	d.reachableBy(a["User"])
 }
 
 func drillPackageService(_ context.Context, a map[string]string, d *findings) {
 	d.program("Command", a["Command"])
 	d.user(a["User"])
+	d.reachableBy(a["User"])
 }
 
 func drillPackageScript(_ context.Context, a map[string]string, d *findings) {
@@ -346,7 +357,41 @@ func drillSystemdUnit(ctx context.Context, a map[string]string, d *findings) {
 			d.executable("ExecStart", program)
 		}
 	}
+	// A leading "!" says that the directory may be missing.
+	if dir := word(s.own, "WorkingDirectory"); filepath.IsAbs(dir) && !ownRoot && !madeBySystemd(dir) {
+		d.directory("WorkingDirectory", dir)
+	}
+	files, _ := s.own["EnvironmentFiles"].Value().([][]any)
+	for _, f := range files {
+		pattern, _ := f[0].(string)
+		optional, _ := f[1].(bool)
+		if found, _ := filepath.Glob(pattern); len(found) == 0 && !optional && !madeBySystemd(pattern) {
+			d.missing("EnvironmentFile: there is no %s", pattern)
+		}
+	}
+	if runsPlainlyAsUser(s) {
+		d.reachableBy(word(s.own, "User"))
+	}
 	d.ok("%s is there, and may be left to the cluster", u.name)
+}
+
+// madeBySystemd reports whether a unit may get a path only as it starts, as by StateDirectory or an earlier command.
+func madeBySystemd(path string) bool {
+	within := func(dir string) bool { return strings.HasPrefix(path, dir) }
+	return slices.ContainsFunc([]string{"/run/", "/var/run/", "/var/lib/", "/var/cache/", "/var/log/"}, within)
+}
+
+// runsPlainlyAsUser: a unit's program gets no other groups or privileges than its user has.
+func runsPlainlyAsUser(s unitState) bool {
+	groups, _ := s.own["SupplementaryGroups"].Value().([]string)
+	capabilities, _ := s.own["AmbientCapabilities"].Value().(uint64)
+	commands, _ := s.own["ExecStartEx"].Value().([][]any)
+	hasPrefix := func(c []any) bool {
+		flags, _ := c[2].([]string)
+		return slices.Contains(flags, "privileged") || slices.Contains(flags, "no-setuid")
+	}
+	ownGroup := slices.Contains([]string{"", word(s.own, "User")}, word(s.own, "Group"))
+	return ownGroup && len(groups) == 0 && capabilities == 0 && !slices.ContainsFunc(commands, hasPrefix)
 }
 
 func drillMount(_ context.Context, a map[string]string, d *findings) {

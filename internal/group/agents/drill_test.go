@@ -91,6 +91,26 @@ func TestDrills(t *testing.T) {
 }
 
 // Every bundled type that is brought online has a drill and says that it knows the action.
+func TestDrillLooksWithTheEyesOfTheUser(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	dir, err := os.MkdirTemp("", "drill")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	runs(t, "cp", "/bin/true", dir+"/server")
+	h := newRig(t, "sessions").h
+	for mode, want := range map[string]string{"700": "user nobody has no permission", "755": ""} {
+		runs(t, "chmod", mode, dir)
+		got := drilled(t, h, "Process", map[string]string{"PathName": dir + "/server", "User": "nobody"}).Err
+		if !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("with mode %s: %q", mode, got)
+		}
+	}
+}
+
 func TestDrillsAreKnown(t *testing.T) {
 	known := map[string]bool{}
 	for _, typ := range Types() {

@@ -396,6 +396,23 @@ func TestMountLingers(t *testing.T) {
 	r.do("Mount", agent.Offline, a)
 }
 
+// An export or a chroot that somebody has made of the file system would keep its device mounted on two nodes.
+func TestOfflineUnmountsBindMounts(t *testing.T) {
+	if !withMounts(t) {
+		return
+	}
+	r := newRig(t, "sessions")
+	point, export := t.TempDir(), t.TempDir()
+	a := map[string]string{"MountPoint": point, "BlockDevice": disk(t), "FSType": "ext4"}
+	r.do("Mount", agent.Online, a)
+	runs(t, "mount", "--bind", point+"/lost+found", export)
+	r.do("Mount", agent.Offline, a)
+	all, err := mountsOf(mountTable)
+	if left := at(all, export); err != nil || len(left) > 0 {
+		t.Errorf("UNSAFE: still mounted: %v, %v", left, err)
+	}
+}
+
 func TestBindMount(t *testing.T) {
 	if !withMounts(t) {
 		return

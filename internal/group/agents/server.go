@@ -94,8 +94,13 @@ func (s server) program(a map[string]string) (string, error) {
 
 // drill looks at no file: configuration and data may be on a disk that comes with the group.
 func (s server) drill(_ context.Context, a map[string]string, d *findings) {
-	d.installed(s.program(a))
+	program, err := s.program(a)
+	d.installed(program, err)
 	d.user(a["User"])
+	if s.asUser && err == nil {
+		d.found = append(d.found, usedPath{program, unix.X_OK})
+		d.reachableBy(a["User"])
+	}
 }
 
 // served is a resource of a server.

@@ -51,7 +51,7 @@ func (m fileSystem) unmountAll(ctx context.Context, kill bool, termWait time.Dur
 		case ctx.Err() != nil:
 			return did, ctx.Err()
 		}
-		next, f, err := m.innermost(f)
+		next, f, err := m.nextToUnmount(f)
 		if err != nil {
 			return did, err
 		}
@@ -62,7 +62,7 @@ func (m fileSystem) unmountAll(ctx context.Context, kill bool, termWait time.Dur
 		err = unix.Unmount(next.point, flags)
 		switch {
 		case err == nil && next.point != m.point:
-			m.h.log.Warn("a file system below a mount point was unmounted",
+			m.h.log.Warn("a bind mount of a file system, or a mount below it, was unmounted",
 				"group", m.group, "resource", m.resource, "mountpoint", next.point)
 			try = 0
 			continue
@@ -81,12 +81,28 @@ func (m fileSystem) unmountAll(ctx context.Context, kill bool, termWait time.Dur
 	}
 }
 
-// innermost returns what has to be unmounted next: something below the file system, or else itself.
-func (m fileSystem) innermost(f mountFinding) (fileSystem, mountFinding, error) {
+// nextToUnmount begins with the bind mounts that somebody has made of the file system: they keep its device in use.
+func (m fileSystem) nextToUnmount(f mountFinding) (fileSystem, mountFinding, error) {
 	all, err := mountsOf(mountTable)
 	if err != nil {
 		return m, f, err
 	}
+	own := f.stack[f.own]
+	// What was mounted earlier is no copy of this mount, and may belong to the machine.
+	for _, x := range slices.Backward(all[slices.Index(all, own)+1:]) {
+		inside := own.root == "/" || strings.HasPrefix(x.root+"/", own.root+"/")
+		stack := at(all, x.point)
+		if inside && slices.Contains(f.other, x) && stack[len(stack)-1] == x &&
+			!strings.HasPrefix(x.point, m.point+"/") {
+			view := fileSystem{place: m.place, point: x.point}
+			return view.innermost(mountFinding{stack: []mounted{x}}, all)
+		}
+	}
+	return m.innermost(f, all)
+}
+
+// innermost returns something that is mounted below the file system, or else itself.
+func (m fileSystem) innermost(f mountFinding, all []mounted) (fileSystem, mountFinding, error) {
 	// Of two mounts on one file system the shorter path may cover the longer one.
 	slices.SortStableFunc(all, func(a, b mounted) int { return len(a.point) - len(b.point) })
 	inner := f.stack[f.own]
