@@ -96,6 +96,14 @@ func (a *applier) mayOperate(op *v1.Operation) *Refused {
 	return nil
 }
 
+// ShutsDown reports whether a node leaves because its machine shuts down. Such a stop is forced: no hold prevents it.
+func ShutsDown(s *pb.State, node string) bool {
+	return slices.ContainsFunc(s.GetOperations(), func(op *v1.Operation) bool {
+		stops := op.GetKind() == v1.OperationKind_OPERATION_KIND_NODE_STOP && op.GetNode() == node
+		return stops && op.GetForce() && op.GetState() == v1.OperationState_OPERATION_STATE_RUNNING
+	})
+}
+
 func (a *applier) mayStop(op *v1.Operation) *Refused {
 	node := op.GetNode()
 	switch {

@@ -15,7 +15,7 @@ import (
 func checkPlan(s *statepb.State, p *statepb.Plan) error {
 	for _, o := range p.GetOrders() {
 		g, gs := s.Groups[o.Group], s.GroupStatus[o.Group]
-		if g.Frozen {
+		if g.Frozen && (o.Want != wantOffline || !state.ShutsDown(s, o.Node)) {
 			return fmt.Errorf("P5: an order of the frozen group %s", o.Group)
 		}
 		if o.Want != wantOnline || gs.Nodes[o.Node].GetWant() == wantOnline {

@@ -286,14 +286,19 @@ func (w *work) bringThem() string {
 }
 
 // relied says which group has to leave before this instance may go offline on
-// a node; empty: none. Soft parents only if they are leaving anyway; frozen ones are left alone.
+// a node; empty: none. Soft parents only if they are leaving anyway; frozen ones are left alone, unless their machine
+// shuts down.
 func (w *work) relied(sp *spot) string {
 	for _, d := range w.parents {
-		if d.offline() || d.parent.frozen() != "" {
+		frozen := d.parent.frozen() != ""
+		if d.offline() || frozen && !w.shutsDown(sp.node) {
 			continue
 		}
 		for _, p := range d.parent.instances {
 			for _, at := range p.spots {
+				if frozen && at.node != sp.node {
+					continue
+				}
 				// What runs somewhere without an order (flushed, started by hand) may stay there for ever.
 				up := at == p.home() || at.want() == wantOffline && (at.runs() || !at.confirmed())
 				if !at.member || !up || !d.matches(sp.node, at.node) || d.held(at.node, false, w) {
@@ -306,7 +311,7 @@ func (w *work) relied(sp *spot) string {
 					return fmt.Sprintf("%s, which requires %s, goes offline on %s first", d.parent.g.GetName(), w.g.GetName(), at.node)
 				}
 			}
-			if why := p.needsCopy(w.group, sp.node); why != "" {
+			if why := p.needsCopy(w.group, sp.node); why != "" && !frozen {
 				return why
 			}
 		}
@@ -317,7 +322,7 @@ func (w *work) relied(sp *spot) string {
 // stopsWithNode: the node is being stopped, and the instance is about to be taken off it.
 func (w *work) stopsWithNode(sp *spot) bool {
 	l, leaving := w.leaving[sp.node]
-	return leaving && !l.stays && !l.detach && !w.attr.leftRunning && w.held == ""
+	return leaving && !l.stays && !l.detach && !w.attr.leftRunning && (w.held == "" || w.shutsDown(sp.node))
 }
 
 // part lets the instance keep running where it is until those who depend on it

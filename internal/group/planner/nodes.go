@@ -37,7 +37,7 @@ type evacuation struct {
 }
 
 // findLeaving says which members leave, or are left. A stop that would have to take a
-// frozen group offline, or one that waits for a person, is refused.
+// frozen group offline, or one that waits for a person, is refused, unless the machine shuts down.
 func (p *pass) findLeaving() {
 	for _, m := range p.s.GetView().GetMembers() {
 		st := p.s.GetNodeStatus()[m.GetNode()]
@@ -81,7 +81,7 @@ func (p *pass) keepsNode(op *v1.Operation) string {
 	node := op.GetNode()
 	for _, gr := range p.groups {
 		w := gr.at(node)
-		if w == nil || op.GetDetach() {
+		if w == nil || op.GetDetach() || op.GetForce() {
 			continue // what is left running is looked at when it is detached
 		}
 		sp := w.spot(node)
@@ -89,7 +89,7 @@ func (p *pass) keepsNode(op *v1.Operation) string {
 		if gr.frozen() != "" && (sp.on.GetWant() == wantOnline || sp.runs()) {
 			return fmt.Sprintf("%s is frozen and runs on %s: holdfast group unfreeze %s, then stop the node again", g, node, g)
 		}
-		if why := w.mustWait(sp); why != "" && !op.GetForce() {
+		if why := w.mustWait(sp); why != "" {
 			return why
 		}
 	}

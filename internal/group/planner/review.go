@@ -18,6 +18,9 @@ import (
 func (gr *group) review() {
 	if gr.frozen() != "" { // P5
 		gr.noteFrozen()
+		for _, w := range gr.instances {
+			w.stopForShutdown()
+		}
 		return
 	}
 	for _, w := range gr.instances {
@@ -43,6 +46,7 @@ func (w *work) review() {
 		if h != nil && !h.member {
 			w.gone(h)
 		}
+		w.stopForShutdown()
 		return
 	}
 	w.judgeElsewhere(h)

@@ -384,7 +384,7 @@ func (b *bench) agents(nodes []string) {
 			if (len(nodes) == 0 || slices.Contains(nodes, n)) && state.MemberOf(b.s, n) != nil {
 				on := b.s.GroupStatus[name].Nodes[n]
 				was := proto.CloneOf(on)
-				succeedAt(b.s, b.s.Groups[name], on)
+				succeedAt(b.s, n, b.s.Groups[name], on)
 				changed = changed || !proto.Equal(was, on)
 			}
 		}

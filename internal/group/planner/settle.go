@@ -83,7 +83,7 @@ func succeed(s *statepb.State, all bool) bool {
 	for name, gs := range s.GetGroupStatus() { // in any order: one has nothing to do with another
 		for node, on := range gs.GetNodes() {
 			if (all || on.GetReportedIntent() != on.GetIntent()) && members[node] {
-				changed = succeedAt(s, s.GetGroups()[name], on) || changed
+				changed = succeedAt(s, node, s.GetGroups()[name], on) || changed
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func succeed(s *statepb.State, all bool) bool {
 	return changed
 }
 
-func succeedAt(s *statepb.State, g *v1.Group, on *statepb.GroupOnNode) (changed bool) {
+func succeedAt(s *statepb.State, node string, g *v1.Group, on *statepb.GroupOnNode) (changed bool) {
 	news := on.GetReportedIntent() != on.GetIntent()
 	if on.GetAtRest() && on.GetMigration() == nil && on.GetWant() != wantOnline && len(on.GetResourceWants()) == 0 {
 		on.ReportedIntent = on.GetIntent()
@@ -117,7 +117,7 @@ func succeedAt(s *statepb.State, g *v1.Group, on *statepb.GroupOnNode) (changed 
 			if !state.Enabled(r) || asIs || stopping && wantOf(on, r) == wantOnline {
 				continue
 			}
-			now, busy := outcome(s, g, on, r)
+			now, busy := outcome(s, node, g, on, r)
 			intentional := st.GetIntentional() && now == v1.ResourceState_RESOURCE_STATE_OFFLINE
 			transit := transitOf(s, on, r)
 			if now != st.GetState() || busy != st.GetActivity() || transit != st.GetTransit() ||
@@ -149,11 +149,16 @@ func wantOf(on *statepb.GroupOnNode, r *v1.Resource) v1.Want {
 
 // outcome is the state of a resource after its agent has done what is wanted,
 // and what it waits for.
-func outcome(s *statepb.State, g *v1.Group, on *statepb.GroupOnNode, r *v1.Resource) (v1.ResourceState, v1.ResourceActivity) {
+func outcome(
+	s *statepb.State, node string, g *v1.Group, on *statepb.GroupOnNode, r *v1.Resource,
+) (v1.ResourceState, v1.ResourceActivity) {
 	const none = v1.ResourceActivity_RESOURCE_ACTIVITY_NONE
 	st := on.GetResources()[r.GetName()].GetState()
 	known := st == v1.ResourceState_RESOURCE_STATE_ONLINE || st == v1.ResourceState_RESOURCE_STATE_OFFLINE
 	frozen := g.GetFrozen() || s.GetGroupStatus()[g.GetName()].GetFreeze() != nil
+	if on.GetWant() == wantOffline && state.ShutsDown(s, node) {
+		frozen = false
+	}
 	switch restarts := restartable(on.GetResources()[r.GetName()]); {
 	case restarts && frozen:
 		return st, v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE

@@ -248,6 +248,7 @@ func (e *Engine) desire() {
 	}
 	maps.DeleteFunc(g.configs, func(name string, _ agentsConfig) bool { return e.s.GetGroups()[name] == nil })
 	g.runtime.Desire(e.now, e.wall, d)
+	e.endAdminWaits()
 }
 
 // takesOver: the group ran on another node before, or may have been starting on one that was lost.
@@ -278,6 +279,9 @@ func (g *groupsInfo) configOf(s *statepb.State, name string) agentsConfig {
 
 // leftAlone: the agents shall do nothing with the group by themselves. Somebody who works on it here may still ask for something.
 func (e *Engine) leftAlone(g *v1.Group, gs *statepb.GroupStatus) bool {
+	if e.stopsForShutdown(gs) {
+		return false
+	}
 	if g.GetFrozen() || gs.GetFreeze() != nil {
 		return true
 	}

@@ -305,8 +305,8 @@ func TestTakeoverFromAFailedSwitch(t *testing.T) {
 	}
 }
 
-// A frozen group makes the planner refuse the stop of a machine that shuts down. Its other groups must still move.
-func TestShutdownGoesOnAfterARefusedStop(t *testing.T) {
+// A freeze can't keep a group running on a machine that shuts down, and must not have it killed.
+func TestShutdownStopsAFrozenGroup(t *testing.T) {
 	w := newSolo(t)
 	w.until("protect web")
 	w.protected()
@@ -317,11 +317,5 @@ func TestShutdownGoesOnAfterARefusedStop(t *testing.T) {
 	freeze := &statepb.SetFrozen{Group: "web", Frozen: true}
 	w.step(Propose{Token: 1, Command: &statepb.Command{Change: &statepb.Command_SetFrozen{SetFrozen: freeze}}})
 	w.guard(&guardpb.FromGuard{Body: &guardpb.FromGuard_LeaveWanted{LeaveWanted: &guardpb.LeaveWanted{}}})
-	for range 100 {
-		w.now += 10 * time.Millisecond
-		w.step(Tick{})
-	}
-	if w.e.shutdownOperation(nodeEvacuate) == 0 {
-		t.Errorf("no evacuation has followed: %v", w.e.s.GetOperations())
-	}
+	w.until("offline r")
 }

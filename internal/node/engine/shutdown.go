@@ -25,6 +25,8 @@ type shutdownInfo struct {
 	// Operations with higher numbers have begun since guard was told to end.
 	after        uint64
 	nextProgress time.Duration
+	// released are the resources whose wait for an administrator it has ended.
+	released []string
 }
 
 func lastOperation(s *statepb.State) (id uint64) {
@@ -44,8 +46,8 @@ func (e *Engine) shutdownOperation(kind v1.OperationKind) v1.OperationState {
 	return 0
 }
 
-// leaveAsWanted stops the node as an administrator would. One frozen group makes the planner refuse that. The other
-// groups then move away all the same, so that guard need not kill them too.
+// leaveAsWanted stops the node, whatever holds its groups. The planner of an older release refuses that for a frozen
+// group. The other groups then move away all the same, so that guard need not kill them too.
 func (e *Engine) leaveAsWanted() {
 	g := &e.guard
 	if !g.leaveWanted || e.self() == nil || e.leaving() || e.now < g.leaveAgain {
@@ -53,7 +55,7 @@ func (e *Engine) leaveAsWanted() {
 	}
 	g.leaveAgain = e.now + retryProposal
 	away := e.s.GetNodes()[e.node].EvacuateOnShutdown
-	op := &v1.Operation{Kind: nodeStop, Node: e.node, Evacuate: away == nil || *away}
+	op := &v1.Operation{Kind: nodeStop, Node: e.node, Evacuate: away == nil || *away, Force: true}
 	refused := e.shutdownOperation(nodeStop) == v1.OperationState_OPERATION_STATE_FAILED
 	switch evacuation := e.shutdownOperation(nodeEvacuate); {
 	case evacuation == v1.OperationState_OPERATION_STATE_RUNNING:
@@ -62,6 +64,32 @@ func (e *Engine) leaveAsWanted() {
 		op = &v1.Operation{Kind: nodeEvacuate, Node: e.node}
 	}
 	e.submitOnce("leave", &statepb.Command{Change: &statepb.Command_Operate{Operate: &statepb.Operate{Operation: op}}})
+}
+
+// stopsForShutdown reports whether a group has to go offline here because the machine shuts down.
+func (e *Engine) stopsForShutdown(gs *statepb.GroupStatus) bool {
+	return gs.GetNodes()[e.node].GetWant() == v1.Want_WANT_OFFLINE && state.ShutsDown(e.s, e.node)
+}
+
+// endAdminWaits lets such groups stop: no administrator will come in time. Only what was seen to be offline counts as
+// faulted. All else may still run, so it is looked at again, once.
+func (e *Engine) endAdminWaits() {
+	if !e.guard.leaveWanted {
+		return
+	}
+	shutdown := &e.guard.shutdown
+	for _, group := range state.SortedKeys(e.s.GetGroupStatus()) {
+		gs := e.s.GroupStatus[group]
+		resources := gs.GetNodes()[e.node].GetResources()
+		for _, name := range state.SortedKeys(resources) {
+			wait := resources[name].GetAdminWait()
+			if wait == 0 || !e.stopsForShutdown(gs) || slices.Contains(shutdown.released, name) {
+				continue
+			}
+			shutdown.released = append(shutdown.released, name)
+			e.groups.runtime.ClearAdminWait(e.now, group, name, wait == v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE)
+		}
+	}
 }
 
 // tellLeaveProgress keeps guard patient while the leave waits for work that has a time limit of its own.
@@ -106,6 +134,9 @@ func groupWork(s *statepb.State, group string) string {
 	for _, node := range state.SortedKeys(status.GetNodes()) {
 		resources := status.GetNodes()[node].GetResources()
 		for _, name := range state.SortedKeys(resources) {
+			if resources[name].GetUnableToOffline() {
+				continue // its clean is repeated for ever
+			}
 			if verb := activities[resources[name].GetActivity()]; verb != "" && state.MemberOf(s, node) != nil {
 				return fmt.Sprintf("%s %s on %s", name, verb, node)
 			}
