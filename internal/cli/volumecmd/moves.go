@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -186,6 +187,9 @@ func groupsIn(ctx context.Context, v *kit.VolumeClient, domain, only string) (ma
 			continue
 		}
 		m, err := kit.Call(ctx, v.Client, v.Groups.Show, &v1.ShowDiskGroupRequest{Name: g.GetName()})
+		if kit.HasCode(err, errcode.NotFound) && !g.GetImported() {
+			continue // another cluster has it, on disks that this machine sees too
+		}
 		if err != nil {
 			return nil, err
 		}
