@@ -7,9 +7,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // An event is one line of go test -json.
@@ -35,14 +39,21 @@ type failure struct {
 	from, to  time.Time
 }
 
-// unsafe is what no slow machine excuses: what tests say of lost data or a service that runs twice, what the lab says of lost commits, and
-// what Go says.
+// unsafe is what no slow machine excuses, even after a time-out: lost data, a service that runs twice, and what Go
+// says.
 var unsafe = []string{"UNSAFE: ", "acknowledged commits", "DATA RACE", "panic: "}
 
-// excusable says whether a failed test may have failed for want of time only.
+// excusable says whether a test has failed by nothing but a wait that it has marked as a time-out.
 func excusable(said string) bool {
-	return !slices.ContainsFunc(unsafe, func(s string) bool { return strings.Contains(said, s) })
+	harms := slices.ContainsFunc(unsafe, func(s string) bool { return strings.Contains(said, s) })
+	return strings.Contains(said, testkit.TimeoutMark) && !harms
 }
+
+// ownLine finds a line that does not come from go test itself.
+var ownLine = regexp.MustCompile(`(?m)^ *[^-= \n]`)
+
+// reruns counts the tests that have passed only in a second run.
+var reruns atomic.Int32
 
 // goTest runs go test with args, prints a line per package and all that failed
 // tests said, and fails when a test failed or, as root, was skipped.
@@ -72,7 +83,7 @@ func goTest(ctx context.Context, args ...string) error {
 	return t.verdict(os.Geteuid() == 0)
 }
 
-// again runs tests that have failed while this machine stood still, by themselves. That run counts.
+// again runs tests that have timed out while this machine stood still, by themselves. That run counts.
 func (t *tally) again(ctx context.Context, out io.Writer, args []string) {
 	flags := args[:slices.IndexFunc(args, func(a string) bool { return !strings.HasPrefix(a, "-") })]
 	for _, f := range t.timed {
@@ -80,7 +91,7 @@ func (t *tally) again(ctx context.Context, out io.Writer, args []string) {
 		if stood < stallLong || ctx.Err() != nil {
 			continue
 		}
-		fmt.Fprintf(out, "%s failed while this machine stood still for %v: again, by itself\n",
+		fmt.Fprintf(out, "%s timed out while this machine stood still for %v: again, by itself\n",
 			f.test, stood.Round(time.Millisecond))
 		which := []string{"-count=1", "-run", "^" + f.test + "$", f.pkg}
 		cmd := program(ctx, "go", slices.Concat([]string{"test"}, flags, which)...)
@@ -89,6 +100,7 @@ func (t *tally) again(ctx context.Context, out io.Writer, args []string) {
 			fmt.Fprintf(out, "%s\n", said)
 			continue
 		}
+		reruns.Add(1)
 		t.forgive(f)
 	}
 }
@@ -160,11 +172,17 @@ func read(in io.Reader, out io.Writer) (tally, error) {
 				t.skipped = append(t.skipped, name)
 			}
 		case "fail", "build-fail":
+			text := ""
 			if b := said[name]; b != nil {
-				fmt.Fprintf(out, "%s\n", strings.TrimRight(b.String(), "\n"))
-				harmed[whole] = harmed[whole] || !excusable(b.String())
+				text = b.String()
+				fmt.Fprintf(out, "%s\n", strings.TrimRight(text, "\n"))
 				delete(said, name)
 			}
+			// A parent that has said nothing of its own has failed by its subtests.
+			bySubtests := !ownLine.MatchString(text) && slices.ContainsFunc(t.failed, func(failed string) bool {
+				return strings.HasPrefix(failed, name+"/")
+			})
+			harmed[whole] = harmed[whole] || !bySubtests && !excusable(text)
 			if e.Test != "" && !sub && !harmed[name] {
 				t.timed = append(t.timed, failure{e.Package, e.Test, began[name], e.Time})
 			}

@@ -47,7 +47,7 @@ func TestRead(t *testing.T) {
 // TestExcuses: a test that failed while the machine stood still may be forgiven, one that says more than that never.
 func TestExcuses(t *testing.T) {
 	const run = `{"Time":"2026-01-01T10:00:00Z","Action":"run","Package":"x/a","Test":"TestSlow"}
-{"Time":"2026-01-01T10:00:05Z","Action":"output","Package":"x/a","Test":"TestSlow","Output":"it was gone for a second\n"}
+{"Time":"2026-01-01T10:00:05Z","Action":"output","Package":"x/a","Test":"TestSlow","Output":"x.go:1: TIMED OUT: slow\n"}
 {"Time":"2026-01-01T10:00:05Z","Action":"fail","Package":"x/a","Test":"TestSlow"}
 {"Action":"run","Package":"x/a","Test":"TestHarm"}
 {"Action":"run","Package":"x/a","Test":"TestHarm/data"}
@@ -57,6 +57,8 @@ func TestExcuses(t *testing.T) {
 {"Action":"run","Package":"b","Test":"TestRace"}
 {"Action":"output","Package":"b","Test":"TestRace","Output":"WARNING: DATA RACE\n"}
 {"Action":"fail","Package":"b","Test":"TestRace"}
+{"Action":"output","Package":"b","Test":"TestLoss","Output":"x.go:1: block 7 reads as zeroes\n"}
+{"Action":"fail","Package":"b","Test":"TestLoss"}
 {"Action":"fail","Package":"x/a"}
 {"Action":"fail","Package":"b"}
 `
@@ -68,7 +70,8 @@ func TestExcuses(t *testing.T) {
 		t.Fatalf("to be excused: %+v", got.timed)
 	}
 	got.forgive(got.timed[0])
-	if want := []string{"x/a: TestHarm/data", "x/a: TestHarm", "b: TestRace", "x/a", "b"}; !slices.Equal(got.failed, want) {
+	if want := []string{"x/a: TestHarm/data", "x/a: TestHarm", "b: TestRace", "b: TestLoss", "x/a",
+		"b"}; !slices.Equal(got.failed, want) {
 		t.Errorf("left: %q", got.failed)
 	}
 	got.failed = []string{"x/a: TestSlow", "x/a"}

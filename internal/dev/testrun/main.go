@@ -26,7 +26,7 @@
 //
 // If needs fails, nothing else runs. Other steps run even after one has failed; the last lines say which did. A
 // test that was skipped is a failure for root, who can run them all. One that has
-// failed while the machine itself stood still is run again by itself.
+// timed out while the machine itself stood still is run again by itself.
 package main
 
 import (

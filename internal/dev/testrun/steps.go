@@ -88,6 +88,7 @@ func run(ctx context.Context, steps []step) bool {
 	close(queue)
 	beside.Wait()
 	fmt.Printf("\n%s     %-12s %8s\n", strings.Join(summary, ""), "total", time.Since(begin).Round(time.Second))
+	fmt.Printf("     %d timed out while this machine stood still, and passed in a second run\n", reruns.Load())
 	return !slices.Contains(passed, false)
 }
 
