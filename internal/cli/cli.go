@@ -98,6 +98,7 @@ another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
 		}
 	}
 	root.AddCommand(more...)
+	spellWaitBothWays(root)
 	sortIntoSections(root)
 	return root
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // NodeIdle is what guard and clusterd of one node use when nothing happens.
@@ -49,7 +50,7 @@ func (b *bench) idle(ctx context.Context, r *BenchResult) error {
 	}
 	settle, measure := b.o.idleTimes()
 	b.o.Progress(fmt.Sprintf("idle: measuring for %v", measure))
-	if err := pause(ctx, settle); err != nil {
+	if err := retry.Sleep(ctx, settle); err != nil {
 		return err
 	}
 	before, err := mine.usages()
@@ -57,7 +58,7 @@ func (b *bench) idle(ctx context.Context, r *BenchResult) error {
 		return err
 	}
 	begin := monotonic()
-	if err := pause(ctx, measure); err != nil {
+	if err := retry.Sleep(ctx, measure); err != nil {
 		return err
 	}
 	took := monotonic() - begin
@@ -101,15 +102,6 @@ func (b *bench) usages() ([]nodeUsage, error) {
 	return out, nil
 }
 
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
-}
-
 // A StressResult is what a run with all cores kept busy has shown.
 type StressResult struct {
 	Duration time.Duration `json:"duration"`
@@ -146,7 +138,7 @@ func Stress(ctx context.Context, o BenchOptions, duration time.Duration, load in
 	begin := monotonic()
 	leader := st.GetSource().GetLeader()
 	for next := time.Minute; monotonic()-begin < duration; {
-		if err := pause(ctx, min(time.Second, duration-(monotonic()-begin))); err != nil {
+		if err := retry.Sleep(ctx, min(time.Second, duration-(monotonic()-begin))); err != nil {
 			return nil, err
 		}
 		if s, err := b.lab.AwaitStatus(ctx, func(*v1.StatusResponse) string { return "" }); err == nil {

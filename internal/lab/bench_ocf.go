@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // OCFResources in all that are monitored every 10 s in the bench of OCF agents.
@@ -62,7 +63,7 @@ func (b *bench) openOCF(ctx context.Context) (*bench, error) {
 func (b *bench) measureOCF(ctx context.Context, labs ...*Lab) ([][]OCFIdle, error) {
 	settle, measure := 15*time.Second, 60*time.Second
 	b.o.Progress(fmt.Sprintf("ocf: measuring for %v", measure))
-	if err := pause(ctx, settle); err != nil {
+	if err := retry.Sleep(ctx, settle); err != nil {
 		return nil, err
 	}
 	cpu := func() (out []time.Duration, err error) {
@@ -82,7 +83,7 @@ func (b *bench) measureOCF(ctx context.Context, labs ...*Lab) ([][]OCFIdle, erro
 		return nil, err
 	}
 	begin := monotonic()
-	if err := pause(ctx, measure); err != nil {
+	if err := retry.Sleep(ctx, measure); err != nil {
 		return nil, err
 	}
 	took := monotonic() - begin
@@ -234,7 +235,7 @@ func (l *Lab) awaitOutput(ctx context.Context, node, what string, times int, arg
 				return nil
 			}
 		}
-		if pause(ctx, time.Second) != nil {
+		if retry.Sleep(ctx, time.Second) != nil {
 			return fmt.Errorf("%v says %q %d times, not %d: %w", argv, what, said, times, context.Cause(ctx))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // SwarmResources of type Process that one node has in the swarm bench, in groups of a hundred.
@@ -60,7 +61,7 @@ func (b *bench) swarm(ctx context.Context, r *BenchResult) error {
 	mine.prober = nil
 	node, witness := mine.lab.Nodes()[0], mine.lab.Nodes()[1]
 	settle, measure := b.o.idleTimes()
-	if err := pause(ctx, settle); err != nil {
+	if err := retry.Sleep(ctx, settle); err != nil {
 		return err
 	}
 	b.o.Progress(fmt.Sprintf("swarm: measuring the idle node for %v", measure))
@@ -69,7 +70,7 @@ func (b *bench) swarm(ctx context.Context, r *BenchResult) error {
 		return err
 	}
 	begin := monotonic()
-	if err := pause(ctx, measure); err != nil {
+	if err := retry.Sleep(ctx, measure); err != nil {
 		return err
 	}
 	idle, each, err := mine.lab.daemonUsage(node)

@@ -114,6 +114,7 @@ func (c *commandLine) options(cmd *cobra.Command) Options {
 }
 
 func (c *commandLine) up() *cobra.Command {
+	var peerInact time.Duration
 	var nodes, arbiters, lockDisks int
 	var fencing bool
 	var sample string
@@ -146,6 +147,10 @@ disks are files d1, d2 … that all nodes see.`,
 			if o.Sample = sample; sample != "" && (file != "" || fencing) {
 				return bad("--sample does not go with -f or --fencing")
 			}
+			if peerInact < 0 || peerInact > 0 && file != "" {
+				return bad("--peerinact takes a time such as 2s, and does not go with -f, which has its own timers")
+			}
+			o.Tune.PeerInact = peerInact
 			if fencing && file != "" {
 				return bad("--fencing does not go with -f, which says itself how nodes can be switched off")
 			}
@@ -181,6 +186,8 @@ disks are files d1, d2 … that all nodes see.`,
 	cmd.Flags().IntVar(&arbiters, "arbiters", 0, "number of arbiters")
 	cmd.Flags().BoolVar(&fencing, "fencing", false, "with a power switch: the service is started elsewhere only when a lost node was switched off")
 	cmd.Flags().IntVar(&lockDisks, "lock-disks", 0, "number of lock disks")
+	cmd.Flags().DurationVar(&peerInact, "peerinact", 0,
+		"silence after which a node counts as lost (default: automatic)")
 	cmd.Flags().StringVar(&sample, "sample", "", "groups instead of one web server: "+strings.Join(sampleNames, ", "))
 	return cmd
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/guest/oci"
 	"github.com/holdfast-ha/holdfast/internal/lab/busybox"
 )
@@ -51,7 +52,7 @@ func measureContainers(ctx context.Context, w io.Writer, l *Lab) error {
 		const rest = 65 * time.Second // includes a monitor of each container
 		before, err1 := cgroup(node.Cgroup).cpu()
 		if err == nil {
-			err = pause(ctx, rest)
+			err = retry.Sleep(ctx, rest)
 		}
 		after, err2 := cgroup(node.Cgroup).cpu()
 		err = errors.Join(err, err1, err2)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
@@ -208,7 +209,7 @@ func (r *copiesRun) round(ctx context.Context, count int, story *[]string) error
 
 // linger lets a fault work for a random time.
 func (r *copiesRun) linger(ctx context.Context, most time.Duration) error {
-	return pause(ctx, time.Duration(r.rand.Int64N(int64(most))))
+	return retry.Sleep(ctx, time.Duration(r.rand.Int64N(int64(most))))
 }
 
 func (r *copiesRun) judge(ctx context.Context, planned bool) (err error) {

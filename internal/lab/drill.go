@@ -9,6 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // A drill takes everything away once from clusters that need coordination points: power, networks, the points. The
@@ -160,7 +162,7 @@ func (d *drill) withoutPoint(ctx context.Context, point string) error {
 	if _, err := lose(); err != nil {
 		return err
 	}
-	if err := pause(ctx, pointAway); err != nil {
+	if err := retry.Sleep(ctx, pointAway); err != nil {
 		return err
 	}
 	to, err := d.prober.AwaitSteady(ctx, 5)

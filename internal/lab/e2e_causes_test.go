@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // A firewall passes only one of the two protocols.
@@ -31,8 +34,8 @@ func (s *site) awaitCause(node, want string) {
 		if strings.Contains(string(out), want) {
 			return
 		}
-		if pause(s.ctx, 300*time.Millisecond) != nil {
-			s.t.Fatalf("%s does not say %q:\n%s", node, want, out)
+		if retry.Sleep(s.ctx, 300*time.Millisecond) != nil {
+			testkit.TimedOut(s.t, "%s does not say %q:\n%s", node, want, out)
 		}
 	}
 }

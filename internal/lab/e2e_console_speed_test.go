@@ -19,6 +19,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // TestConsoleSpeed prints the console's figures of docs/benchmarks.md.
@@ -99,7 +100,7 @@ func (s *site) view(ctx context.Context, node string) {
 		for range stale {
 			_, _ = groups.Show(ctx, connect.NewRequest(&v1.ShowGroupRequest{Group: defaultGroup}))
 			_, _ = explain.Group(ctx, connect.NewRequest(&v1.ExplainGroupRequest{Group: defaultGroup}))
-			_ = pause(ctx, 200*time.Millisecond)
+			_ = retry.Sleep(ctx, 200*time.Millisecond)
 		}
 	}()
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/fence"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // awaitCLI waits until what a command prints has the wanted text.
@@ -18,8 +20,8 @@ func (s *site) awaitCLI(node, want string, args ...string) string {
 		if strings.Contains(out, want) {
 			return out
 		}
-		if err := pause(s.ctx, 100*time.Millisecond); err != nil {
-			s.t.Fatalf("holdfast %s does not show %q:\n%s", strings.Join(args, " "), want, out)
+		if err := retry.Sleep(s.ctx, 100*time.Millisecond); err != nil {
+			testkit.TimedOut(s.t, "holdfast %s does not show %q:\n%s", strings.Join(args, " "), want, out)
 		}
 	}
 }

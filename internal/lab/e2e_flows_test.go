@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // The flows of faults, with real programs that misbehave (samples/flow.sh), in
@@ -155,7 +156,7 @@ func (x *flow) event(code, text string) {
 		if slices.ContainsFunc(strings.Split(last, "\n"), func(l string) bool { return strings.Contains(l, code) && strings.Contains(l, text) }) {
 			return
 		}
-		if err := pause(x.ctx, 50*time.Millisecond); err != nil {
+		if err := retry.Sleep(x.ctx, 50*time.Millisecond); err != nil {
 			break
 		}
 	}
@@ -190,7 +191,7 @@ func flowFault(t *testing.T, f *flows) {
 	x.die("n1", "r")
 	x.event("resource.online", "fault-r")
 	for end := time.Now().Add(patience); x.starts("r") != "n1 n1" && time.Now().Before(end); {
-		s := pause(x.ctx, 20*time.Millisecond)
+		s := retry.Sleep(x.ctx, 20*time.Millisecond)
 		x.must(s)
 	}
 	x.online("n1")
@@ -272,7 +273,7 @@ func flowGroupRetries(t *testing.T, f *flows) {
 	x.online("n1")
 	x.die("n1", "r")
 	for end := time.Now().Add(patience); x.starts("r") != "n1 n1" && time.Now().Before(end); {
-		x.must(pause(x.ctx, 20*time.Millisecond))
+		x.must(retry.Sleep(x.ctx, 20*time.Millisecond))
 	}
 	x.online("n1")
 	x.die("n1", "r")
@@ -307,7 +308,7 @@ func flowViolation(t *testing.T, f *flows) {
 	x.rise("n2", "r")
 	x.event("group.violation", "n2")
 	for x.exists("n2", "r") {
-		x.must(pause(x.ctx, 5*time.Millisecond))
+		x.must(retry.Sleep(x.ctx, 5*time.Millisecond))
 	}
 	took := monotonic() - at
 	t.Logf("taken offline after %v", took)
@@ -390,7 +391,7 @@ func (x *flow) said(trigger, node string) {
 		if len(b) > 0 && strings.Contains(string(b), node) {
 			return
 		}
-		x.must(pause(x.ctx, 20*time.Millisecond))
+		x.must(retry.Sleep(x.ctx, 20*time.Millisecond))
 	}
 	x.t.Fatalf("trigger %s has not run on %s", trigger, node)
 }
@@ -495,7 +496,7 @@ func flowSwitchRefused(t *testing.T, f *flows) {
 		if time.Now().After(end) {
 			t.Fatalf("the switch was not refused:\n%s", x.do("operation", "list", "--all"))
 		}
-		x.must(pause(x.ctx, 50*time.Millisecond))
+		x.must(retry.Sleep(x.ctx, 50*time.Millisecond))
 	}
 	x.online("n1")
 	x.started("r", "n1")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // Groups beyond one web server, with real programs.
@@ -49,7 +50,7 @@ func (s *site) killTwice(node, group string, is func([]string) bool) {
 			var err error
 			pids, err = s.find(node, is)
 			s.must(err)
-			s.must(pause(s.ctx, 10*time.Millisecond))
+			s.must(retry.Sleep(s.ctx, 10*time.Millisecond))
 		}
 		n, _, err := s.KillProcesses(node, is)
 		s.must(err)
@@ -74,7 +75,7 @@ func (s *site) untilNew(node string, is func([]string) bool, before []int) error
 				return nil
 			}
 		}
-		if err := pause(s.ctx, 10*time.Millisecond); err != nil {
+		if err := retry.Sleep(s.ctx, 10*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 )
@@ -181,7 +182,7 @@ func TestGuestsAreFollowedAndEvacuated(t *testing.T) {
 			if err == nil {
 				return c
 			}
-			f.must(pause(f.ctx, statusPoll))
+			f.must(retry.Sleep(f.ctx, statusPoll))
 		}
 	}
 	from, to := monitor("n1"), monitor("n2")

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 	"github.com/holdfast-ha/holdfast/internal/lab/bootimage"
@@ -89,7 +90,7 @@ func (s hostSite) qemuOn(guest, node string, before int) int {
 			}) {
 			return pids[0]
 		}
-		if pause(s.ctx, 200*time.Millisecond) != nil {
+		if retry.Sleep(s.ctx, 200*time.Millisecond) != nil {
 			out, _ := s.Output(s.t.Context(), node, s.rec.Binary, "events")
 			s.t.Fatalf("%s does not come online on %s: %v\n%s", guest, node, err, out)
 		}
@@ -244,7 +245,7 @@ func TestHooksAnnounceSilence(t *testing.T) {
 	defer func() { _, _ = machine.Process.Kill(), machine.Wait() }()
 	admin, err := qmp.Dial(s.ctx, s.file("admin"))
 	for ; err != nil; admin, err = qmp.Dial(s.ctx, s.file("admin")) {
-		s.must(pause(s.ctx, 20*time.Millisecond))
+		s.must(retry.Sleep(s.ctx, 20*time.Millisecond))
 	}
 	defer admin.Close()
 	s.refused("only n3 can announce", "node", "silence", "n3", "--for", "1m", "--qmp", s.file("hook"))

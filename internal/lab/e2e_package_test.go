@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // A package of Serviceguard, walked through what can happen to it.
@@ -114,10 +115,10 @@ func flowConfInterval(t *testing.T, f *flows) {
 	x := f.group(t, "conf", auto, ", restartLimit: 1, confInterval: 200ms")
 	x.online("n1")
 	for _, want := range []string{"n1 n1", "n1 n1 n1", "n1 n1 n1 n1"} {
-		x.must(pause(x.ctx, time.Second)) // longer than the interval, which is what this is about
+		x.must(retry.Sleep(x.ctx, time.Second)) // longer than the interval, which is what this is about
 		x.die("n1", "r")
 		for end := time.Now().Add(patience); x.starts("r") != want && time.Now().Before(end); {
-			x.must(pause(x.ctx, 20*time.Millisecond))
+			x.must(retry.Sleep(x.ctx, 20*time.Millisecond))
 		}
 		x.started("r", want)
 		x.online("n1")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // Bounds after a fault within which the losing side's processes are gone, with
@@ -151,7 +152,7 @@ func (s *site) rejoins(what string, again func() error) {
 	})
 }
 
-func (s *site) pause(d time.Duration) { s.must(pause(s.ctx, d)) }
+func (s *site) pause(d time.Duration) { s.must(retry.Sleep(s.ctx, d)) }
 
 // onFollower moves the service to the node that does not lead.
 func (s *site) onFollower() (active, leader string) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // A copySite runs a copy of a database on each node, in the groups copies and leader.
@@ -91,7 +93,7 @@ func (c *copySite) answers(query, want string, nodes ...string) {
 			if strings.Join(strings.Fields(string(out)), " ") == want {
 				break
 			}
-			if pause(c.ctx, 200*time.Millisecond) != nil {
+			if retry.Sleep(c.ctx, 200*time.Millisecond) != nil {
 				c.t.Fatalf("%s answers %s with %q, not %q: %v", node, query, out, want, err)
 			}
 		}
@@ -148,6 +150,7 @@ func TestLeaderGroup(t *testing.T) {
 
 // Two nodes begin with one database. The follower takes over only while it is known to have each commit.
 func TestSynchronousPair(t *testing.T) {
+	t.Parallel() // it mostly waits for its database
 	c := newCopySite(t, 2, "postgres")
 	c.makePostgreSQL("")
 	c.shell("n1", "rm -r "+c.dir+"/n2/data")
@@ -181,6 +184,7 @@ func TestSynchronousPair(t *testing.T) {
 
 // The agent pgsql promotes only the copy that its leader has marked as synchronous.
 func TestPgsqlAgent(t *testing.T) {
+	t.Parallel() // it mostly waits for its database
 	c := newCopySite(t, 2, "postgres")
 	bin := c.makePostgreSQL("wal_retrieve_retry_interval=200ms")
 	c.apply("ocf-pgsql", fmt.Sprintf("pgctl: %[1]s/pg_ctl, psql: %[1]s/psql, rep_mode: sync, node_list: n1 n2, "+
@@ -227,6 +231,7 @@ func (c *copySite) replicates(first, add, all string) {
 }
 
 func TestRedisAgent(t *testing.T) {
+	t.Parallel() // it mostly waits for its database
 	c := newCopySite(t, 3, "redis")
 	c.client = "redis-cli -e -s %s/redis.sock"
 	c.shell("n1", "cd "+c.dir+`; for node in n?; do
@@ -237,6 +242,7 @@ func TestRedisAgent(t *testing.T) {
 }
 
 func TestMySQLAgent(t *testing.T) {
+	t.Parallel() // it mostly waits for its database
 	c := newCopySite(t, 3, "mysql")
 	c.client = "mariadb --no-defaults -N -S %s/socket shop -e"
 	c.shell("n1", "cd "+c.dir+`; small="--innodb-log-file-size=4M --innodb-buffer-pool-size=8M"

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,6 +18,8 @@ import (
 	"github.com/vishvananda/netns"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // binaryDir holds the real binary, once it is built; removed after all tests.
@@ -115,6 +118,9 @@ func (s *site) dump() {
 
 func (s *site) must(err error) {
 	s.t.Helper()
+	if errors.Is(err, context.DeadlineExceeded) {
+		testkit.TimedOut(s.t, "%v", err)
+	}
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -338,7 +344,7 @@ func (s *site) awaitGone(node string, after time.Duration) time.Duration {
 		if at, ok := s.watcher.gone(node, after); ok {
 			return at
 		}
-		if err := pause(s.ctx, 5*time.Millisecond); err != nil {
+		if err := retry.Sleep(s.ctx, 5*time.Millisecond); err != nil {
 			s.t.Fatalf("the service is still on %s", node)
 		}
 	}
@@ -532,7 +538,7 @@ func TestPausedActiveNode(t *testing.T) {
 	fault := monotonic()
 	s.must(s.Pause(active, false))
 	o := s.outage(fault, active)
-	s.must(pause(s.ctx, fault+5*time.Second-monotonic()))
+	s.must(retry.Sleep(s.ctx, fault+5*time.Second-monotonic()))
 	woke := monotonic()
 	s.must(s.Resume(active))
 	gone := s.awaitGone(active, woke)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 func (s *site) applyText(node, text string) {
@@ -29,8 +31,8 @@ func (s *site) awaitResource(node, group, name string, state v1.ResourceState, w
 				return
 			}
 		}
-		if pause(s.ctx, 100*time.Millisecond) != nil {
-			s.t.Fatalf("%s of %s is not %s on %s with %q:\n%s", name, group, state, node, words, out)
+		if retry.Sleep(s.ctx, 100*time.Millisecond) != nil {
+			testkit.TimedOut(s.t, "%s of %s is not %s on %s with %q:\n%s", name, group, state, node, words, out)
 		}
 	}
 }

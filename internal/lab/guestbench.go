@@ -18,6 +18,7 @@ import (
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
 
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 )
@@ -64,7 +65,7 @@ func (g *guestLab) measure(ctx context.Context, moves int) error {
 		move          func(to string) error
 		gaps          []time.Duration
 	}{
-		{name: "no move", address: g.address(), move: func(string) error { return pause(ctx, time.Second) }},
+		{name: "no move", address: g.address(), move: func(string) error { return retry.Sleep(ctx, time.Second) }},
 		{name: "Holdfast", address: g.address(), move: func(to string) error {
 			_, err := g.lab.Output(ctx, "n1", g.lab.rec.Binary, "group", "migrate", "vm1", "--to", to)
 			return err
@@ -125,7 +126,7 @@ func (l *Lab) longestGap(ctx context.Context, address string, move func() error)
 			<-tick.C
 		}
 	}()
-	err := errors.Join(move(), pause(ctx, time.Second))
+	err := errors.Join(move(), retry.Sleep(ctx, time.Second))
 	c.Close()
 	return <-longest, err
 }
@@ -179,7 +180,7 @@ func (p *plainGuest) start(ctx context.Context, node string, more ...string) (*q
 			_, err = c.Status(ctx)
 			return c, errors.Join(err, startInNetns(n.Netns, config.Cards[0].Plug))
 		}
-		if pause(ctx, 10*time.Millisecond) != nil {
+		if retry.Sleep(ctx, 10*time.Millisecond) != nil {
 			return nil, err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 func (c *commandLine) demoGuest() *cobra.Command {
@@ -78,7 +79,7 @@ func (d *guestDemo) read(ctx context.Context) {
 	go d.prober.collect(r)
 	go func() {
 		w.CloseWithError(startInNetns(d.lab.rec.Plan.ProbeNetns, func() error {
-			for mu := new(sync.Mutex); pause(ctx, 50*time.Millisecond) == nil; {
+			for mu := new(sync.Mutex); retry.Sleep(ctx, 50*time.Millisecond) == nil; {
 				probeAndTell(mu, w, d.address()+":80", time.Duration(d.patience.Load()))
 			}
 			return nil

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // The test binary stands in for holdfast: lab starts it as `holdfast lab …`.
@@ -198,7 +200,7 @@ func awaitGet(t *testing.T, l *Lab, node, addr, want string) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%s, asked from %q, says %q, not %q", addr, node, got, want)
+			testkit.TimedOut(t, "%s, asked from %q, says %q, not %q", addr, node, got, want)
 		}
 	}
 }

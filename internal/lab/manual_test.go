@@ -13,6 +13,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // manual lists the pages whose console blocks are typed into a lab. Pages of one row share it, in this order.
@@ -141,8 +143,8 @@ func (r *reader) await(missing func(*v1.StatusResponse) string) {
 			if err == nil && missing(s) == "" {
 				break
 			}
-			if pause(r.ctx, 20*time.Millisecond) != nil {
-				r.t.Fatalf("%s has not settled: %v, %s", node, err, s.GetVerdict())
+			if retry.Sleep(r.ctx, 20*time.Millisecond) != nil {
+				testkit.TimedOut(r.t, "%s has not settled: %v, %s", node, err, s.GetVerdict())
 			}
 		}
 	}

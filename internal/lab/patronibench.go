@@ -14,6 +14,8 @@ import (
 	"sync"
 	"text/tabwriter"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // A keeper runs the copies of a copiesLab: Holdfast, or Patroni with etcd.
@@ -125,7 +127,7 @@ func (c *copiesLab) commitAnywhere() *ledger {
 		one := &ledger{lab: c.lab, server: c.nodeAddress(node)}
 		one.client = postgresql(c.bin, false).client(one.server)
 		sessions.Go(func() {
-			for pause(ctx, 2*commitPace) == nil {
+			for retry.Sleep(ctx, 2*commitPace) == nil {
 				if one.reachable() {
 					one.commitWhilePrimary(ctx, g)
 				}
@@ -147,7 +149,7 @@ func (g *ledger) commitWhilePrimary(ctx context.Context, all *ledger) {
 		return
 	}
 	go func() {
-		for pause(ctx, commitPace) == nil {
+		for retry.Sleep(ctx, commitPace) == nil {
 			if _, err := io.WriteString(in, commitIfPrimary); err != nil {
 				return
 			}
@@ -277,7 +279,7 @@ func (k *patroniKeeper) awaitFollowers(ctx context.Context, count int) (leader s
 				return leader, nil
 			}
 		}
-		if err := pause(ctx, time.Second); err != nil {
+		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return "", fmt.Errorf("its copies do not follow one leader: %w: %s", err, out)
 		}
 	}

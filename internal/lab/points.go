@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // Kinds of coordination points in a lab.
@@ -136,7 +137,8 @@ func (l *Lab) usePoints(ctx context.Context) error {
 			if err == nil {
 				break
 			}
-			if !strings.Contains(said, "HF3001") || time.Now().After(end) || pause(ctx, 100*time.Millisecond) != nil {
+			if !strings.Contains(said, "HF3001") || time.Now().After(end) ||
+				retry.Sleep(ctx, 100*time.Millisecond) != nil {
 				return fmt.Errorf("holdfast quorum add: %w\n%s", err, said)
 			}
 		}
@@ -195,7 +197,7 @@ func (l *Lab) arbiterToken(ctx context.Context, a *nodePlan) (string, error) {
 		if err == nil {
 			return strings.TrimSpace(string(out)), nil
 		}
-		if pause(ctx, statusPoll) != nil {
+		if retry.Sleep(ctx, statusPoll) != nil {
 			return "", fmt.Errorf("holdfast arbiter token: %w\n%s\nsee %s", err, strings.TrimSpace(complaint.String()), a.LogFile())
 		}
 	}
@@ -227,7 +229,7 @@ func (l *Lab) awaitPoints(ctx context.Context, names []string) error {
 		if missing == "" {
 			return nil
 		}
-		if err := pause(ctx, statusPoll); err != nil {
+		if err := retry.Sleep(ctx, statusPoll); err != nil {
 			return fmt.Errorf("%s: %w", missing, err)
 		}
 	}

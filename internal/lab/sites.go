@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 const (
@@ -168,7 +169,7 @@ func (s siteCluster) until(what string, holds func(*v1.ReplicaMember) bool) func
 				if len(info.GetMembers()) == 1 && holds(info.Members[0]) {
 					return nil
 				}
-				if pause(ctx, 2*statusPoll) != nil {
+				if retry.Sleep(ctx, 2*statusPoll) != nil {
 					return fmt.Errorf("%s has %v: %w", s.name(), info, errors.Join(context.Cause(ctx), err))
 				}
 			}

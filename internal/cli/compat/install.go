@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/vxvm"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -121,7 +122,7 @@ func installLinks(a *kit.App, program, dir string, names []string) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(a.Out, "%s has %s, %d of them new\n", dir, kit.Count(len(names), "command"), len(missing))
+	_, err := fmt.Fprintf(a.Out, "%s has %s, %d of them new\n", dir, human.Count(len(names), "command"), len(missing))
 	return err
 }
 
@@ -138,7 +139,7 @@ func removeLinks(a *kit.App, program, dir string, names []string) error {
 			removed++
 		}
 	}
-	_, err := fmt.Fprintf(a.Out, "removed %s from %s\n", kit.Count(removed, "link"), dir)
+	_, err := fmt.Fprintf(a.Out, "removed %s from %s\n", human.Count(removed, "link"), dir)
 	return err
 }
 

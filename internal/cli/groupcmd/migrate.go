@@ -41,8 +41,8 @@ migrate. If the migration fails, the group keeps running where it is.`,
 		}),
 	})
 	a.NodeFlag(c, &o.node, "to", "to this node")
-	c.Flags().Var(&bandwidth, "bandwidth",
-		"most bytes per second, such as 100M (default: MigrateBandwidth of the resource)")
+	c.Flags().Var((*kit.BandwidthValue)(&bandwidth), "bandwidth",
+		"limit, such as 100M or 800Mbit (default: MigrateBandwidth of the resource)")
 	c.Flags().BoolVar(&cancel, "cancel", false, "the same as holdfast group cancel-migration")
 	DryFlag(c, &o.dry)
 	o.Waiting.Flags(c)

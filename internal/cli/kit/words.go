@@ -16,13 +16,6 @@ func Either(is bool, then, otherwise string) string {
 	return otherwise
 }
 
-func Count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
 func OnNodeOr(node, else_ string) string {
 	if node == "" {
 		return else_

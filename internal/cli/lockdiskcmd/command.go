@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk"
@@ -162,7 +163,8 @@ those below /dev/disk/by-id. ` + fmt.Sprintf("One slot takes 3 MiB, %d slots %d 
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "%s is a lock disk now: %v, for %s.\nNext, on a node of each: holdfast quorum add NAME --lock-disk %s\n", path, h.Disk, count(h.Slots, "cluster"), path)
+		fmt.Fprintf(c.ErrOrStderr(), "%s is a lock disk now: %v, for %s.\nNext, on a node of each: holdfast quorum "+
+			"add NAME --lock-disk %s\n", path, h.Disk, human.Count(h.Slots, "cluster"), path)
 		return nil
 	})
 }
@@ -219,7 +221,7 @@ another disk by the same name.`,
 		}
 		var faults []string
 		if n := len(problems(r.GetView())); n > 0 {
-			faults = append(faults, fmt.Sprintf("%s on the disk, listed above", count(n, "problem")))
+			faults = append(faults, fmt.Sprintf("%s on the disk, listed above", human.Count(n, "problem")))
 		}
 		if len(r.GetSilent()) > 0 {
 			faults = append(faults, fmt.Sprintf("%s did not write within %v: not running, not using this point, or at another disk (compare holdfast lockdisk show there)",
@@ -278,7 +280,8 @@ func problems(v *lockdiskpb.View) (list []string) {
 }
 
 func viewTable(w io.Writer, v *lockdiskpb.View) {
-	fmt.Fprintf(w, "lock disk %s, %s, %d of them in use\n", v.GetDisk(), count(int(v.GetSlots()), "slot"), len(v.GetUsed()))
+	fmt.Fprintf(w, "lock disk %s, %s, %d of them in use\n", v.GetDisk(), human.Count(int(v.GetSlots()), "slot"),
+		len(v.GetUsed()))
 	for _, s := range v.GetUsed() {
 		fmt.Fprintf(w, "\nslot %d, cluster %s\n", s.GetSlot(), cmp.Or(s.GetCluster(), "unknown"))
 		if len(s.GetNodes()) == 0 {
@@ -325,13 +328,6 @@ func number(n uint64) string {
 		return "-"
 	}
 	return strconv.FormatUint(n, 10)
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 func checkTable(w io.Writer, r *lockdiskpb.CheckResult) {

@@ -17,6 +17,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 	"github.com/holdfast-ha/holdfast/internal/volume/advisor"
@@ -64,7 +65,7 @@ Several replicas, volumes or files are added up, as if they shared a link.`,
 	f.Var(parsed("duration", parseSpan, into(&o.Lag)), "lag",
 		"time that a Secondary may be behind; 0: any (default 30s)")
 	f.Var((*kit.SizeValue)(&o.Loss), "loss", "bytes that a Secondary may be behind")
-	f.Var(parsed("rate", parseBandwidth, into(&o.Bandwidth)), "bandwidth",
+	f.Var(parsed("rate", kit.ParseBandwidth, into(&o.Bandwidth)), "bandwidth",
 		"what if the link had this rate, such as 200Mbit")
 	f.Var((*kit.SizeValue)(&o.LogSize), "log-size", "what if the log had this size")
 	f.Var(parsed("factor", parseFactor, into(&o.Growth)), "growth", "what if the load were so many times as high")
@@ -273,7 +274,7 @@ func writeAdvice(w io.Writer, r advisor.Record, q advisor.Question, a advisor.Ad
 	kit.Pairs(w,
 		[2]string{"Measured", fmt.Sprintf("%s up to %s: %s%s", roughly(r.Length()),
 			r[len(r)-1].End().Format(time.DateTime),
-			kit.Size(bytes), OnlyIf(writes > 0, " in "+kit.Count(int(writes), "write")))},
+			kit.Size(bytes), OnlyIf(writes > 0, " in "+human.Count(int(writes), "write")))},
 		[2]string{"The log takes", fmt.Sprintf("%s/s on average, %s/s at the 99th percentile, %s/s at the peak",
 			kit.Size(a.Average), kit.Size(a.P99), kit.Size(a.Peak))},
 		[2]string{"Link needed", bandwidth(a.Asynchronous) + OnlyIf(within != "", " to stay within "+within) + "; " +

@@ -3,7 +3,6 @@ package replicacmd
 import (
 	"errors"
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -43,22 +42,6 @@ func optional[T any](to **T) func(T) { return func(v T) { *to = &v } }
 
 func intoDuration(to **durationpb.Duration) func(time.Duration) {
 	return func(d time.Duration) { *to = durationpb.New(d) }
-}
-
-var bitRate = regexp.MustCompile(`^([0-9.]+) ?([kKmMgG]?)(?:bit|bps)$`)
-
-// parseBandwidth reads bits as networks are sold, or bytes as sizes are written. It returns bytes a second.
-func parseBandwidth(text string) (int64, error) {
-	bare := strings.TrimSuffix(text, "/s")
-	if m := bitRate.FindStringSubmatch(bare); m != nil {
-		n, err := strconv.ParseFloat(m[1], 64)
-		if n *= map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9}[strings.ToLower(m[2])]; err == nil && n < 1e18 {
-			return int64(math.Ceil(n / 8)), nil
-		}
-	} else if n, err := kit.ParseSize(bare); err == nil && !strings.HasSuffix(bare, "b") { // Mb may mean either
-		return n, nil
-	}
-	return 0, errors.New("write bits a second as in 200Mbit, or bytes a second as in 25M")
 }
 
 // bandwidth in bits, as networks are sold.
@@ -149,7 +132,7 @@ func addWindow(s *v1.ReplicaSettings, text string) error {
 	if m == nil || s.NoWindows {
 		return errors.New("write FROM-TO=RATE, as in 08:00-18:00=50Mbit, or only none")
 	}
-	limit, err := parseBandwidth(m[3])
+	limit, err := kit.ParseBandwidth(m[3])
 	s.Windows = append(s.Windows,
 		&v1.BandwidthWindow{From: fmt.Sprintf("%05s", m[1]), To: fmt.Sprintf("%05s", m[2]), Bandwidth: limit})
 	return err
@@ -178,7 +161,8 @@ func settingsFlags(c *cobra.Command) *v1.ReplicaSettings {
 	f.Var(parsed("duration", parseSpan, intoDuration(&s.HighLag)), "high-lag", "high mark: time behind")
 	choiceFlag(c, optional(&s.Compression), "compression", "auto chooses by what is scarce", "auto", "none", "lz4",
 		"zstd")
-	f.Var(parsed("rate", parseBandwidth, optional(&s.Bandwidth)), "bandwidth", "limit, such as 200Mbit or 25M; 0: none")
+	f.Var(parsed("rate", kit.ParseBandwidth, optional(&s.Bandwidth)), "bandwidth",
+		"limit, such as 200Mbit or 25M; 0: none")
 	f.Var(textValue{"window", func(text string) error { return addWindow(s, text) }}, "window",
 		"limit for a time of day, such as 08:00-18:00=50Mbit; may be repeated; none removes all")
 	f.Var(parsed("count", parseCount, func(n int64) { s.Connections = new(uint32(n)) }), "connections",

@@ -1,13 +1,17 @@
 package replicacmd
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+)
 
 func TestBandwidthsAndSpans(t *testing.T) {
 	for text, want := range map[string]int64{
 		"200Mbit": 25e6, "1gbps": 125e6, "1.5Mbit/s": 187500, "25M": 25 << 20, "1MiB/s": 1 << 20, "0": 0, "1bit": 1,
 		"200Mb": -1, "200Mb/s": -1, "-1": -1, "fast": -1, "1.2.3Mbit": -1, "": -1,
 	} {
-		if got, err := parseBandwidth(text); err != nil != (want < 0) || err == nil && got != want {
+		if got, err := kit.ParseBandwidth(text); err != nil != (want < 0) || err == nil && got != want {
 			t.Errorf("%q is %d, %v", text, got, err)
 		}
 	}

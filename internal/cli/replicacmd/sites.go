@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -85,7 +86,7 @@ func writeSites(w io.Writer, sites ...*v1.SiteInfo) {
 		rows = append(rows, []string{s.GetGroup(), s.GetName() + OnlyIf(s.GetLocal(), " (here)"),
 			strings.Join(s.GetAddresses(), ","), s.GetFingerprint(), strings.Join(s.GetReplicas(), ","),
 			listed(OnlyIf(s.GetRemoteGroup() != "", "group "+s.GetRemoteGroup()+" there"),
-				OnlyIf(s.GetInvitations() > 0, kit.Count(int(s.GetInvitations()), "open token")), s.GetFault())})
+				OnlyIf(s.GetInvitations() > 0, human.Count(int(s.GetInvitations()), "open token")), s.GetFault())})
 	}
 	kit.Table(w, rows...)
 }

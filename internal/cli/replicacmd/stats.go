@@ -14,6 +14,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
@@ -50,7 +51,7 @@ has the rates per second since the one before; JSON is one line of totals for ea
 			} else if err == nil {
 				err = writeStats(a, all, shown, *follow)
 			}
-			if ctx.Err() != nil || err == nil && (round == rounds || rest(ctx, every) != nil) {
+			if ctx.Err() != nil || err == nil && (round == rounds || retry.Sleep(ctx, every) != nil) {
 				return nil
 			} else if err != nil {
 				return err

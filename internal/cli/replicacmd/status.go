@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
@@ -163,7 +164,7 @@ func writeReplica(w io.Writer, r *v1.ReplicaInfo) {
 			OnlyIf(r.GetKept() != nil, "; a takeover goes back to "+TimeOf(r.GetKept()))},
 		[2]string{"Log", listed(r.GetLog(), describeLog(r))},
 		[2]string{"Position", fmt.Sprintf("%d, after %s; %s not yet applied", r.GetPosition(),
-			kit.Count(int(r.GetWrites()), "write"), kit.Size(r.GetPosition()-r.GetApplied()))},
+			human.Count(int(r.GetWrites()), "write"), kit.Size(r.GetPosition()-r.GetApplied()))},
 		[2]string{"Newest write", TimeOf(r.GetLastWrite())}, [2]string{"Writes", r.GetThrottle()},
 		[2]string{"Frozen for", r.GetFrozen()},
 		[2]string{"Lost branch",
@@ -189,7 +190,7 @@ func writeMember(w io.Writer, m *v1.ReplicaMember) {
 		[2]string{"Addresses", strings.Join(m.GetAddresses(), ", ")},
 		[2]string{"Link", m.GetState() + ": " + m.GetSummary()}, [2]string{"Next", m.GetNext()},
 		[2]string{"Behind", listed(describeBehind(m), OnlyIf(m.GetBehindWrites() > 0,
-			kit.Count(int(m.GetBehindWrites()), "write")), describeRest(m))},
+			human.Count(int(m.GetBehindWrites()), "write")), describeRest(m))},
 		[2]string{"Synchronous", listed(s.GetSynchronous(), OnlyIf(s.GetEveryWrite(), "every write"),
 			OnlyIf(wantsSynchronous(s) && !m.GetSynchronous(), "not now: "+m.GetWhyNotSynchronous()))},
 		[2]string{"Log protection", s.GetLogProtection()}, [2]string{"Latency protection", describeLatency(s)},

@@ -12,18 +12,10 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
-
-func rest(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
 
 const pollEvery = 200 * time.Millisecond
 
@@ -41,7 +33,7 @@ func (p *calmProgress) pause(ctx context.Context, text string) error {
 		p.shown = time.Now()
 		p.Show(text)
 	}
-	return rest(ctx, pollEvery)
+	return retry.Sleep(ctx, pollEvery)
 }
 
 func memberOf(r *v1.ReplicaInfo, site string) (*v1.ReplicaMember, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -211,7 +212,7 @@ func dgCreate(a *kit.App) *cobra.Command {
 				return err
 			}
 			return a.Did(args[0], fmt.Sprintf("disk group %s has %s; next: holdfast volume create %s/NAME --size SIZE",
-				args[0], kit.Count(len(disks), "disk"), args[0]))
+				args[0], human.Count(len(disks), "disk"), args[0]))
 		}),
 	})
 	c.Flags().BoolVar(&init, "init", false, "initialize new disks first; refuses a disk that holds data")
@@ -248,7 +249,7 @@ that only those disks hold are lost.`,
 			}
 			g := m.GetGroup()
 			return a.Did(g.GetName(), fmt.Sprintf("disk group %s is imported, with %s", g.GetName(),
-				kit.Count(int(g.GetVolumes()), "volume")))
+				human.Count(int(g.GetVolumes()), "volume")))
 		}),
 	})
 	f := c.Flags()
@@ -331,7 +332,7 @@ func dgAddDisk(a *kit.App) *cobra.Command {
 				return err
 			}
 			return a.Did(args[0], fmt.Sprintf("disk group %s has %s more: %s", args[0],
-				kit.Count(len(m.GetDisks()), "disk"), strings.Join(kit.NamesOf(m.GetDisks()), ", ")))
+				human.Count(len(m.GetDisks()), "disk"), strings.Join(kit.NamesOf(m.GetDisks()), ", ")))
 		}),
 	})
 	c.Flags().BoolVar(&q.Init, "init", false, "initialize new disks first; refuses a disk that holds data")

@@ -29,18 +29,19 @@ What you do not name stays as it is, and so does the size.
 The group needs free space for the whole new layout, and gets the old one back at the
 end. The relayout continues after a crash. "holdfast task" pauses and throttles it.`,
 		Example: `  holdfast volume relayout data/db --layout stripe-mirror --columns 4 --wait
-  holdfast volume relayout data/db --stripe-unit 64K --rate 50M
+  holdfast volume relayout data/db --stripe-unit 64K --bandwidth 50M
   holdfast volume relayout data/db --reverse`,
 	})
 	rulesFlags(c, q.Rules, &unit)
 	f := c.Flags()
 	f.BoolVar(&q.Reverse, "reverse", false, "turn the relayout around that is under way")
-	f.Var(&rate, "rate", "bytes per second of this volume's copies from now on; 0: use idle bandwidth")
+	f.Var((*kit.BandwidthValue)(&rate), "bandwidth", "limit of this volume's copies from now on; 0: use idle bandwidth")
+	f.Var((*kit.BandwidthValue)(&rate), "rate", "the same as --bandwidth")
 	f.Var((*kit.SizeValue)(&q.Step), "step", "data between two checkpoints (default 1/16 of the volume, 256M to 4G)")
 	wait := moveFlags(c, &q.DryRun)
 	c.RunE = a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 		q.Volume, q.Rules.StripeUnit = args[0], uint32(min(unit, math.MaxUint32))
-		if f.Changed("rate") {
+		if f.Changed("bandwidth") || f.Changed("rate") {
 			q.Rate = (*int64)(&rate)
 		}
 		m, err := kit.Call(ctx, v.Client, v.Moves.Relayout, q)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -100,7 +101,7 @@ func showPaths(a *kit.App, disks ...*v1.MultipathDisk) error {
 			for _, p := range d.GetPaths() {
 				note := p.GetReason()
 				if p.GetFailures() > 0 {
-					note = kit.Count(int(p.GetFailures()), "failure") + ", last: " + note
+					note = human.Count(int(p.GetFailures()), "failure") + ", last: " + note
 				}
 				rows = append(rows, []string{
 					name, d.GetPolicy(), p.GetDevice(), p.GetState(), p.GetAccess(), kit.Size(p.GetReadBytes()),

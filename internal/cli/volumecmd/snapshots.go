@@ -23,9 +23,11 @@ import (
 const MaxNamed = 1000
 
 func snapshotsCommand(a *kit.App) *cobra.Command {
-	return kit.Grouped(&cobra.Command{Use: "snapshot", Short: "List, restore and delete snapshots of volumes",
-		Long: `List, restore and delete snapshots of volumes. "holdfast volume snapshot" takes them.`},
-		snapshotList(a), snapshotDelete(a), snapshotRefresh(a), snapshotRestore(a), snapshotReattach(a),
+	create := volumeSnapshot(a)
+	create.Use = strings.Replace(create.Use, "snapshot", "create", 1)
+	create.Example = strings.ReplaceAll(create.Example, "volume snapshot", "snapshot create")
+	return kit.Grouped(&cobra.Command{Use: "snapshot", Short: "Take, list, restore and delete snapshots of volumes"},
+		create, snapshotList(a), snapshotDelete(a), snapshotRefresh(a), snapshotRestore(a), snapshotReattach(a),
 		snapshotDissociate(a), cacheCommand(a), scheduleCommand(a))
 }
 

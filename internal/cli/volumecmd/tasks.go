@@ -48,10 +48,11 @@ func taskCommand(a *kit.App) *cobra.Command {
 			}),
 		})
 	}
-	var rate kit.SizeValue
+	var rate kit.BandwidthValue
 	throttle := &v1.SetTaskRequest{Rate: (*int64)(&rate)}
 	rateCommand := set("rate", "Limit how fast a task copies", throttle)
-	rateCommand.Flags().Var(&rate, "bytes", "bytes per second; 0: use idle bandwidth")
+	rateCommand.Flags().Var(&rate, "bandwidth", "limit, such as 25M or 200Mbit; 0: use idle bandwidth")
+	rateCommand.Flags().Var(&rate, "bytes", "the same as --bandwidth")
 	on, off := true, false
 	return kit.Grouped(&cobra.Command{Use: "task", Short: "Follow and control copies and scrubs of volumes"}, list,
 		watch,

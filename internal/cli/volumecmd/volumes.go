@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -175,7 +176,8 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 	}
 	checksums := "off"
 	if v.GetChecksums() {
-		checksums = fmt.Sprintf("on; %s mended, %d beyond repair", kit.Count(int(v.GetHealed()), "block"), v.GetLost())
+		checksums = fmt.Sprintf("on; %s mended, %d beyond repair", human.Count(int(v.GetHealed()), "block"),
+			v.GetLost())
 	}
 	var limits []string
 	if n := v.GetLimits().GetIops(); n > 0 {
@@ -373,9 +375,10 @@ func volumeSet(a *kit.App) *cobra.Command {
 	f.StringVar(&comment, "comment", "", "for people")
 	f.StringVar(&policy, "read-policy", "", "which copy is read: select, round or prefer:PLEX")
 	f.BoolVar(&readOnly, "read-only", false, "take no writes")
-	f.Var(&rate, "copy-rate", "bytes per second for background copies; 0: use idle bandwidth")
+	f.Var((*kit.BandwidthValue)(&rate), "copy-rate", "bytes per second for background copies; 0: use idle bandwidth")
 	f.Int64Var(&iops, "iops", 0, "requests that its users get in a second; 0: no limit")
-	f.Var(&bandwidth, "bandwidth", "bytes that its users read and write in a second; 0: no limit")
+	f.Var((*kit.BandwidthValue)(&bandwidth), "bandwidth",
+		"bytes that its users read and write in a second; 0: no limit")
 	f.DurationVar(&burst, "burst", 0, "how long unused allowance accumulates; 0: 100 ms")
 	f.StringToStringVar(&tags, "tag", nil, "NAME=VALUE for programs; NAME= removes it")
 	c.RunE = a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 const patience = 20 * time.Second
@@ -150,7 +151,7 @@ func (n *node) wait(want string) (before []string) {
 			}
 			before = append(before, e)
 		case <-limit:
-			n.t.Fatalf("%s: waited for %q, got %q\n%s", n.o.Identity.Node, want, before, n.log)
+			testkit.TimedOut(n.t, "%s: waited for %q, got %q\n%s", n.o.Identity.Node, want, before, n.log)
 		}
 	}
 }

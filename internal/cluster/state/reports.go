@@ -116,7 +116,8 @@ func (m *marks) compare(group, name string, was, st *v1.ResourceStatus) {
 		if c > old {
 			severity = v1.Severity_SEVERITY_INFORMATION
 		}
-		tell(severity, "resource.confidence", "it is %d %% sure that %s is online on %s, after %d %%", c, name, m.node, old)
+		tell(severity, "resource.confidence", "the monitor of %s on %s reports a confidence of %d %%; it was %d %%",
+			name, m.node, c, old)
 	}
 	if w := st.GetAdminWait(); w != v1.AdminWait_ADMIN_WAIT_UNSPECIFIED && w != was.GetAdminWait() {
 		tell(v1.Severity_SEVERITY_ERROR, "resource.admin-wait", "%s on %s waits for an administrator: %s", name, m.node, waitsFor(w))

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -63,7 +64,7 @@ func checkApplication(a map[string]string) []error {
 }
 
 func pidFiles(s string) ([]string, error) {
-	files, err := words(s)
+	files, err := shellwords.Split(s)
 	for _, f := range files {
 		if !strings.HasPrefix(f, "/") {
 			return nil, fmt.Errorf("%q is not an absolute path", f)
@@ -75,7 +76,7 @@ func pidFiles(s string) ([]string, error) {
 func commandLines(s string) ([][]string, error) {
 	var out [][]string
 	for _, part := range strings.FieldsFunc(s, func(r rune) bool { return r == ';' || r == '\n' }) {
-		argv, err := words(part)
+		argv, err := shellwords.Split(part)
 		if err != nil {
 			return nil, err
 		}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/guest/oci"
 )
@@ -242,7 +243,7 @@ func (c container) firstProcess(pidFile string) (process, error) {
 
 // health runs the health command. sick: it has failed; err: it has no result.
 func (c container) health(ctx context.Context) (sick, err error) {
-	argv, err := words(c.a["HealthCommand"])
+	argv, err := shellwords.Split(c.a["HealthCommand"])
 	if len(argv) == 0 {
 		return nil, err
 	}

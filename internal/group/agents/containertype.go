@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/guest/oci"
 )
@@ -98,14 +99,14 @@ func containerConfig(a map[string]string) (c oci.Config, errs []error) {
 
 	c = oci.Config{Root: a["RootFS"], Dir: a["WorkDir"], Hostname: a["Hostname"]}
 	c.ReadOnly, c.Isolated = a["ReadOnly"] == "true", a["Network"] == "none"
-	mounts, err := words(a["Mounts"])
+	mounts, err := shellwords.Split(a["Mounts"])
 	note("Mounts", err)
 	for _, text := range mounts {
 		m, err := oci.ParseMount(text)
 		note("Mounts", err)
 		c.Mounts = append(c.Mounts, m)
 	}
-	c.Args, err = words(a["Command"])
+	c.Args, err = shellwords.Split(a["Command"])
 	note("Command", err)
 	c.Env, err = variables(a["Environment"])
 	note("Environment", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 	"github.com/holdfast-ha/holdfast/internal/guest/vitals"
@@ -105,7 +106,7 @@ func (g guest) exec(ctx context.Context, attribute string) (vitals.Finding, erro
 		return vitals.Silent, qmp.ErrSilent
 	}
 	defer c.Close()
-	argv, _ := words(g.a[attribute])
+	argv, _ := shellwords.Split(g.a[attribute])
 	if len(argv) == 0 {
 		return vitals.Well, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 )
 
 // fooDirectory has the scripts of an agent.
@@ -64,7 +65,8 @@ func TestImportScripts(t *testing.T) {
 	if !slices.Equal(notes, wantNotes) {
 		t.Errorf("notes %q", notes)
 	}
-	if values, err := words(got.Attributes[3].Default); err != nil || !slices.Equal(values, []string{"sda", "sd b", "it's"}) {
+	if values, err := shellwords.Split(got.Attributes[3].Default); err != nil ||
+		!slices.Equal(values, []string{"sda", "sd b", "it's"}) {
 		t.Errorf("the list is read as %q, %v", values, err)
 	}
 }
@@ -224,7 +226,7 @@ func FuzzParseTypes(f *testing.F) {
 				}
 				if a.Kind == v1.AttributeKind_ATTRIBUTE_KIND_LIST {
 					own := slices.DeleteFunc(slices.Clone(ft.attributes), func(o fieldAttribute) bool { return o.name != a.Name || o.static || o.temp })
-					if values, err := words(a.Default); err != nil || !slices.Equal(values, own[0].values) {
+					if values, err := shellwords.Split(a.Default); err != nil || !slices.Equal(values, own[0].values) {
 						t.Errorf("attribute %d: %q became %q, %v", i, own[0].values, values, err)
 					}
 				}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -129,7 +130,7 @@ func checkValue(k v1.AttributeKind, v string) error {
 			return fmt.Errorf("%q is not an absolute path", v)
 		}
 	case v1.AttributeKind_ATTRIBUTE_KIND_LIST:
-		_, err := words(v)
+		_, err := shellwords.Split(v)
 		return err
 	case v1.AttributeKind_ATTRIBUTE_KIND_MAP:
 		_, err := variables(v)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 )
 
 func TestTypes(t *testing.T) {
@@ -131,12 +132,12 @@ func TestWords(t *testing.T) {
 		`x'y'"z"\"`:               {`xyz"`},
 		`"\$HOME \a \\ \"" $PATH`: {`$HOME \a \ "`, "$PATH"},
 	} {
-		if got, err := words(in); err != nil || !slices.Equal(got, want) {
+		if got, err := shellwords.Split(in); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q: %q, %v", in, got, err)
 		}
 	}
 	for _, in := range []string{`'a`, `"a`, `a\`, "a\x00b", `"\`} {
-		if got, err := words(in); err == nil {
+		if got, err := shellwords.Split(in); err == nil {
 			t.Errorf("%q: %q", in, got)
 		}
 	}
@@ -156,11 +157,11 @@ func FuzzWords(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		argv, err := words(s)
+		argv, err := shellwords.Split(s)
 		if err != nil {
 			return
 		}
-		if again, err := words(quote(argv)); err != nil || !slices.Equal(again, argv) {
+		if again, err := shellwords.Split(quote(argv)); err != nil || !slices.Equal(again, argv) {
 			t.Fatalf("%q: %q, then %q, %v", s, argv, again, err)
 		}
 	})

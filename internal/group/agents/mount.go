@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -91,7 +92,7 @@ func checkMount(a map[string]string) []error {
 	if _, err := parseMountOptions(a["MountOpt"]); err != nil {
 		errs = append(errs, faultOf("MountOpt", "%w", err))
 	}
-	opts, err := words(a["FsckOpt"])
+	opts, err := shellwords.Split(a["FsckOpt"])
 	if err != nil {
 		errs = append(errs, faultOf("FsckOpt", "%w", err))
 	} else if !slices.ContainsFunc(opts, func(o string) bool { return slices.Contains([]string{"-y", "-n", "-p", "-a"}, o) }) {
@@ -528,7 +529,7 @@ func (m fileSystem) fsck(ctx context.Context) error {
 	if name == "" {
 		return fmt.Errorf("%s can't be checked: there is no program fsck.%s", m.device, m.fstype)
 	}
-	opts, err := words(m.a["FsckOpt"])
+	opts, err := shellwords.Split(m.a["FsckOpt"])
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -49,7 +50,7 @@ var multiNICKind = kind{
 
 func checkMultiNIC(a map[string]string) []error {
 	var errs []error
-	devices, err := words(a["Devices"])
+	devices, err := shellwords.Split(a["Devices"])
 	if err != nil {
 		errs = append(errs, faultOf("Devices", "%w", err))
 	}
@@ -86,7 +87,7 @@ func checkMultiNIC(a map[string]string) []error {
 
 // prefixes reads a list of addresses with prefix length.
 func prefixes(s string) ([]netip.Prefix, error) {
-	all, err := words(s)
+	all, err := shellwords.Split(s)
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +186,7 @@ func monitorMultiNIC(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	if errs := checkMultiNIC(a); len(errs) > 0 {
 		return failed(errors.Join(errs...))
 	}
-	devices, _ := words(a["Devices"])
+	devices, _ := shellwords.Split(a["Devices"])
 	base, _ := prefixes(a["BaseAddresses"])
 	targets, _ := hosts(a["NetworkHosts"])
 	k := key{c.Group, c.Resource}

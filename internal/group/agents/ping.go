@@ -13,6 +13,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 )
 
 // maxHosts bounds how many hosts one resource asks.
@@ -20,7 +22,7 @@ const maxHosts = 32
 
 // hosts reads a list of addresses.
 func hosts(s string) ([]netip.Addr, error) {
-	all, err := words(s)
+	all, err := shellwords.Split(s)
 	if err != nil {
 		return nil, err
 	}

@@ -254,13 +254,3 @@ func (p postgres) warn(code, format string, args ...any) {
 func (p postgres) progress(format string, args ...any) {
 	p.h.notices.put(agent.Notice{Group: p.group, Resource: p.resource, Progress: fmt.Sprintf(format, args...)})
 }
-
-// pause waits, and says whether the call may go on.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

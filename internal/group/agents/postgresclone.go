@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -276,7 +277,7 @@ func (p postgres) withProgress(ctx context.Context, what, name string, args ...s
 	watching, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for pause(watching, 2*time.Second) {
+		for retry.Sleep(watching, 2*time.Second) == nil {
 			said, _ := root.ReadFile(file)
 			if all := progressLine.FindAllSubmatch(said[max(0, len(said)-tailSize):], -1); len(all) > 0 {
 				m := all[len(all)-1]

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // The promotion of a standby. PostgreSQL can't take the request back, and carries it out whenever it has replayed its
@@ -104,7 +106,7 @@ func (p postgres) endRecovery(ctx context.Context, timeline uint64) error {
 			p.endConflicts(ctx)
 			looked = time.Now()
 		}
-		pause(ctx, pollPause)
+		_ = retry.Sleep(ctx, pollPause)
 		err = errors.Join(ended(), ctx.Err())
 	}
 	if err != nil {

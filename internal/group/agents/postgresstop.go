@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // A fast shutdown waits until each consumer of the log has confirmed its end, and until all of it is archived. Nobody
@@ -71,7 +73,7 @@ func (p postgres) prepareShutdown(ctx context.Context) map[int]walSender {
 			}
 		}
 		written = unmoved
-		pause(ctx, 4*pollPause)
+		_ = retry.Sleep(ctx, 4*pollPause)
 	}
 	for pid := range written {
 		senders[pid] = walSender{silent: true, logical: senders[pid].logical}
@@ -164,7 +166,7 @@ func (p postgres) awaitShutdown(ctx context.Context, postmaster process, senders
 		if clean && !awaited && time.Since(cleanAt) > silenceLimit {
 			return true
 		}
-		if !pause(ctx, pollPause) {
+		if retry.Sleep(ctx, pollPause) != nil {
 			return false
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
@@ -226,7 +227,7 @@ func (p postgres) setNames(ctx context.Context, v syncView) (_ syncView, inForce
 	}
 	names := parseStandbyNames(wanted)
 	stale := func(s syncSender) bool { return s.Counts && !names.has(s.Name) }
-	for end := time.Now().Add(currentWithin); ; pause(ctx, 4*pollPause) {
+	for end := time.Now().Add(currentWithin); ; _ = retry.Sleep(ctx, 4*pollPause) {
 		// A checkpointer that sleeps has taken the signal that came before this view.
 		inForce = v.Names == wanted && !slices.ContainsFunc(v.Senders, stale) && sleeps(v.Checkpointer)
 		if v, err = p.syncView(ctx); err != nil {
@@ -331,7 +332,7 @@ func (p postgres) watchFollowers(ctx context.Context, first syncView) (followers
 		if left <= 0 {
 			return followers, nil
 		}
-		pause(ctx, min(wait, left))
+		_ = retry.Sleep(ctx, min(wait, left))
 		if v, err = p.syncView(ctx); err != nil {
 			return nil, err
 		}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // How a standby finds the primary. Its wal receiver tries the hosts in turn and ignores connect_timeout, so a dead host
@@ -136,7 +138,7 @@ func (p postgres) unstick() {
 			_, hanging = sortByLife(ctx, hanging, dialTime)
 			addresses := resolve(ctx, hanging)
 			isStuck := func(s tcpSocket) bool { return slices.Contains(addresses, s.peer) }
-			if !pause(ctx, 10*pollPause) {
+			if retry.Sleep(ctx, 10*pollPause) != nil {
 				return
 			}
 			for _, receiver := range helpersOf(procs[0], "walreceiver") {

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // The files of a copy's write-ahead log.
@@ -134,7 +136,7 @@ func (p postgres) dropTornRecord(ctx context.Context, postmaster process, s stan
 		for _, receiver := range receivers {
 			_ = receiver.signal(unix.SIGTERM) // it may have ended by itself
 		}
-		if !pause(ctx, pollPause) {
+		if retry.Sleep(ctx, pollPause) != nil {
 			return ctx.Err()
 		}
 	}

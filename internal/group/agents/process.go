@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -43,7 +44,7 @@ var processKind = kind{
 
 func checkProcess(a map[string]string) []error {
 	var errs []error
-	if _, err := words(a["Arguments"]); err != nil {
+	if _, err := shellwords.Split(a["Arguments"]); err != nil {
 		errs = append(errs, faultOf("Arguments", "%w", err))
 	}
 	if _, err := variables(a["Environment"]); err != nil {
@@ -65,7 +66,7 @@ type daemon struct {
 }
 
 func runProcess(ctx context.Context, h *Host, c agent.Call) agent.Result {
-	args, err := words(c.Attributes["Arguments"])
+	args, err := shellwords.Split(c.Attributes["Arguments"])
 	if err != nil {
 		return failed(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -141,7 +142,7 @@ func (s scriptAgent) arguments() ([]string, error) {
 func scriptValues(a *v1.Attribute, value string) (values []string, counted bool, err error) {
 	switch a.GetKind() {
 	case v1.AttributeKind_ATTRIBUTE_KIND_LIST:
-		values, err = words(value)
+		values, err = shellwords.Split(value)
 		return values, true, err
 	case v1.AttributeKind_ATTRIBUTE_KIND_MAP:
 		pairs, err := variables(value)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -269,7 +270,7 @@ func (s served) whyEnded(ctx context.Context) string {
 	moment, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for main := s.record().Main; main.Pid != 0; {
-		if _, known := s.h.watcher.exitOf(main); known || !pause(moment, pollPause) {
+		if _, known := s.h.watcher.exitOf(main); known || retry.Sleep(moment, pollPause) != nil {
 			break
 		}
 	}

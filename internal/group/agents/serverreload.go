@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 const (
@@ -73,7 +75,7 @@ func (s served) awaitReload(ctx context.Context, main process, marks logMarks, b
 	how := s.server.reloading
 	began, limit := time.Now(), min(reloadTime, timeLeft(ctx)/2)
 	born := map[process]time.Time{}
-	for pause(ctx, 25*time.Millisecond) {
+	for retry.Sleep(ctx, 25*time.Millisecond) == nil {
 		alive := main.alive()
 		log := marks.since()
 		switch {

@@ -9,6 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -53,7 +54,7 @@ var subnetKind = kind{
 
 // subnets splits a list of them.
 func subnets(s string) ([]netip.Prefix, error) {
-	all, err := words(s)
+	all, err := shellwords.Split(s)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -194,7 +195,7 @@ func checkBy(apply func(r *rules)) func(map[string]string) []error {
 
 // listed are the words of a list that was checked.
 func listed(s string) []string {
-	all, _ := words(s)
+	all, _ := shellwords.Split(s)
 	return all
 }
 

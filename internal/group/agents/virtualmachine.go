@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
@@ -26,7 +27,8 @@ type machine struct {
 }
 
 func (h *Host) machineOf(k key, a map[string]string) machine {
-	config, _ := qemu.Parse(k.resource, a, words) // a start has checked them, and a stop needs only the volumes
+	// a start has checked them, and a stop needs only the volumes
+	config, _ := qemu.Parse(k.resource, a, shellwords.Split)
 	return machine{place: place{h: h, group: k.group, resource: k.resource}, a: a, config: config}
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"strconv"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/guest/converge"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
+	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 )
 
 // Live migration of a VirtualMachine (docs/design/migration.md). Only receive lets a paused copy run.
@@ -308,13 +308,8 @@ func (m machine) adopt(ctx context.Context) {
 		return
 	}
 	defer c.Close()
-	raw, err := c.(*net.UnixConn).SyscallConn()
+	who, err := peercred.Of(c)
 	if err != nil {
-		return
-	}
-	var who *unix.Ucred
-	_ = raw.Control(func(fd uintptr) { who, _ = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if who == nil {
 		return
 	}
 	st, err := readStat(int(who.Pid))

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 )
 
@@ -63,7 +64,7 @@ var machineKind = kind{
 	},
 	notes: "See [Run virtual machines](../tasks/virtual-machines.md).",
 	check: func(a map[string]string) []error {
-		_, errs := qemu.Parse("", a, words)
+		_, errs := qemu.Parse("", a, shellwords.Split)
 		_, more := moveLimits(a)
 		return slices.Concat(errs, checkGuest(a), more)
 	},
@@ -98,7 +99,7 @@ func MachineLacks(ctx context.Context, r *v1.Resource) []error {
 	for _, a := range machineKind.typ.GetAttributes() {
 		m.a[a.Name] = cmp.Or(r.Attributes[a.Name], a.Default)
 	}
-	m.config, _ = qemu.Parse(r.Name, m.a, words) // the cluster has checked them
+	m.config, _ = qemu.Parse(r.Name, m.a, shellwords.Split) // the cluster has checked them
 	return m.checkNode(ctx, func(ctx context.Context, argv ...string) (string, error) {
 		out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output()
 		return string(out), err

@@ -3,9 +3,9 @@ package planner
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -302,12 +302,5 @@ func (w *work) areNames(at []int) string {
 
 // list joins up to three names as a sentence has them.
 func list(names []string) string {
-	switch n := len(names); {
-	case n <= 1:
-		return strings.Join(names, "")
-	case n <= 3:
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
-	default:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), n-3)
-	}
+	return human.ShortList(names, 3)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
@@ -128,7 +129,7 @@ func (w *work) byCount(r *ranking) {
 		if a := w.ledger.accounts[r.nodes[i].node]; a != nil {
 			n = a.add().active
 		}
-		r.nodes[i].score, r.nodes[i].measure = -int64(n), count(n, "active group")
+		r.nodes[i].score, r.nodes[i].measure = -int64(n), human.Count(n, "active group")
 	}
 }
 
@@ -234,11 +235,4 @@ func (r *ranking) reason(n ranked) string {
 		why += ": " + n.measure
 	}
 	return why
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

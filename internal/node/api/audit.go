@@ -15,6 +15,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -68,7 +69,7 @@ func withChanges(ctx context.Context, changes []*v1.Change) context.Context {
 	}
 	by = proto.CloneOf(by)
 	by.Object = strings.TrimSpace(fmt.Sprintf("%s (%s: %s)",
-		by.GetObject(), count(len(changes), "change"), audit.Line(strings.Join(parts, "; "))))
+		by.GetObject(), human.Count(len(changes), "change"), audit.Line(strings.Join(parts, "; "))))
 	return context.WithValue(ctx, auditKey{}, by)
 }
 
@@ -140,7 +141,7 @@ func (s *server) noteMishap(ctx context.Context, by *statepb.Audit, err error) {
 		return
 	}
 	if skipped > 0 {
-		e.Message += "; and " + count(skipped, "other refusal") + " before"
+		e.Message += "; and " + human.Count(skipped, "other refusal") + " before"
 	}
 	if s.note(ctx, e) != nil {
 		slog.Warn(e.GetMessage(), "code", e.GetCode())

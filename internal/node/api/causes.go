@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
@@ -32,10 +33,10 @@ func (l *look) causes() (out []*v1.Condition) {
 	case l.outvoted():
 		add("left-behind", l.local.Node, fmt.Sprintf("the cluster went on without %s, which may lack newer data and "+
 			"must not go on alone: start or reconnect %s. If that is lost for good, see holdfast cluster reseed --help",
-			l.local.Node, list(silent)))
+			l.local.Node, human.List(silent)))
 	default:
 		add("no-quorum", l.local.Node,
-			fmt.Sprintf("%s has no quorum: start or reconnect %s", l.local.Node, list(silent)))
+			fmt.Sprintf("%s has no quorum: start or reconnect %s", l.local.Node, human.List(silent)))
 	}
 	return out
 }

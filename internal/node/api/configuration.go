@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -175,7 +176,7 @@ func wireFaults(faults []config.Fault) (out []*v1.Fault) {
 }
 
 func badConfig(faults []config.Fault) error {
-	what := fmt.Sprintf("the configuration has %s; nothing was changed", count(len(faults), "fault"))
+	what := fmt.Sprintf("the configuration has %s; nothing was changed", human.Count(len(faults), "fault"))
 	return failWith(&v1.ErrorDetail{Code: CodeBadConfig, Faults: wireFaults(faults)}, what)
 }
 

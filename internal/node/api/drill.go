@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
@@ -268,18 +269,20 @@ func (d *drill) report() *v1.DrillGroupResponse {
 	resp := &v1.DrillGroupResponse{Source: d.source(), Group: d.g.GetName(), Node: d.node, Checks: d.checks, Would: failed == 0 && unknown == 0}
 	rest := ""
 	if none > 0 {
-		rest = fmt.Sprintf("; %s could not be looked at", count(none, "resource"))
+		rest = fmt.Sprintf("; %s could not be looked at", human.Count(none, "resource"))
 	}
 	switch {
 	case failed > 0:
 		resp.Verdict = fmt.Sprintf("%s would not come online on %s: %s%s", d.g.GetName(), d.node, first, rest)
 		if failed > 1 {
-			resp.Verdict += fmt.Sprintf("; and %s more", count(failed-1, "check"))
+			resp.Verdict += fmt.Sprintf("; and %s more", human.Count(failed-1, "check"))
 		}
 	case unknown > 0:
-		resp.Verdict = fmt.Sprintf("it is not known whether %s would come online on %s: %s did not end%s", d.g.GetName(), d.node, count(unknown, "check"), rest)
+		resp.Verdict = fmt.Sprintf("it is not known whether %s would come online on %s: %s did not end%s",
+			d.g.GetName(), d.node, human.Count(unknown, "check"), rest)
 	default:
-		resp.Verdict = fmt.Sprintf("%s would come online on %s, as far as %s can tell%s", d.g.GetName(), d.node, count(passed, "check"), rest)
+		resp.Verdict = fmt.Sprintf("%s would come online on %s, as far as %s can tell%s", d.g.GetName(), d.node,
+			human.Count(passed, "check"), rest)
 	}
 	return resp
 }

@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -140,7 +141,7 @@ func (x *explanation) reasons(r *v1.Resource, node string, st *v1.ResourceStatus
 		}
 		if n := st.GetRestarts(); n > 0 && last != "" { // why it was restarted, not why it is online
 			said("its agent on %s finds it online%s", node, sure)
-			said("it was restarted in place %s lately%s", count(int(n), "time"), last)
+			said("it was restarted in place %s lately%s", human.Count(int(n), "time"), last)
 		} else {
 			said("its agent on %s finds it online%s%s", node, sure, last)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -112,7 +113,8 @@ func (l *look) survives() []string {
 	lines := Survives(l.State, best, live)
 	if len(l.GetWitness().GetPoints()) > 0 && len(able) > 0 && len(unable) > 0 {
 		lines = slices.Insert(lines, 1, fmt.Sprintf("But %s can't use the coordination points: %s the groups if only %s left, or on %s side of an even split.",
-			list(unable), plural(unable, "it stops", "they stop"), plural(unable, "it is", "they are"), plural(unable, "its", "their")))
+			human.List(unable), plural(unable, "it stops", "they stop"), plural(unable, "it is", "they are"),
+			plural(unable, "its", "their")))
 	}
 	return lines
 }
@@ -183,7 +185,7 @@ func (l *look) quorumConditions() (out []*v1.Condition) {
 			add(warning, "point-unreachable", "coordination point %s (%s) can't be used from %s, for %s now%s", p.GetName(), where(p, l.local.Node), l.local.Node, st.For.Round(time.Second), why)
 		case len(st.NotSeen) > 0:
 			add(warning, "lockdisk-not-shared", "what %s to the lock disk %s does not arrive where %s looks: it is another disk there, or has become a copy, and after a split both sides could win (holdfast lockdisk show)",
-				list(st.NotSeen)+plural(st.NotSeen, " writes", " write"), p.GetName(), l.local.Node)
+				human.List(st.NotSeen)+plural(st.NotSeen, " writes", " write"), p.GetName(), l.local.Node)
 		default:
 			for _, m := range l.others() {
 				for _, t := range state.PointTroubles(l.State, m) {
@@ -196,7 +198,7 @@ func (l *look) quorumConditions() (out []*v1.Condition) {
 	}
 	if away := l.awayPoints(); len(points)-len(away) < len(points)/2+1 {
 		add(warning, "no-arbitration", "of %s %s can't be used: nothing stops while the nodes see each other, but the next failure of a node, or a split, may stop everything",
-			count(len(points), "coordination point"), list(away))
+			human.Count(len(points), "coordination point"), human.List(away))
 	}
 	return out
 }
@@ -208,5 +210,5 @@ func (l *look) judgePoints() []finding {
 		return nil
 	}
 	return []finding{{text: fmt.Sprintf("the coordination %s %s can't be used", plural(away, "point", "points"),
-		list(away))}}
+		human.List(away))}}
 }

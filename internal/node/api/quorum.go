@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -114,7 +115,8 @@ func (s *quorumServer) Change(ctx context.Context, req *connect.Request[v1.Chang
 	if len(faults) > 0 {
 		return nil, failWith(&v1.ErrorDetail{Code: CodePoint, Faults: faults,
 			NextStep: "fix that, and repeat the command"},
-			fmt.Sprintf("%s; the coordination points stay as they are", count(len(faults), "reason")+" against it"))
+			fmt.Sprintf("%s; the coordination points stay as they are",
+				human.Count(len(faults), "reason")+" against it"))
 	}
 	resp.Points = append(c.kept(), added...)
 	err = s.submit(ctx, &statepb.Command{Change: &statepb.Command_WantPoints{WantPoints: &statepb.WantPoints{BaseRaftId: w.GetRaftId(), Points: resp.Points}}})
@@ -181,7 +183,8 @@ func (c *pointChange) check() error {
 		}
 		return nil
 	}
-	return failWith(&v1.ErrorDetail{Code: CodeBadRequest, Faults: faults}, fmt.Sprintf("%s; nothing was changed", count(len(faults), "fault")))
+	return failWith(&v1.ErrorDetail{Code: CodeBadRequest, Faults: faults},
+		fmt.Sprintf("%s; nothing was changed", human.Count(len(faults), "fault")))
 }
 
 func (c *pointChange) checkPaths(d *v1.LockDiskSpec, bad func(problem, fix string)) {
@@ -288,7 +291,8 @@ func (c *pointChange) checkResult() error {
 		for _, p := range c.GetWitness().GetPoints() {
 			have = append(have, p.GetName())
 		}
-		return fail(CodeNotFound, protoyaml.DidYouMean(missing[0], have, "coordination points"), "there is no coordination point %s", list(missing))
+		return fail(CodeNotFound, protoyaml.DidYouMean(missing[0], have, "coordination points"),
+			"there is no coordination point %s", human.List(missing))
 	}
 	if n := len(names); n != 0 && n != 1 && n != 3 {
 		next := "to go from one to three, add two at once: " +
@@ -482,7 +486,7 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 	if len(faults) > 0 {
 		return nil, failWith(&v1.ErrorDetail{Code: CodePoint, Faults: faults,
 			NextStep: "fix that, and repeat the command"},
-			fmt.Sprintf("%s; the paths stay as they are", count(len(faults), "reason")+" against it"))
+			fmt.Sprintf("%s; the paths stay as they are", human.Count(len(faults), "reason")+" against it"))
 	}
 	for _, node := range slices.Sorted(maps.Keys(q.GetPaths())) {
 		if l.GetNodes()[node] == nil {
@@ -553,5 +557,5 @@ func pointNames(points []*v1.CoordinationPoint) string {
 	if len(names) == 0 {
 		return "no coordination points"
 	}
-	return list(names)
+	return human.List(names)
 }

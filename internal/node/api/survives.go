@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -77,17 +78,18 @@ func Survives(s *statepb.State, reachable, live []string) []string {
 		left := all.atOnce - len(silent)
 		if len(v.members) == 0 {
 			return []string{fmt.Sprintf("Nothing can be decided here: this node is no member, and does not hear %s.",
-				list(silent))}
+				human.List(silent))}
 		}
 		if left < 0 {
 			return []string{fmt.Sprintf("Nothing can be decided at present: of %s %s %s silent, and %s not enough. What runs here stops, or has stopped.",
-				count(len(v.members)+len(silent), "member"), list(silent), plural(silent, "is", "are"), v.rest(all))}
+				human.Count(len(v.members)+len(silent), "member"), human.List(silent), plural(silent, "is", "are"),
+				v.rest(all))}
 		}
 		before := "no other failure is survived"
 		if left > 0 {
 			before = nodes(left) + " more may fail"
 		}
-		lines = append(lines, fmt.Sprintf("%s %s until %s evicted; before that %s, and after it:", list(silent),
+		lines = append(lines, fmt.Sprintf("%s %s until %s evicted; before that %s, and after it:", human.List(silent),
 			plural(silent, "is silent and counts", "are silent and count"), plural(silent, "it is", "they are"), before))
 	}
 	lines = append(lines, v.nodesLine())
@@ -112,7 +114,7 @@ func (v *outlook) tolerance() tolerance { return tolerates(len(v.members), v.poi
 
 // rest of a cluster without a quorum.
 func (v *outlook) rest(t tolerance) string {
-	what := list(v.members)
+	what := human.List(v.members)
 	switch {
 	case t.votes && t.usable:
 		return what + " with the coordination points " + plural(v.members, "is", "are")
@@ -190,9 +192,11 @@ func (v *outlook) pointsLine() string {
 	case len(v.away) > 0:
 		return fmt.Sprintf("No other coordination point: %s can't be reached. Without another one nothing stops, but %s.", v.awayPoints(), less)
 	case n == 2:
-		return fmt.Sprintf("Any one of the points %s, at the same time as a node too. Without two of them nothing stops, but %s.", list(v.here), less)
+		return fmt.Sprintf("Any one of the points %s, at the same time as a node too. Without two of them nothing "+
+			"stops, but %s.", human.List(v.here), less)
 	default:
-		return fmt.Sprintf("Any one of the points %s. Without two of them nothing stops, but %s.", list(v.here), less)
+		return fmt.Sprintf("Any one of the points %s. Without two of them nothing stops, but %s.", human.List(v.here),
+			less)
 	}
 }
 
@@ -232,7 +236,7 @@ func (v *outlook) awayPoints() string {
 	if len(v.away) == 1 {
 		return "the " + v.kindOf(v.away[0])
 	}
-	return "the points " + list(v.away)
+	return "the points " + human.List(v.away)
 }
 
 // kindOf a point with its name: "arbiter arb1".
@@ -261,7 +265,7 @@ func preferredWords(s *statepb.State) string {
 				at = append(at, n.GetName())
 			}
 		}
-		text = fmt.Sprintf("the side with more nodes of site %s (%s)", c.GetPreferredSite(), list(at))
+		text = fmt.Sprintf("the side with more nodes of site %s (%s)", c.GetPreferredSite(), human.List(at))
 	default:
 		text = "none: in an even split the side goes on that reaches the coordination points first, which is mostly the leader's"
 	}
@@ -305,14 +309,6 @@ func nodeWords(s *statepb.State, f func(*v1.Node) string) string {
 		parts = append(parts, n.GetName()+" "+f(n))
 	}
 	return strings.Join(parts, ", ")
-}
-
-// list joins names: "n1, n2 and n3".
-func list(names []string) string {
-	if len(names) < 2 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
 func plural(names []string, one, many string) string {

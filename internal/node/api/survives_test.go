@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -54,7 +55,7 @@ func TestSurvives(t *testing.T) {
 		b.WriteByte('\n')
 	}
 	for n := 1; n <= 5; n++ {
-		nodes := count(n, "node")
+		nodes := human.Count(n, "node")
 		tell(nodes+", no point", clusterOf(n), nil)
 		tell(nodes+", an arbiter", clusterOf(n, one...), one)
 		tell(nodes+", an arbiter that is away", clusterOf(n, one...), nil)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
@@ -88,21 +89,14 @@ func (l *look) allWell(st *v1.StatusResponse) string {
 			up++
 		}
 	}
-	text := fmt.Sprintf("all %s up", count(len(st.GetNodes()), "node"))
+	text := fmt.Sprintf("all %s up", human.Count(len(st.GetNodes()), "node"))
 	if n := len(st.GetGroups()); n > 0 {
-		text += fmt.Sprintf(", %d of %s online", up, count(n, "group"))
+		text += fmt.Sprintf(", %d of %s online", up, human.Count(n, "group"))
 		if up < n {
 			text += " (the others are not meant to be)"
 		}
 	}
 	return text
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 func (l *look) judgeNodes(nodes []*v1.NodeInfo) (found []finding) {
@@ -172,7 +166,7 @@ func together(found []finding) (out []finding) {
 			out = append(out, f)
 		case len(names) > 1:
 			out = append(out, finding{failed: f.failed,
-				text: fmt.Sprintf("%s are %s: %s", count(len(names), "group"), f.how, atMost(names, 8))})
+				text: fmt.Sprintf("%s are %s: %s", human.Count(len(names), "group"), f.how, atMost(names, 8))})
 		}
 	}
 	return out
@@ -310,7 +304,7 @@ func (l *look) outlook(nodes []*v1.NodeInfo) string {
 	case len(last) > 0:
 		return "the next link failure would lose " + strings.Join(last, ", ")
 	case members == 1:
-		return "this one node is all there is"
+		return "no other node can take over"
 	case l.tolerance().atOnce == 0:
 		return "the next node failure stops all groups: the other one can't tell who is left"
 	case members == 2:

@@ -24,6 +24,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -225,14 +226,8 @@ func (n *node) caller(r *http.Request) api.Caller {
 }
 
 func peerUser(c *net.UnixConn) (uint32, error) {
-	raw, err := c.SyscallConn()
+	cred, err := peercred.Of(c)
 	if err != nil {
-		return 0, err
-	}
-	var cred *unix.Ucred
-	var cerr error
-	err = raw.Control(func(fd uintptr) { cred, cerr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err = errors.Join(err, cerr); err != nil {
 		return 0, err
 	}
 	return cred.Uid, nil

@@ -26,6 +26,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
 	"github.com/holdfast-ha/holdfast/internal/node/guardd"
@@ -308,7 +309,7 @@ func (m *machine) until(what string, ok func(*v1.StatusResponse) bool) *v1.Statu
 			return last
 		}
 		if time.Now().After(end) {
-			m.t.Fatalf("%s: waited for %s; last answer %v, %v", m.name, what, last, err)
+			testkit.TimedOut(m.t, "%s: waited for %s; last answer %v, %v", m.name, what, last, err)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
 )
 
@@ -116,14 +117,9 @@ func (s *engineServer) accept() {
 
 // admit checks who connects: root, or guard's own user.
 func admit(c *net.UnixConn) (*engineConn, error) {
-	raw, err := c.SyscallConn()
+	cred, err := peercred.Of(c)
 	if err != nil {
 		return nil, err
-	}
-	var cred *unix.Ucred
-	var cerr error
-	if err := raw.Control(func(fd uintptr) { cred, cerr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); err != nil || cerr != nil {
-		return nil, errors.Join(err, cerr)
 	}
 	if cred.Uid != 0 && int(cred.Uid) != os.Geteuid() {
 		return nil, fmt.Errorf("user %d may not speak for this node", cred.Uid)

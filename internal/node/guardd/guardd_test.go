@@ -26,6 +26,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
 )
 
@@ -314,7 +315,7 @@ func (e *engine) await(what string, want func(*guardpb.FromGuard) bool) *guardpb
 			for _, f := range e.seen {
 				e.t.Log(f)
 			}
-			e.t.Fatalf("no %s came", what)
+			testkit.TimedOut(e.t, "no %s came", what)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // fakeDog is a watchdog that remembers what was done with it.
@@ -252,7 +253,7 @@ func (k *kennel) await(want string) (before []string) {
 			}
 			before = append(before, line)
 		case <-limit:
-			k.t.Fatalf("the watchdog was not told %q, but %q", want, before)
+			testkit.TimedOut(k.t, "the watchdog was not told %q, but %q", want, before)
 		}
 	}
 }

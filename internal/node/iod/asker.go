@@ -8,26 +8,19 @@ import (
 	"net"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 )
 
 type askerKey struct{}
 
 // withAsker notes which process is at the other end of a connection.
 func withAsker(ctx context.Context, c net.Conn) context.Context {
-	s, ok := c.(*net.UnixConn)
-	if !ok {
-		return ctx
-	}
-	raw, err := s.SyscallConn()
+	cred, err := peercred.Of(c)
 	if err != nil {
 		return ctx
 	}
-	_ = raw.Control(func(fd uintptr) {
-		if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
-			ctx = context.WithValue(ctx, askerKey{}, int(cred.Pid))
-		}
-	})
-	return ctx
+	return context.WithValue(ctx, askerKey{}, int(cred.Pid))
 }
 
 // outlives has what a process was to decide about end with it. It is called within the loop.

@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/datapath"
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -85,7 +86,7 @@ func (b *bench) until(so func() bool) {
 	b.t.Helper()
 	for ; !so(); time.Sleep(time.Millisecond) {
 		if b.ctx.Err() != nil {
-			b.t.Fatal("waited in vain")
+			testkit.TimedOut(b.t, "waited in vain")
 		}
 	}
 }

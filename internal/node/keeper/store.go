@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 )
@@ -99,13 +100,8 @@ func (s *store) serve(p packets) {
 
 // sameUser: what is kept is as good as the volumes themselves.
 func sameUser(c *net.UnixConn) bool {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return false
-	}
-	var peer *unix.Ucred
-	cerr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	return cerr == nil && err == nil && int(peer.Uid) == os.Geteuid()
+	peer, err := peercred.Of(c)
+	return err == nil && int(peer.Uid) == os.Geteuid()
 }
 
 // request takes over the files.

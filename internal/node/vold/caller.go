@@ -3,14 +3,13 @@ package vold
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/user"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 )
 
 type callerKey struct{}
@@ -26,20 +25,8 @@ func withCaller(ctx context.Context, c net.Conn) context.Context {
 
 // caller is the user who logged in, also where sudo made root of them.
 func caller(c net.Conn) (string, error) {
-	s, ok := c.(*net.UnixConn)
-	if !ok {
-		return "", errors.New("not a unix socket")
-	}
-	raw, err := s.SyscallConn()
+	cred, err := peercred.Of(c)
 	if err != nil {
-		return "", err
-	}
-	var cred *unix.Ucred
-	var cerr error
-	err = raw.Control(func(fd uintptr) {
-		cred, cerr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-	})
-	if err = errors.Join(err, cerr); err != nil {
 		return "", err
 	}
 	const nobody = "4294967295" // no login: a daemon

@@ -88,8 +88,8 @@ func TestMissingDisk(t *testing.T) {
 	h.becomes("mirrored", v1.VolumeState_VOLUME_STATE_DEGRADED)
 	h.becomes("left", v1.VolumeState_VOLUME_STATE_HEALTHY)
 	refuses(h, "no such file", h.disks.Clear, &v1.ClearDiskRequest{Path: paths[1]}) // it would not return by itself
-	refuses(h, "not enough space", h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "new", Size: 8 << 20, Rules: &v1.VolumeRules{Mirrors: 2}})
-	refuses(h, "not enough space", h.volumes.AddMirror, &v1.AddMirrorRequest{Volume: "left"})
+	refuses(h, "too few disks", h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "new", Size: 8 << 20, Rules: &v1.VolumeRules{Mirrors: 2}})
+	refuses(h, "too few disks", h.volumes.AddMirror, &v1.AddMirrorRequest{Volume: "left"})
 	if v := do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "new"}).Volume; v.State != v1.VolumeState_VOLUME_STATE_HEALTHY {
 		t.Errorf("a new volume lies on a disk that is missing: %v", v)
 	}

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/iod"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -134,7 +135,7 @@ func (h *host) until(what string, ok func() bool) {
 	h.t.Helper()
 	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			h.t.Fatalf("waited in vain until %s", what)
+			testkit.TimedOut(h.t, "waited in vain until %s", what)
 		}
 	}
 }

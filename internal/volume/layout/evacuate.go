@@ -89,7 +89,7 @@ func (e Evacuation) check(g *recordpb.Group) error {
 	case e.Remove && len(e.Volumes) > 0:
 		return fmt.Errorf("%w: disks are removed only if all volumes leave them", ErrInvalid)
 	case !slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return !e.empties(d) }):
-		return fmt.Errorf("%w: group %s has no other disk: holdfast dg add-disk adds one", ErrNoSpace, g.Name)
+		return fmt.Errorf("%w: group %s has no other disk: holdfast dg add-disk adds one", errFewDisks, g.Name)
 	}
 	return nil
 }

@@ -16,6 +16,8 @@ import (
 var (
 	// ErrNoSpace: the disks that the rules allow have too little room.
 	ErrNoSpace = errors.New("not enough space")
+	// errFewDisks is an ErrNoSpace that no amount of free room would end.
+	errFewDisks error = fewDisks{}
 	// ErrInvalid: the wish contradicts itself or the records.
 	ErrInvalid = errors.New("not possible")
 )
@@ -359,3 +361,8 @@ func Largest(g *recordpb.Group, rules *recordpb.Rules, checksums bool) (int64, e
 	}
 	return low * Unit, err
 }
+
+type fewDisks struct{}
+
+func (fewDisks) Error() string { return "too few disks" }
+func (fewDisks) Unwrap() error { return ErrNoSpace }

@@ -228,7 +228,11 @@ func refusal(all []*bucket, n need, count int, apart []string) error {
 	if len(have) == 0 {
 		return fmt.Errorf("%w: needs %s; no disk may be used", ErrNoSpace, what)
 	}
-	return fmt.Errorf("%w: needs %s; free: %s", ErrNoSpace, what, strings.Join(have, "; "))
+	cause := ErrNoSpace
+	if len(all) < count {
+		cause = errFewDisks
+	}
+	return fmt.Errorf("%w: needs %s; free: %s", cause, what, strings.Join(have, "; "))
 }
 
 // Bytes for people: "1.5 GiB", and exactly where it is a whole number of a unit.

@@ -2,7 +2,6 @@ package sitelink
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -169,15 +168,6 @@ const (
 )
 
 func longer(pause time.Duration) time.Duration { return min(max(2*pause, pauseFirst), pauseMost) }
-
-// rest for a while. False: ctx has ended.
-func rest(ctx context.Context, pause time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(pause):
-	}
-	return ctx.Err() == nil
-}
 
 // errSpare ends a connection that nobody needs. It is no fault.
 var errSpare = errors.New("the other side has closed the connection")

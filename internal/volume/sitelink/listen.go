@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // Callers that have not finished their greeting, in all and from one host.
@@ -73,7 +75,7 @@ func (d *Driver) listen() {
 
 // keepListening also where the address comes later, or a former process still has the port.
 func (d *Driver) keepListening(ctx context.Context, address string, l *listener) {
-	for pause := time.Duration(0); rest(ctx, pause); pause = longer(pause) {
+	for pause := time.Duration(0); retry.Sleep(ctx, pause) == nil; pause = longer(pause) {
 		socket, err := (&net.ListenConfig{KeepAlive: -1}).Listen(ctx, "tcp", address)
 		_ = d.Loop.Do(func() {
 			if err != nil && l.fault == nil {

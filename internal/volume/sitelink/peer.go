@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -111,7 +112,7 @@ func (p *peer) dial() {
 	for _, address := range p.other.Addresses {
 		m, pause := p.outgoing(address), p.pause
 		p.work.Go(func() {
-			for wait := pause; rest(ctx, wait); {
+			for wait := pause; retry.Sleep(ctx, wait) == nil; {
 				began := time.Now()
 				m.own.Link = rand.Uint64()
 				err := m.call(ctx)

@@ -45,7 +45,7 @@ func (b *builder) mirror(conf *tablepb.Mirror, info block.Info, depth int) (bloc
 	plan := &mirrorPlan{conf: conf, size: info.Size}
 	switch {
 	case bits.OnesCount32(region) != 1 || region < page:
-		return nil, fmt.Errorf("regions of %d bytes: a power of two from %d on it is", region, page)
+		return nil, fmt.Errorf("region size %d must be a power of two and at least %d", region, page)
 	case regionsOf(info.Size, int64(region)) > MaxRegions:
 		return nil, fmt.Errorf("%d bytes have more than %d regions of %d", info.Size, MaxRegions, region)
 	case slices.ContainsFunc(b.plan.mirrors, func(p *mirrorPlan) bool { return p.mirror.id == id }):
@@ -61,7 +61,7 @@ func (b *builder) mirror(conf *tablepb.Mirror, info block.Info, depth int) (bloc
 		}
 	}
 	if plan.begun && (plan.mirror.sums != nil) != conf.GetChecksums() {
-		return nil, fmt.Errorf("mirror %s has checksums or has none as long as it is in use", id)
+		return nil, fmt.Errorf("cannot turn checksums on or off while mirror %s is in use", id)
 	}
 	if plan.mirror == nil {
 		plan.mirror = &mirror{core: &b.volume.core, id: id, shift: bits.TrailingZeros32(region), suspended: true}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/groupcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -184,7 +185,7 @@ func crmSummary(x *tool.Call, v *tool.View) {
 	disabled := len(slices.DeleteFunc(slices.Clone(instances), func(r crmResource) bool { return r.Target == "" }))
 	x.Printf("Cluster Summary:\n  * Stack: holdfast\n  * Current DC: %s - partition %s quorum\n  * %s configured\n"+
 		"  * %s configured %s", leader, kit.Either(v.GetSource().GetQuorum(), "with", "WITHOUT"),
-		kit.Count(len(v.GetNodes()), "node"), kit.Count(len(instances), "resource instance"),
+		human.Count(len(v.GetNodes()), "node"), human.Count(len(instances), "resource instance"),
 		kit.Either(disabled > 0, fmt.Sprintf("(%d DISABLED)", disabled), ""))
 }
 

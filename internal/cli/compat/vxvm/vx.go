@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -247,7 +248,7 @@ func vxInGroup(run func(*vxCall) error) func(*vxCall) error {
 			return err
 		}
 		if len(names) != 1 {
-			return kit.Usage("%s are imported: name one with -g", kit.Count(len(names), "disk group"))
+			return kit.Usage("%s are imported: name one with -g", human.Count(len(names), "disk group"))
 		}
 		x.options["g"] = names[0]
 		return run(x)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterbench/testcluster"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterd"
@@ -124,21 +125,10 @@ func (b *bench) serve(ctx context.Context) (stop func(), err error) {
 		if err == nil {
 			return stop, nil
 		}
-		if !pause(ctx, 20*time.Millisecond) || !errors.Is(err, arbiterd.ErrNotRunning) {
+		if retry.Sleep(ctx, 20*time.Millisecond) != nil || !errors.Is(err, arbiterd.ErrNotRunning) {
 			stop()
 			return nil, err
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -247,7 +237,7 @@ func (b *bench) idle(ctx context.Context, always bool) error {
 				})
 				looks++
 			}
-			if !pause(ctx, 2*time.Millisecond) {
+			if retry.Sleep(ctx, 2*time.Millisecond) != nil {
 				return looks, bad.Load(), ctx.Err()
 			}
 		}
@@ -340,7 +330,7 @@ func (b *bench) elect(ctx context.Context, name string, rate int, fresh bool) er
 	slots := make(chan struct{}, parallel)
 	for j := 0; time.Since(began) < b.o.Elections && ctx.Err() == nil; j++ {
 		if rate > 0 {
-			pause(ctx, time.Until(began.Add(time.Duration(j)*time.Second/time.Duration(rate))))
+			_ = retry.Sleep(ctx, time.Until(began.Add(time.Duration(j)*time.Second/time.Duration(rate))))
 		} else {
 			slots <- struct{}{}
 		}

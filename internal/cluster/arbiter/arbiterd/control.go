@@ -13,13 +13,14 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
+	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 )
 
 const (
@@ -56,7 +57,7 @@ func (s *Server) serveControl() {
 			return
 		}
 		if err != nil {
-			if !pause(s.ctx, 100*time.Millisecond) {
+			if retry.Sleep(s.ctx, 100*time.Millisecond) != nil {
 				return
 			}
 			continue
@@ -77,13 +78,8 @@ func (s *Server) serveControl() {
 
 // allowed: root, and whoever the arbiter runs as.
 func allowed(c *net.UnixConn) error {
-	raw, err := c.SyscallConn()
+	cred, err := peercred.Of(c)
 	if err != nil {
-		return err
-	}
-	var cred *unix.Ucred
-	cerr := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err = errors.Join(err, cerr); err != nil {
 		return err
 	}
 	if cred.Uid != 0 && int(cred.Uid) != os.Geteuid() {

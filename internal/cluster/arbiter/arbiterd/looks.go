@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
 )
@@ -102,7 +103,7 @@ func (s *Server) answerLooks() {
 			}
 			// An ICMP error of some earlier answer, or no memory: neither lasts.
 			s.log.Debug("arbiter: datagrams", "error", err)
-			if !pause(s.ctx, 10*time.Millisecond) {
+			if retry.Sleep(s.ctx, 10*time.Millisecond) != nil {
 				return
 			}
 			continue
@@ -128,7 +129,7 @@ func (s *Server) answerLooks() {
 			second, count = now, 0
 		}
 		count += n
-		if gathering > 0 && n < packetBatch && !pause(s.ctx, gathering) {
+		if gathering > 0 && n < packetBatch && retry.Sleep(s.ctx, gathering) != nil {
 			return
 		}
 	}
@@ -141,18 +142,6 @@ func gatherFor(rate float64, room int) time.Duration {
 		return 0
 	}
 	return min(gather, time.Duration(float64(room)/4/rate*float64(time.Second)))
-}
-
-// pause, false: ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // answer to one datagram, appended to dst; nothing if there is none (yet).

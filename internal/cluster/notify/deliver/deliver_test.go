@@ -24,6 +24,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agents"
 )
 
@@ -198,13 +199,13 @@ func TestWords(t *testing.T) {
 	for in, want := range map[string]string{
 		`/a b  c`: `["/a" "b" "c"]`, `/a 'b c' "d e" f\ g ''`: `["/a" "b c" "d e" "f g" ""]`, "": `[]`,
 	} {
-		got, err := words(in)
+		got, err := shellwords.SplitEscapingAll(in)
 		if err != nil || fmt.Sprintf("%q", got) != want {
 			t.Errorf("%s gives %q, %v", in, got, err)
 		}
 	}
 	for _, in := range []string{`'a`, `"a`, `a\`, "a\x00"} {
-		if got, err := words(in); err == nil {
+		if got, err := shellwords.SplitEscapingAll(in); err == nil {
 			t.Errorf("%q gives %q", in, got)
 		}
 	}

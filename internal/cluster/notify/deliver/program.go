@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 )
 
 // programTimeout where a notifier says nothing.
@@ -26,7 +27,7 @@ type program struct {
 func (p program) name() (way, to string) { return "program", p.GetCommand() }
 
 func (p program) argv() ([]string, error) {
-	argv, err := words(p.GetCommand())
+	argv, err := shellwords.SplitEscapingAll(p.GetCommand())
 	switch {
 	case err != nil:
 		return nil, err
@@ -73,41 +74,4 @@ func (p program) send(ctx context.Context, notifier string, m *Message, _ *[]str
 		return fmt.Errorf("%s ended with status %d%s", argv[0], status, tail)
 	}
 	return nil
-}
-
-// words splits a command as a shell would, with quotes and backslashes, but expands nothing.
-func words(s string) (out []string, err error) {
-	var word []rune
-	inWord, escaped := false, false
-	var quote rune
-	for _, r := range s {
-		switch {
-		case r == 0:
-			return nil, errors.New("a command can't hold a zero byte")
-		case escaped:
-			word, escaped = append(word, r), false
-		case r == '\\' && quote != '\'':
-			inWord, escaped = true, true
-		case quote != 0 && r == quote:
-			quote = 0
-		case quote != 0:
-			word = append(word, r)
-		case r == '\'' || r == '"':
-			inWord, quote = true, r
-		case r == ' ' || r == '\t' || r == '\n' || r == '\r':
-			if inWord {
-				out = append(out, string(word))
-			}
-			word, inWord = nil, false
-		default:
-			word, inWord = append(word, r), true
-		}
-	}
-	if quote != 0 || escaped {
-		return nil, fmt.Errorf("%q ends inside a quote", s)
-	}
-	if inWord {
-		out = append(out, string(word))
-	}
-	return out, nil
 }
