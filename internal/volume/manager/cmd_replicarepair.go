@@ -119,12 +119,19 @@ func (p *repair) planHandOver(live *replicapb.State) error {
 // planRefill of a Secondary, or of a member whose role went with its log.
 func (p *repair) planRefill(ctx context.Context, live *replicapb.State) {
 	r := p.r
-	primary := r.otherPrimary(ctx, live)
+	primary, term := r.otherPrimary(ctx, live)
 	unique := live.GetDiverged() || r.record().GetLed() || primary == "" && live.GetRole() == 0
 	p.how = &replicapb.Renewal{Reason: "it has new space for " + few(volumeNames(p.parts)), Unique: unique}
 	if unique {
 		p.risks = append(p.risks, "this site may have been the Primary, and writes that only it has on the failed "+
 			"disks or in its log are lost, even if the disks return")
+	}
+	// A takeover may have gone on without this site's last writes. Without its log, the site can't tell.
+	if followed := r.record().GetFollowedTerm(); !unique && live.GetRole() == 0 && followed != 0 && followed < term {
+		p.how.Unique = true
+		p.notes = append(p.notes, fmt.Sprintf("Site %s has become the Primary since this site last replicated, and "+
+			"may lack its last writes. Volumes that keep their space stay in snapshots before-repair-…, if there is "+
+			"room.", primary))
 	}
 	if primary == "" {
 		p.risks = append(p.risks, "no other site answers as the Primary, and this copy is not usable until one has "+
@@ -151,10 +158,10 @@ func (p *repair) planRefill(ctx context.Context, live *replicapb.State) {
 	}
 }
 
-// otherPrimary is the site that answers as the Primary now; "": none does.
-func (r replica) otherPrimary(ctx context.Context, live *replicapb.State) (name string) {
+// otherPrimary is the site that answers as the Primary now, and its term; "": none does.
+func (r replica) otherPrimary(ctx context.Context, live *replicapb.State) (name string, term uint64) {
 	if l := linkTo(live, live.GetPrimary()); l.GetConnected() && l.Role == rolePrimary {
-		return l.Member
+		return l.Member, live.Term
 	}
 	brief, cancel := r.g.m.WithTimeout(ctx, patience)
 	defer cancel()
@@ -163,9 +170,10 @@ func (r replica) otherPrimary(ctx context.Context, live *replicapb.State) (name 
 			&sitepb.MembershipRequest{Replica: r.config().GetId()})
 		if answer.GetLeads() {
 			name = m.Name
+			term = answer.LeadingTerm
 		}
 	})
-	return name
+	return name, term
 }
 
 // weighSnapshots of people that read through a volume which moves.

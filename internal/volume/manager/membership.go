@@ -47,12 +47,18 @@ func (g *group) review(ctx context.Context, id []byte, to *recordpb.Peer) ([]str
 
 func (v visit) Membership(ctx context.Context, q *sitepb.MembershipRequest) (*sitepb.MembershipResponse, error) {
 	r, _, stranger := v.replica(q.Replica)
-	leads := stranger == nil && r.glance(ctx).GetRole() == rolePrimary
+	var live *replicapb.State
+	if stranger == nil {
+		live = r.glance(ctx)
+	}
 	m := &sitepb.MembershipResponse{}
 	if !v.g.replicas.busy.Held() { // else a command may be about to decide
 		m = v.g.standing(q.Replica, v.key)
 	}
-	m.Leads = leads
+	if live.GetRole() == rolePrimary {
+		m.Leads = true
+		m.LeadingTerm = live.Term
+	}
 	return m, nil
 }
 

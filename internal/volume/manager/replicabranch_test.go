@@ -263,6 +263,48 @@ func TestRestoreMendsALostBlock(t *testing.T) {
 	west.c.eventually("all is well", func() bool { return west.show().State == "ok" })
 }
 
+// The log that would tell a site of its own branch has died with the Primary.
+func TestRepairKeepsWritesThatATakeoverPassedOver(t *testing.T) {
+	c, east, west := apart(t, nil)
+	north := c.site("north", false, 1)
+	east.pair(north)
+	east.do(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "north"}})
+	c.eventually("north is usable", func() bool { return north.show().Usable })
+	east.do(&v1.PauseReplicaRequest{Site: "north"})
+	east.put("db", 2, 1, 'b')
+	c.runFor(10*time.Second, nil)
+	east.cut = true
+	west.kill(logDisk)
+	west.reboot()
+	west.noticesFailure()
+	c.runFor(10*time.Second, nil)
+	foreseen := north.do(&v1.TakeoverReplicaRequest{Force: true, DryRun: true}).(*v1.TakeoverReplicaResponse)
+	if notes := strings.Join(foreseen.Notes, " "); strings.Contains(notes, "fetches them") {
+		t.Errorf("UNSAFE: the dry run counts on a dead log: %s", notes)
+	}
+	north.do(&v1.TakeoverReplicaRequest{Force: true})
+	c.runFor(10*time.Second, nil)
+	west.repairs(&v1.RepairReplicaRequest{})
+	c.eventually("west is usable", func() bool { return west.show().Usable })
+	kept := volumeNames(layout.Snapshots(west.config()))
+	if len(kept) != 1 {
+		t.Fatalf("UNSAFE: the snapshots are %v", kept)
+	}
+	west.has(kept[0], "aab.")
+}
+
+func TestNoTakeoverBackToADeadCache(t *testing.T) {
+	_, west := inAPass(t, func(west *rigSite) {
+		west.do(&v1.CreateCacheRequest{
+			Group: "data", Name: "cache", Size: 16 * mib, Rules: &v1.VolumeRules{Disks: []string{"data01"}},
+		})
+	})
+	west.kill("/d1")
+	west.reboot()
+	west.says("of its last usable state can't be read")
+	west.refuses(&v1.TakeoverReplicaRequest{Force: true}, "can't take over")
+}
+
 // A site that got nothing while another one was added follows that one when it has become the Primary.
 func TestPrimaryWasAddedMeanwhile(t *testing.T) {
 	c, east, west := twoSites(t)

@@ -169,7 +169,7 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	case purpose == replicapb.Purpose_PURPOSE_BRANCH:
 		use, t.Comment = layout.ForBranch, "has writes that were given up when another site took over"
 	case beforeRepair:
-		t.Comment = "may have writes from this site's time as the Primary, which no other site got"
+		t.Comment = "may have writes that no other site got"
 	case strings.HasPrefix(mark, verifyMark):
 		use, t.Comment = layout.ForVerify, "is being compared with another site"
 	}

@@ -71,11 +71,17 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 			"delete %s --force frees the volumes as they are", r)
 	}
 	for _, s := range r.marked(live.Kept) {
-		if verdict := r.g.judgeSnapshot(s, state); !live.Usable && verdict.State == snapshot.Damaged {
+		verdict := r.g.judgeSnapshot(s, state)
+		if !live.Usable && verdict.State == snapshot.Damaged {
 			add(replicapb.Flaw_KIND_BAD_BLOCKS, "snapshot %s of its last usable state is damaged: %s",
 				s.Name, verdict.Reason)
 		}
 		source := layout.SourceOf(r.g.Config(), s)
+		if why := r.g.cacheFault(s); why != "" && !live.Usable {
+			add(replicapb.Flaw_KIND_KEPT_STATE_LOST, "snapshot %s of its last usable state can't be read: %s; bring "+
+				"the disk back, or let the Primary fill this copy with holdfast replica resync %s --no-snapshots",
+				s.Name, why, r)
+		}
 		if err := steady(r.g.Config(), source); err != nil && !live.Usable && !goesBack(source) {
 			add(replicapb.Flaw_KIND_NO_ROOM, "it can't go back to its last usable state now: %v", forCaller(err))
 		}
@@ -97,6 +103,18 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 		}
 	}
 	return all
+}
+
+// cacheFault says why the disks lack what a snapshot needs beside its source; "": they have it.
+func (g *group) cacheFault(s *recordpb.Volume) string {
+	c := g.Config()
+	log := volumeByID(c, layout.SourceOf(c, s).GetTracking().GetLog())
+	for _, v := range []*recordpb.Volume{layout.CacheOf(c, s), log} {
+		if v != nil && g.diskFault(v) != "" {
+			return g.diskFault(v)
+		}
+	}
+	return ""
 }
 
 // keptStateLost: a takeover would go back to snapshots that are gone or broken. It could never end.

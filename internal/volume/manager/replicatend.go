@@ -194,6 +194,9 @@ func (r replica) lead(ctx context.Context, live *replicapb.State) error {
 			recordTorn(next, log, live)
 			follows := linkTo(live, live.Primary).GetPhase() == phaseReplicating && !live.Diverged
 			log.Replica.Led = live.Role == rolePrimary || log.Replica.Led && !follows
+			if follows && live.Role == roleSecondary {
+				log.Replica.FollowedTerm = live.Term
+			}
 			if live.Usable && log.Replica.Renewal != nil {
 				log.Replica.Renewal.Emptied = nil
 			}

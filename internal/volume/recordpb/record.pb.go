@@ -764,7 +764,9 @@ type Replica struct {
 	// Identities of volumes that have left it. They make way if another history brings their names back.
 	Former [][]byte `protobuf:"bytes,61,rep,name=former,proto3" json:"former,omitempty"`
 	// It was the Primary, and has not followed another one since. A hint for when the log is lost.
-	Led           bool `protobuf:"varint,62,opt,name=led,proto3" json:"led,omitempty"`
+	Led bool `protobuf:"varint,62,opt,name=led,proto3" json:"led,omitempty"`
+	// The term of the last Primary that it has followed; 0: unknown. Also a hint for when the log is lost.
+	FollowedTerm  uint64 `protobuf:"varint,63,opt,name=followed_term,json=followedTerm,proto3" json:"followed_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -895,6 +897,13 @@ func (x *Replica) GetLed() bool {
 		return x.Led
 	}
 	return false
+}
+
+func (x *Replica) GetFollowedTerm() uint64 {
+	if x != nil {
+		return x.FollowedTerm
+	}
+	return 0
 }
 
 // Verification compares a Secondary with the Primary.
@@ -3376,7 +3385,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
 	"Invitation\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x124\n" +
-	"\aexpires\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\xea\x03\n" +
+	"\aexpires\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\x8f\x04\n" +
 	"\aReplica\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
 	"\bfounding\x18\x02 \x01(\bR\bfounding\x12\x16\n" +
@@ -3393,7 +3402,8 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\rverifications\x18\v \x03(\v2 .holdfast.record.v1.VerificationR\rverifications\x126\n" +
 	"\arenewal\x18< \x01(\v2\x1c.holdfast.replica.v1.RenewalR\arenewal\x12\x16\n" +
 	"\x06former\x18= \x03(\fR\x06former\x12\x10\n" +
-	"\x03led\x18> \x01(\bR\x03led\"\xcc\x02\n" +
+	"\x03led\x18> \x01(\bR\x03led\x12#\n" +
+	"\rfollowed_term\x18? \x01(\x04R\ffollowedTerm\"\xcc\x02\n" +
 	"\fVerification\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x120\n" +

@@ -62,8 +62,14 @@ func (t *candidacy) pending(l *link) bool {
 	if l.hello == nil || l.hello == t.before[l] {
 		return true
 	}
-	logFailed := func(f *replicapb.Flaw) bool { return f.GetKind() == replicapb.Flaw_KIND_LOG_FAILED }
-	return l.hello.Role == 0 && !slices.ContainsFunc(l.condition.GetFlaws(), logFailed)
+	return l.hello.Role == 0 && !l.logFailed()
+}
+
+// logFailed: the member has said so.
+func (l *link) logFailed() bool {
+	return slices.ContainsFunc(l.condition.GetFlaws(), func(f *replicapb.Flaw) bool {
+		return f.GetKind() == replicapb.Flaw_KIND_LOG_FAILED
+	})
 }
 
 // decide whether this member takes over, and say what that costs. If the answer names a source, the takeover fetches
@@ -107,6 +113,11 @@ func (t *candidacy) refuseToPassOver(l *link) error {
 	if harm := t.harmOfFetch(l); harm != "" {
 		return fmt.Errorf("%s has newer writes, but they would leave this copy unusable: there, %s; with --force this "+
 			"site takes over as it is, without these writes", l.name, harm)
+	}
+	if l.logFailed() {
+		return fmt.Errorf("%s has writes that this site lacks, but its log has failed: bring its disk back, or run "+
+			"holdfast replica repair %s there and follow its advice, or give the writes up with --force",
+			l.name, t.replica.ref())
 	}
 	return fmt.Errorf("%s has writes that this site lacks and can't fetch: take over there, or give them up "+
 		"with --force", l.name)
@@ -201,7 +212,7 @@ func (t *candidacy) newerMembers() (source *link, passedOver []string) {
 		_, diverged := r.meet(hello)
 		switch {
 		case diverged || !r.usable() || common < hello.Oldest || slices.Contains(t.silent, l),
-			t.harmOfFetch(l) != "":
+			l.logFailed(), t.harmOfFetch(l) != "":
 			passedOver = append(passedOver, l.name)
 		case source == nil || isNewer(hello, source.hello):
 			source = l

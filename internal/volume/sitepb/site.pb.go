@@ -659,7 +659,9 @@ type MembershipResponse struct {
 	// The site that answers is the Primary now.
 	Leads bool `protobuf:"varint,60,opt,name=leads,proto3" json:"leads,omitempty"`
 	// Of that configuration, if the caller is one of them.
-	Members       []*replicapb.Member `protobuf:"bytes,61,rep,name=members,proto3" json:"members,omitempty"`
+	Members []*replicapb.Member `protobuf:"bytes,61,rep,name=members,proto3" json:"members,omitempty"`
+	// With leads: its term as the Primary.
+	LeadingTerm   uint64 `protobuf:"varint,62,opt,name=leading_term,json=leadingTerm,proto3" json:"leading_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -727,6 +729,13 @@ func (x *MembershipResponse) GetMembers() []*replicapb.Member {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *MembershipResponse) GetLeadingTerm() uint64 {
+	if x != nil {
+		return x.LeadingTerm
+	}
+	return 0
 }
 
 type ReviewRequest struct {
@@ -1473,13 +1482,14 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\n" +
 	"places_log\x18< \x01(\bR\tplacesLog\"-\n" +
 	"\x11MembershipRequest\x12\x18\n" +
-	"\areplica\x18\x01 \x01(\fR\areplica\"\xc7\x01\n" +
+	"\areplica\x18\x01 \x01(\fR\areplica\"\xea\x01\n" +
 	"\x12MembershipResponse\x126\n" +
 	"\bstanding\x18\x01 \x01(\x0e2\x1a.holdfast.site.v1.StandingR\bstanding\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05leads\x18< \x01(\bR\x05leads\x125\n" +
-	"\amembers\x18= \x03(\v2\x1b.holdfast.replica.v1.MemberR\amembers\"o\n" +
+	"\amembers\x18= \x03(\v2\x1b.holdfast.replica.v1.MemberR\amembers\x12!\n" +
+	"\fleading_term\x18> \x01(\x04R\vleadingTerm\"o\n" +
 	"\rReviewRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12D\n" +
 	"\n" +
