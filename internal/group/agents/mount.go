@@ -173,6 +173,7 @@ func runMount(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	m.retries, _ = strconv.Atoi(c.Attributes["UmountRetries"])
 	switch c.Entry {
 	case agent.Monitor:
+		h.orderMount(m.point)
 		return m.monitor(c.Watch, c.Deep)
 	case agent.Online:
 		err = m.online(ctx)

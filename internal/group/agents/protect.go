@@ -79,11 +79,13 @@ func (h *Host) Idle(p *guardpb.Protect) bool {
 func (h *Host) protectUnit(out *guardpb.Protect, u unit) error {
 	ctx, cancel := context.WithTimeout(h.ctx, protectTime)
 	defer cancel()
-	dir, err := u.cgroup(ctx)
-	if err == nil && dir != "" {
-		out.OtherCgroups = append(out.OtherCgroups, dir)
-	}
-	return err
+	return u.withMembers(ctx, func(u unit, ctx context.Context) error {
+		dir, err := u.cgroup(ctx)
+		if err == nil && dir != "" {
+			out.OtherCgroups = append(out.OtherCgroups, dir)
+		}
+		return err
+	})
 }
 
 func (h *Host) protectSessions(out *guardpb.Protect, p place) error {

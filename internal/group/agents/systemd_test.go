@@ -296,7 +296,8 @@ func (p fakeProperties) GetAll(of string) (map[string]dbus.Variant, *dbus.Error)
 	switch of {
 	case systemdUnit:
 		all = map[string]any{
-			"Id": p.name, "LoadState": u.load, "ActiveState": u.active, "SubState": u.sub, "UnitFileState": u.file,
+			"ConditionResult": true,
+			"Id":              p.name, "LoadState": u.load, "ActiveState": u.active, "SubState": u.sub, "UnitFileState": u.file,
 			"Job": struct {
 				Number uint32
 				Path   dbus.ObjectPath

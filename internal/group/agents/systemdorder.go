@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/godbus/dbus/v5"
@@ -76,6 +77,45 @@ func (u unit) outliveCluster(ctx context.Context, s unitState) error {
 	}
 	b.loaded[u.name] = true
 	return nil
+}
+
+// orderMount does the same for the unit that systemd makes of a line in /etc/fstab. With nofail that has no order, and
+// a shutdown would unmount it under its services. No monitor waits for this.
+func (h *Host) orderMount(point string) {
+	if missing("/run/systemd/system") {
+		return
+	}
+	h.running.Go(func() {
+		ctx, cancel := context.WithTimeout(h.ctx, 2*connectTime)
+		defer cancel()
+		u := unit{h: h, name: mountUnitName(point)}
+		s, err := u.lookUp(ctx)
+		ordered := slices.Contains(s.related("Before"), "local-fs.target")
+		if err != nil || ordered || word(s.unit, "FragmentPath") == "" {
+			return
+		}
+		if err := u.outliveCluster(ctx, s); err != nil && ctx.Err() == nil {
+			h.log.Warn("at a shutdown, systemd may unmount a file system before the cluster does",
+				"mountpoint", point, "error", err)
+		}
+	})
+}
+
+// mountUnitName escapes a mount point as systemd.unit(5) says.
+func mountUnitName(point string) string {
+	var name strings.Builder
+	for i, c := range []byte(strings.Trim(filepath.Clean(point), "/")) {
+		letter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+		switch {
+		case c == '/':
+			name.WriteByte('-')
+		case letter, c == ':', c == '_', c == '.' && i > 0:
+			name.WriteByte(c)
+		default:
+			fmt.Fprintf(&name, `\x%02x`, c)
+		}
+	}
+	return name.String() + ".mount"
 }
 
 // startsAfter says whether the unit is ordered after another one, directly or not.

@@ -35,6 +35,8 @@ var systemdUnitKind = kind{
 		"a socket, path or timer unit that can activate it and is enabled, is active, or would outlive it, " +
 		"unless that is a resource of the same group (each node's monitor reports it: event resource.unguarded); " +
 		"and Type=oneshot without RemainAfterExit=yes, which is never active. " +
+		"A target or oneshot service includes the services that it starts and that are PartOf it: " +
+		"the cluster monitors, stops and fences them with it. " +
 		"The cluster orders the unit before its own by a drop-in under /run, " +
 		"so that a shutdown leaves its stop to the cluster. " +
 		"A resource type with an agent systemd does the same, with an attribute Unit of its own.",
@@ -94,11 +96,11 @@ func runSystemdUnit(ctx context.Context, h *Host, c agent.Call) agent.Result {
 	case agent.Online:
 		err = u.online(ctx)
 	case agent.Offline:
-		if err = u.offline(ctx); err == nil {
+		if err = u.withMembers(ctx, unit.offline); err == nil {
 			return agent.Result{KilledAfter: u.killedAfter(ctx)}
 		}
 	case agent.Clean:
-		err = u.clean(ctx)
+		err = u.withMembers(ctx, unit.clean)
 	}
 	if err != nil {
 		return failed(err)
@@ -165,6 +167,9 @@ func (u unit) monitor(ctx context.Context, watch bool) agent.Result {
 	r.Unguarded, _ = u.unguarded(ctx, s, false) // the unit's own state is known all the same
 	if err := u.outliveCluster(ctx, s); err != nil && r.Unguarded == "" {
 		r.Unguarded = fmt.Sprintf("at a shutdown, systemd may stop %s before the cluster does: %v", u.name, err)
+	}
+	if len(s.related("ConsistsOf")) > 0 {
+		return u.judgeMembers(ctx, r)
 	}
 	return r
 }
@@ -262,7 +267,7 @@ func (u unit) online(ctx context.Context) error {
 		return u.wrong(err)
 	}
 	if result == "done" {
-		return nil
+		return u.awaitMembers(ctx)
 	}
 	if s, lerr := u.lookUp(ctx); lerr == nil && s.active() == "failed" {
 		return errors.New(u.failure(s))
@@ -292,9 +297,14 @@ func (u unit) fit(ctx context.Context, s unitState) error {
 	case word(s.own, "Type") == "oneshot" && !stays:
 		return fmt.Errorf("%s is oneshot and does not remain after exit, so it is never active: set RemainAfterExit=yes", u.name)
 	case restart != "" && restart != "no":
-		return fmt.Errorf("%s has Restart=%s, so that systemd would restart it even where the cluster has ended it: set Restart=no in a drop-in; the cluster restarts it within RestartLimit", u.name, restart)
+		return errors.New(u.restarts(restart))
 	}
 	return nil
+}
+
+func (u unit) restarts(setting string) string {
+	return fmt.Sprintf("%s has Restart=%s, so that systemd would restart it even where the cluster has ended it: "+
+		"set Restart=no in a drop-in; the cluster restarts it within RestartLimit", u.name, setting)
 }
 
 // related are the units that some properties of a unit name.
