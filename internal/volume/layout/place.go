@@ -226,7 +226,7 @@ func refusal(all []*bucket, n need, count int, apart []string) error {
 		have = append(have, text)
 	}
 	if len(have) == 0 {
-		return fmt.Errorf("%w: needs %s; no disk may be used", ErrNoSpace, what)
+		return fmt.Errorf("%w: needs %s; no disk may be used", errFewDisks, what)
 	}
 	cause := ErrNoSpace
 	if len(all) < count {

@@ -145,7 +145,7 @@ func TestProgramThatFails(t *testing.T) {
 		"bin/true":     "absolute path",
 		"/no/such":     "no such file",
 		"/etc/passwd":  "can be run",
-		"/bin/true 'x": "inside a quote",
+		"/bin/true 'x": "is not closed",
 	} {
 		fails(t, send(t, context.Background(), byProgram(command, 0), message()), want)
 		fails(t, Check(byProgram(command, 0)), want)
