@@ -299,10 +299,26 @@ func TestNoTakeoverBackToADeadCache(t *testing.T) {
 			Group: "data", Name: "cache", Size: 16 * mib, Rules: &v1.VolumeRules{Disks: []string{"data01"}},
 		})
 	})
-	west.kill("/d1")
+	west.kill("/d0")
 	west.reboot()
 	west.says("of its last usable state can't be read")
 	west.refuses(&v1.TakeoverReplicaRequest{Force: true}, "can't take over")
+}
+
+func TestVolumeThatGoesBackFailsWithItsCache(t *testing.T) {
+	_, west := inAPass(t, func(west *rigSite) {
+		west.do(&v1.CreateCacheRequest{
+			Group: "data", Name: "cache", Size: 16 * mib, Rules: &v1.VolumeRules{Disks: []string{"data01"}},
+		})
+	})
+	west.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(1))})
+	west.do(&v1.TakeoverReplicaRequest{})
+	west.kill("/d0")
+	west.reboot()
+	west.says("still reads from a snapshot that has failed")
+	if west.show().Usable {
+		t.Error("UNSAFE: it is called usable")
+	}
 }
 
 // A site that got nothing while another one was added follows that one when it has become the Primary.

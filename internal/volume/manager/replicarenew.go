@@ -56,7 +56,7 @@ func (r replica) failedParts(state *iodpb.StateResponse) []*recordpb.Volume {
 		})
 	}
 	failed := func(v *recordpb.Volume) bool {
-		return !startable(v) || g.onlyOn(c, v) != "" || g.idle[string(v.Id)] != "" ||
+		return !startable(v) || g.onlyOn(c, v) != "" || g.idle[string(v.Id)] != "" || g.goingBackFault(v) != "" ||
 			r.in(state).GetError() != "" && slices.ContainsFunc(layout.Parts(v), onlyFailing)
 	}
 	return slices.DeleteFunc(r.parts(), func(v *recordpb.Volume) bool {

@@ -98,6 +98,9 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 		}
 		if why := r.g.diskFault(v); why != "" {
 			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s has failed: %s", v.Name, why)
+		} else if why := r.g.goingBackFault(v); why != "" {
+			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s still reads from a snapshot that has failed: %s",
+				v.Name, why)
 		} else if n := lostBlocks(v, state); n > knownBlocks(v, state, live) {
 			add(replicapb.Flaw_KIND_BAD_BLOCKS, "volume %s has blocks that can't be read (%d)", v.Name, n)
 		}
@@ -115,6 +118,18 @@ func (g *group) cacheFault(s *recordpb.Volume) string {
 		}
 	}
 	return ""
+}
+
+// goingBackFault says why the snapshot fails that a volume reads from until it has gone back to it; "": it does not.
+func (g *group) goingBackFault(v *recordpb.Volume) string {
+	if !goesBack(v) {
+		return ""
+	}
+	s := volumeByID(g.Config(), layout.Original(v.Tracking.Fill))
+	if s == nil {
+		return ""
+	}
+	return g.cacheFault(s)
 }
 
 // keptStateLost: a takeover would go back to snapshots that are gone or broken. It could never end.
