@@ -45,6 +45,8 @@ type guardInfo struct {
 	paced         pacedBy
 	leaveCall     uint64
 	reset         bool // it was told to
+	// lastVoteBy: see owesVote; 0: this node has not left.
+	lastVoteBy    time.Duration
 	leaveWanted   bool // it was told to end, which is for this node to leave the cluster
 	leaveAgain    time.Duration
 	shutdown      shutdownInfo
@@ -320,10 +322,28 @@ func (e *Engine) passOnHeardAgain() {
 	}
 }
 
+// lastVotePatience is how long a node that has left stays for its last vote. Its lease lasts about as long.
+const lastVotePatience = 500 * time.Millisecond
+
+// owesVote: this node has left the view, and the others may need it once more. With coordination points a view changes
+// through a joint configuration, and only a majority of the old voters can end that. Without this node, points that
+// are down would leave the others unable to commit. Guard ends as soon as it hears that the node is out, so it waits.
+func (e *Engine) owesVote() bool {
+	g := &e.guard
+	if !e.outside.removed || !e.leaving() || e.detaching() || len(e.s.GetWitness().GetPoints()) == 0 {
+		return false
+	}
+	if g.lastVoteBy == 0 {
+		g.lastVoteBy = e.now + lastVotePatience
+	}
+	over := e.self() == nil && !e.Joint()
+	return !over && e.now < g.lastVoteBy
+}
+
 // leaveOn ends guard once this node is out by an administrator's wish.
 func (e *Engine) leaveOn() {
 	g := &e.guard
-	if g.leaveCall != 0 || !e.leaving() {
+	if g.leaveCall != 0 || !e.leaving() || e.owesVote() {
 		return
 	}
 	out := e.outside.removed || e.self() == nil
@@ -356,7 +376,7 @@ type configuredFrom struct {
 func (e *Engine) configureGuard() {
 	g := &e.guard
 	from := configuredFrom{e.s, e.applied, e.RaftID(), g.incarnation, e.outside.removed}
-	if g.configured != nil && from == g.madeFrom || e.detaching() {
+	if g.configured != nil && from == g.madeFrom || e.detaching() || e.owesVote() {
 		return
 	}
 	g.madeFrom = from

@@ -251,6 +251,7 @@ func (e *Engine) resetDone() {
 	e.seeds = e.nodes()
 	e.raft, e.s, e.applied, e.appliedTerm, e.appendedView = r, nil, 0, 0, nil
 	e.resetting, e.outside.removed, e.outside.apart = 0, false, apart{}
+	e.guard.lastVoteBy = 0
 	e.triggers.told = map[uint64]bool{} // the runs of another incarnation
 	e.guard.statements = map[string]stated{}
 	e.groups.reset()
