@@ -2,6 +2,7 @@ package agents
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -11,17 +12,21 @@ import (
 )
 
 // A target or a oneshot service may only stand for other units, as Debian's postgresql.service does. It starts these
-// members, and they are PartOf it. systemd neither waits for them nor fails with them, so the agent does.
+// members, and they are PartOf it or bound to it. systemd neither waits for them nor fails with them, so the agent
+// does.
 
 // A member is a service that does the work of such a wrapper.
 type member struct {
 	unit
 	state unitState
+	// wrapper is the unit that starts it.
+	wrapper string
 }
 
 // members of a unit, through nested wrappers. Those that are resources of the group speak for themselves.
 func (u unit) members(ctx context.Context) (all []member, _ error) {
 	seen := []string{u.name}
+	wrapperOf := map[string]string{}
 	for i := 0; i < len(seen); i++ {
 		next := unit{h: u.h, key: u.key, name: seen[i]}
 		s, err := next.lookUp(ctx)
@@ -30,16 +35,17 @@ func (u unit) members(ctx context.Context) (all []member, _ error) {
 		}
 		isTarget := filepath.Ext(next.name) == ".target"
 		if i > 0 && !isTarget && word(s.unit, "LoadState") == "loaded" {
-			all = append(all, member{next, s})
+			all = append(all, member{next, s, wrapperOf[next.name]})
 		}
 		if !isTarget && word(s.own, "Type") != "oneshot" {
 			continue
 		}
-		for _, name := range s.related("ConsistsOf") {
+		for _, name := range s.related("ConsistsOf", "BoundBy") {
 			started := slices.Contains(s.related("Wants", "Requires", "BindsTo"), name)
 			runs := filepath.Ext(name) == ".service" || filepath.Ext(name) == ".target"
 			if started && runs && !slices.Contains(seen, name) && !u.h.bus.inGroup(u.key.group, name) {
 				seen = append(seen, name)
+				wrapperOf[name] = next.name
 			}
 		}
 	}
@@ -76,9 +82,33 @@ func (u unit) judgeMembers(ctx context.Context, r agent.Result) agent.Result {
 	return r
 }
 
-func (m member) unguardedMember(ctx context.Context) string {
+// startsByItself says how systemd would start a member where the cluster does not want it; empty: it would not.
+func (m member) startsByItself() string {
 	if restart := word(m.state.own, "Restart"); restart != "" && restart != "no" {
 		return m.restarts(restart)
+	}
+	other := func(name string) bool { return name != m.wrapper && filepath.Ext(name) == ".target" }
+	enabled := word(m.state.unit, "UnitFileState") == "enabled"
+	if enabled && slices.ContainsFunc(m.state.related("WantedBy", "RequiredBy"), other) {
+		return m.enabled()
+	}
+	return ""
+}
+
+// membersFit says why a member can't be left to the cluster.
+func (u unit) membersFit(ctx context.Context) error {
+	members, err := u.members(ctx)
+	for _, m := range members {
+		if why := m.startsByItself(); why != "" {
+			return errors.New(why)
+		}
+	}
+	return err
+}
+
+func (m member) unguardedMember(ctx context.Context) string {
+	if why := m.startsByItself(); why != "" {
+		return why
 	}
 	if err := m.outliveCluster(ctx, m.state); err != nil {
 		return fmt.Sprintf("at a shutdown, systemd may stop %s before the cluster does: %v", m.name, err)

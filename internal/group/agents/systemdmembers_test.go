@@ -41,6 +41,11 @@ func TestWrapperIncludesItsMembers(t *testing.T) {
 	r.wantState("SystemdUnit", a, isOnline)
 	r.do("SystemdUnit", agent.Offline, a)
 	r.wantState("SystemdUnit", a, isOffline)
+
+	f.mu.Lock()
+	f.units["db@main.service"].restart = "always"
+	f.mu.Unlock()
+	r.wantErr(agent.Call{Type: "SystemdUnit", Entry: agent.Online, Attributes: a}, "db@main.service has Restart=always")
 }
 
 func TestMountUnitName(t *testing.T) {

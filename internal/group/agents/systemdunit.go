@@ -35,8 +35,9 @@ var systemdUnitKind = kind{
 		"a socket, path or timer unit that can activate it and is enabled, is active, or would outlive it, " +
 		"unless that is a resource of the same group (each node's monitor reports it: event resource.unguarded); " +
 		"and Type=oneshot without RemainAfterExit=yes, which is never active. " +
-		"A target or oneshot service includes the services that it starts and that are PartOf it: " +
-		"the cluster monitors, stops and fences them with it. " +
+		"A target or oneshot service includes the services that it starts and that have PartOf= or BindsTo= on it: " +
+		"the cluster monitors, stops and fences them with it, and refuses one that is enabled or has Restart=. " +
+		"It does not guard other units that the unit starts: make them resources of the group. " +
 		"The cluster orders the unit before its own by a drop-in under /run, " +
 		"so that a shutdown leaves its stop to the cluster. " +
 		"A resource type with an agent systemd does the same, with an attribute Unit of its own.",
@@ -168,7 +169,7 @@ func (u unit) monitor(ctx context.Context, watch bool) agent.Result {
 	if err := u.outliveCluster(ctx, s); err != nil && r.Unguarded == "" {
 		r.Unguarded = fmt.Sprintf("at a shutdown, systemd may stop %s before the cluster does: %v", u.name, err)
 	}
-	if len(s.related("ConsistsOf")) > 0 {
+	if len(s.related("ConsistsOf", "BoundBy")) > 0 {
 		return u.judgeMembers(ctx, r)
 	}
 	return r
@@ -299,7 +300,7 @@ func (u unit) fit(ctx context.Context, s unitState) error {
 	case restart != "" && restart != "no":
 		return errors.New(u.restarts(restart))
 	}
-	return nil
+	return u.membersFit(ctx)
 }
 
 func (u unit) restarts(setting string) string {
