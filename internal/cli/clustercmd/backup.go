@@ -130,8 +130,10 @@ no majority answers; --despite-points overrides that.`,
 			if authority != nil {
 				how = "with its own authority"
 			}
-			fmt.Fprintf(a.Out, "made cluster %s anew, %s: %s\n", plan.Configuration.GetCluster().GetName(), how, plan.Configuration.GetCluster().GetUuid())
-			fmt.Fprintf(a.Out, "  %s: move it to %s as /var/lib/holdfast; the other nodes join it with tokens\n", dir, node)
+			fmt.Fprintf(a.Out, "made cluster %s anew, %s: %s\n", plan.Configuration.GetCluster().GetName(), how,
+				plan.Configuration.GetCluster().GetUuid())
+			fmt.Fprintf(a.Out, "  %s: move it to %s as /var/lib/holdfast; the other nodes join it with tokens\n", dir,
+				node)
 			return nil
 		},
 	}
@@ -151,7 +153,8 @@ func sealedAuthority(
 ) (*identity.Authority, error) {
 	switch {
 	case passphraseFile == "" && sealed != nil:
-		fmt.Fprintln(a.Err, "the backup has the cluster's authority: with --passphrase-file users' certificates would stay good")
+		fmt.Fprintln(a.Err,
+			"the backup has the cluster's authority: with --passphrase-file users' certificates would stay good")
 		return nil, nil
 	case passphraseFile == "":
 		return nil, nil

@@ -68,8 +68,9 @@ func writeCluster(w io.Writer, m *v1.ShowClusterResponse) {
 		[]string{"seed-nodes", fmt.Sprint(m.GetEffectiveSeedNodes()), set(c.GetSeedNodes() != 0)},
 		[]string{"engine-down-limit", kit.Span(m.GetEffectiveEngineDownLimit()), set(c.GetEngineDownLimit() != nil)},
 		[]string{"preferred-fencing", preferredName(c), set(c.GetPreferredFencing() != 0)})
-	fmt.Fprintf(w, "\nA node that nobody acknowledges ends its lease after %s and has stopped its groups after %s more;\n"+
-		"the others start them elsewhere after %s.\n", kit.Span(m.GetLease()), kit.Span(m.GetStop()),
+	fmt.Fprintf(w,
+		"\nA node that nobody acknowledges ends its lease after %s and has stopped its groups after %s more;\n"+
+			"the others start them elsewhere after %s.\n", kit.Span(m.GetLease()), kit.Span(m.GetStop()),
 		kit.Span(e.GetPeerinact()))
 }
 
@@ -106,11 +107,13 @@ signs certificates, for you to keep; the nodes have it too.`,
 			if err := writeNew(plan, out); err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Out, "made cluster %s, %s\n", plan.Configuration.GetCluster().GetName(), plan.Configuration.GetCluster().GetUuid())
+			fmt.Fprintf(a.Out, "made cluster %s, %s\n", plan.Configuration.GetCluster().GetName(),
+				plan.Configuration.GetCluster().GetUuid())
 			for _, n := range plan.Nodes() {
 				fmt.Fprintf(a.Out, "  %s: move it to %s as /var/lib/holdfast\n", filepath.Join(out, n), n)
 			}
-			fmt.Fprintf(a.Out, "  %s: keep it safe; it signs certificates of the cluster\n", filepath.Join(out, authorityDir))
+			fmt.Fprintf(a.Out, "  %s: keep it safe; it signs certificates of the cluster\n",
+				filepath.Join(out, authorityDir))
 			return nil
 		},
 	}
@@ -160,7 +163,8 @@ the cluster, use holdfast user cert.`,
 			if err := au.WriteClient(args[0], out); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(a.Out, "made %s: use it with --client-dir %s --api https://NODE:%d\n", out, out, link.DefaultPort)
+			_, err = fmt.Fprintf(a.Out, "made %s: use it with --client-dir %s --api https://NODE:%d\n", out, out,
+				link.DefaultPort)
 			return err
 		},
 	}
@@ -236,7 +240,8 @@ func clusterSetCommand(a *kit.App) *cobra.Command {
 	f := c.Flags()
 	f.Var(&heartbeat, "heartbeat", "interval between heartbeats, at most peerinact/8")
 	f.Var(&trouble, "peertrouble", "silence after which a link is in trouble")
-	f.Var(&inact, "peerinact", "silence after which a link is down; "+protoyaml.Duration(200*time.Millisecond)+" to 1m, or auto: the cluster chooses")
+	f.Var(&inact, "peerinact", "silence after which a link is down; "+protoyaml.Duration(200*time.Millisecond)+
+		" to 1m, or auto: the cluster chooses")
 	f.Var(&engine, "engine-down-limit", "a node whose engine is down for longer stops its groups")
 	f.StringVar(&seed, "seed-nodes", "", "start groups only after this many nodes have seen each other")
 	preferred.flags(c)

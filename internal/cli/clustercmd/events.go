@@ -30,7 +30,8 @@ func eventsCommand(a *kit.App) *cobra.Command {
 		Use: "events", Short: "Show what happened, oldest first", Args: kit.Args(0, 0),
 		Long: `Show the newest 1000 events, or all in the requested period, oldest first. Each node
 stores its own history. A line marks events that this node lacks.`,
-		Example: "  holdfast events --since 2h --severity error\n  holdfast events --code node. --limit 20\n  holdfast events --group web --follow",
+		Example: "  holdfast events --since 2h --severity error\n  holdfast events --code node. --limit 20\n  " +
+			"holdfast events --group web --follow",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
 			if err := eventFilter(q, since, until, level, time.Now()); err != nil {
 				return err
@@ -98,7 +99,8 @@ func writeEventLog(w io.Writer, m *v1.ListEventsResponse) {
 	gaps := m.GetGaps()
 	tell := func(before uint64) {
 		for len(gaps) > 0 && (before == 0 || gaps[0].GetFirst() < before) {
-			fmt.Fprintf(w, "-   events %d to %d are not kept on %s\n", gaps[0].GetFirst(), gaps[0].GetLast(), m.GetSource().GetNode())
+			fmt.Fprintf(w, "-   events %d to %d are not kept on %s\n", gaps[0].GetFirst(), gaps[0].GetLast(),
+				m.GetSource().GetNode())
 			gaps = gaps[1:]
 		}
 	}

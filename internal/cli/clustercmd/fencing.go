@@ -90,7 +90,8 @@ func writeFence(w io.Writer, m *v1.ListFenceResponse) {
 		for _, l := range n.GetLevels() {
 			levels = append(levels, strings.Join(l.GetDevices(), "+"))
 		}
-		rows = append(rows, []string{n.GetNode(), strings.Join(levels, ", "), strings.Join(n.GetRequiredBy(), ", "), strings.Join(n.GetWaiting(), ", ")})
+		rows = append(rows, []string{n.GetNode(), strings.Join(levels, ", "), strings.Join(n.GetRequiredBy(), ", "),
+			strings.Join(n.GetWaiting(), ", ")})
 	}
 	kit.Table(w, rows...)
 	if len(m.GetFaults()) > 0 {

@@ -74,7 +74,8 @@ it gives access to the cluster's keys. It includes the authority's fingerprint, 
 machine can verify the cluster.
 
 A new token for the same node cancels the previous one.`,
-		Example: "  holdfast node token n4 --link net1=10.0.1.4 --link net2=10.0.2.4\n  (on the new machine) holdfast node join --token-file FILE",
+		Example: "  holdfast node token n4 --link net1=10.0.1.4 --link net2=10.0.2.4\n  (on the new machine) " +
+			"holdfast node join --token-file FILE",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			links, err := parseLinks(list)
 			if err != nil {
@@ -92,7 +93,8 @@ A new token for the same node cancels the previous one.`,
 			})
 		}),
 	})
-	c.Flags().StringArrayVar(&list, "link", nil, "address of the node on a link, NAME=ADDRESS; once per link; not for a node that is configured")
+	c.Flags().StringArrayVar(&list, "link", nil,
+		"address of the node on a link, NAME=ADDRESS; once per link; not for a node that is configured")
 	c.Flags().DurationVar(&valid, "valid", time.Hour, "how long it is valid, 1m to 720h")
 	return c
 }
@@ -206,7 +208,8 @@ func JoinCluster(ctx context.Context, token, stateDir string) (node, cluster str
 	err = applicant.Write(filepath.Clean(stateDir), identity.Enrolled{
 		Node: r.GetNode(), ClusterName: r.GetClusterName(), ClusterUUID: r.GetClusterUuid(), Lineage: r.GetLineage(),
 		Certificate: r.GetCertificate(), Authority: r.GetAuthority(), AuthorityKey: r.GetAuthorityKey(),
-		Key: identity.Key{Generation: r.GetHeartbeatKeyGeneration(), Secret: r.GetHeartbeatKey()}, Nodes: r.GetNodes(), GuardIncarnation: r.GetGuardIncarnation(),
+		Key: identity.Key{Generation: r.GetHeartbeatKeyGeneration(), Secret: r.GetHeartbeatKey()}, Nodes: r.GetNodes(),
+		GuardIncarnation: r.GetGuardIncarnation(),
 	})
 	if err != nil {
 		return "", "", fmt.Errorf("%w: %w", errTokenSpent, err)

@@ -77,8 +77,9 @@ func writeSecurity(w io.Writer, m *v1.SecurityResponse) {
 			rows = append(rows, []string{n.GetNode(), "never seen", "", "", "", ""})
 			continue
 		}
-		rows = append(rows, []string{n.GetNode(), n.GetVersion(), fmt.Sprintf("%d to %d", n.GetProtocolMin(), n.GetProtocolMax()),
-			fmt.Sprint(n.GetHeartbeatKey()), fmt.Sprint(n.GetAuthority()), day(n.GetCertificateEndsMs())})
+		rows = append(rows,
+			[]string{n.GetNode(), n.GetVersion(), fmt.Sprintf("%d to %d", n.GetProtocolMin(), n.GetProtocolMax()),
+				fmt.Sprint(n.GetHeartbeatKey()), fmt.Sprint(n.GetAuthority()), day(n.GetCertificateEndsMs())})
 	}
 	kit.Section(w, "Nodes", rows...)
 }
@@ -250,7 +251,8 @@ that has just started cannot. --despite-points overrides that.`,
 			if err != nil {
 				return &kit.Failure{Code: errcode.Conflict, Message: err.Error()}
 			}
-			fmt.Fprintf(a.Out, "cluster %s goes on with %s alone, as lineage %s, from entry %d (%d were known to be committed)\n", r.Cluster, r.Node, r.Lineage, r.Index, r.Committed)
+			fmt.Fprintf(a.Out, "cluster %s goes on with %s alone, as lineage %s, from entry %d (%d were known to be "+
+				"committed)\n", r.Cluster, r.Node, r.Lineage, r.Index, r.Committed)
 			if len(r.Others) > 0 {
 				fmt.Fprintf(a.Out, "refused until they rejoin with a token: %s\n", strings.Join(r.Others, ", "))
 			}
@@ -261,7 +263,8 @@ that has just started cannot. --despite-points overrides that.`,
 	}
 	c.Flags().StringVar(&stateDir, "state-dir", kit.DefaultStateDir, "state directory of this node")
 	c.Flags().BoolVar(&lineage, "new-lineage", false, "make this node the beginning of a new lineage")
-	c.Flags().BoolVar(&sure, "others-are-down", false, "all other nodes are switched off, and stay so until they rejoin")
+	c.Flags().BoolVar(&sure, "others-are-down", false,
+		"all other nodes are switched off, and stay so until they rejoin")
 	c.Flags().BoolVar(&despite, "despite-points", false, "continue even if coordination points object or do not answer")
 	return c
 }
@@ -284,7 +287,8 @@ func othersAreGone(
 		fmt.Fprintf(a.Err, "coordination point %s does not tell: %v\n", u.Point, u.Err)
 	}
 	for _, sign := range told.Signs {
-		fmt.Fprintf(a.Err, "coordination point %s has seen %s %s ago\n", sign.Point, sign.Node, sign.Age.Round(time.Second))
+		fmt.Fprintf(a.Err, "coordination point %s has seen %s %s ago\n", sign.Point, sign.Node,
+			sign.Age.Round(time.Second))
 	}
 	if despite {
 		return nil
@@ -305,13 +309,15 @@ func judgeOthers(node string, told points.Answers) error {
 	case len(told.Suspecting) > 0:
 		return conflict("use a node of the side that continued, which has newer state; "+
 			"if none is left: --despite-points",
-			"coordination point %s has sided against %s: the others went on without it, and what they have committed since is not known here", told.Suspecting[0], node)
+			"coordination point %s has sided against %s: the others went on without it, and what they have committed "+
+				"since is not known here", told.Suspecting[0], node)
 	}
 	for _, set := range told.Sets {
 		if set.Points > 0 && set.Told <= set.Points/2 {
 			return conflict("make more points reachable, or wait as they say; "+
 				"if you have checked the nodes: --despite-points",
-				"%d of %d coordination points say that the other nodes are gone: that is no majority, and by the others the other side may live", set.Told, set.Points)
+				"%d of %d coordination points say that the other nodes are gone: that is no majority, and by the "+
+					"others the other side may live", set.Told, set.Points)
 		}
 	}
 	return nil

@@ -81,7 +81,8 @@ func writeNode(w io.Writer, m *v1.ShowNodeResponse) {
 	}
 	kit.Pairs(w, [2]string{"Node", n.GetName()}, [2]string{"State", NodeState(n)}, [2]string{"Role", role},
 		[2]string{"Site", n.GetSite()}, [2]string{"Links", links},
-		[2]string{"Incarnation", fmt.Sprintf("raft id %d, guard %d", n.GetRaftId(), n.GetGuardIncarnation())}, [2]string{"Waits", n.GetWaitingForProof()},
+		[2]string{"Incarnation", fmt.Sprintf("raft id %d, guard %d", n.GetRaftId(), n.GetGuardIncarnation())},
+		[2]string{"Waits", n.GetWaitingForProof()},
 		[2]string{"Reset", n.GetReset_()})
 	groupcmd.WriteHolds(w, n.GetHolds())
 	rows := [][]string{{"LINK", "ADDRESS", "STATE", "ROUND TRIP", "LOSS", "HEARD"}}
@@ -186,7 +187,8 @@ func writeLinks(w io.Writer, m *v1.ListLinksResponse) {
 		}
 		rows = append(rows, row)
 	}
-	fmt.Fprintf(w, "Links as %s sees them: state, round trip p50/p99, heartbeats lost, last heard\n", m.GetSource().GetNode())
+	fmt.Fprintf(w, "Links as %s sees them: state, round trip p50/p99, heartbeats lost, last heard\n",
+		m.GetSource().GetNode())
 	kit.Table(w, rows...)
 	fmt.Fprintln(w)
 	for _, o := range m.GetOutlooks() {
@@ -195,7 +197,8 @@ func writeLinks(w io.Writer, m *v1.ListLinksResponse) {
 	rows = [][]string{{"NODE", "LINK", "FORGED", "REPLAYED", "MALFORMED", "REFUSED", "SEND ERRORS"}}
 	for _, k := range m.GetLinks() {
 		if k.GetForged()+k.GetReplayed()+k.GetMalformed()+k.GetRefused()+k.GetSendErrors() > 0 {
-			rows = append(rows, []string{k.GetNode(), k.GetLink(), fmt.Sprint(k.GetForged()), fmt.Sprint(k.GetReplayed()), fmt.Sprint(k.GetMalformed()),
+			rows = append(rows, []string{k.GetNode(), k.GetLink(), fmt.Sprint(k.GetForged()),
+				fmt.Sprint(k.GetReplayed()), fmt.Sprint(k.GetMalformed()),
 				fmt.Sprint(k.GetRefused()), fmt.Sprint(k.GetSendErrors())})
 		}
 	}

@@ -57,7 +57,8 @@ func writeQuorum(w io.Writer, m *v1.ShowQuorumResponse) {
 	}
 	kit.Pairs(w, [2]string{"Members", strings.Join(m.GetMembers(), ", ")},
 		[2]string{"Decide", fmt.Sprintf("%d of %d votes", m.GetMajority(), m.GetVoters())},
-		[2]string{"Coordination points", points}, [2]string{"Being changed to", wanted}, [2]string{"Preferred fencing", m.GetPreferredFencingMeans()})
+		[2]string{"Coordination points", points}, [2]string{"Being changed to", wanted},
+		[2]string{"Preferred fencing", m.GetPreferredFencingMeans()})
 	rows := [][]string{{"POINT", "WHERE", "STATE", "FOR", "ROUND TRIP", "NOTE"}}
 	for _, p := range m.GetPoints() {
 		rows = append(rows, []string{p.GetPoint().GetName(), p.GetWhere(), pointState(p), kit.Span(p.GetSince()),
@@ -109,9 +110,11 @@ type preferredFlags struct{ rule, site, delay string }
 
 func (p *preferredFlags) flags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&p.rule, "preferred-fencing", "", "which side of an even split should win: none, node-weight, group-priority or site")
+	f.StringVar(&p.rule, "preferred-fencing", "",
+		"which side of an even split should win: none, node-weight, group-priority or site")
 	f.StringVar(&p.site, "preferred-site", "", "the site that should win, or none")
-	f.StringVar(&p.delay, "preferred-fencing-delay", "", "how long the other side holds back, 0s to 1m, or default (half of peerinact)")
+	f.StringVar(&p.delay, "preferred-fencing-delay", "",
+		"how long the other side holds back, 0s to 1m, or default (half of peerinact)")
 	kit.Must(c.RegisterFlagCompletionFunc("preferred-fencing",
 		cobra.FixedCompletions(preferredRules, cobra.ShellCompDirectiveNoFileComp)))
 }
@@ -171,7 +174,8 @@ func (p *newPoint) flags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&p.token, "arbiter-token", "", "token that holdfast arbiter token has printed, or @FILE with it")
 	f.StringVar(&p.disk, "lock-disk", "", "path of a disk that holdfast lockdisk format has prepared")
-	f.StringArrayVar(&p.paths, "path", nil, "NODE=PATH where the disk has another path on a node; may be given more than once")
+	f.StringArrayVar(&p.paths, "path", nil,
+		"NODE=PATH where the disk has another path on a node; may be given more than once")
 	kit.Must(c.MarkFlagFilename("lock-disk"))
 }
 
@@ -248,7 +252,8 @@ func pointSpecs(points, paths []string) ([]*v1.PointSpec, error) {
 	}
 	for _, text := range paths {
 		name, rest, ok := strings.Cut(text, ":")
-		i := slices.IndexFunc(specs, func(s *v1.PointSpec) bool { return s.GetName() == name && s.GetLockDisk() != nil })
+		i := slices.IndexFunc(specs,
+			func(s *v1.PointSpec) bool { return s.GetName() == name && s.GetLockDisk() != nil })
 		if !ok || i < 0 {
 			return nil,
 				kit.Usage("--path %s: beside --point write POINT:NODE=PATH, where POINT is one of the lock disks", text)
@@ -273,7 +278,8 @@ For an arbiter, get a token first (holdfast arbiter token). For a lock disk, for
 first (holdfast lockdisk format). All nodes test the new points before anything changes.
 It is safe to repeat the command.`,
 		Example: "  holdfast quorum add arb1 --arbiter-token @/root/token\n" +
-			"  holdfast quorum add lock --lock-disk /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 --path n3=/dev/disk/by-id/scsi-36001405\n" +
+			"  holdfast quorum add lock --lock-disk /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 --path " +
+			"n3=/dev/disk/by-id/scsi-36001405\n" +
 			"  holdfast quorum add --point arb2=arbiter:@/root/token --point lock=disk:/dev/mapper/lock",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
@@ -389,7 +395,8 @@ The disk keeps voting. Each affected node must prove that it sees the same disk.
 			return a.Did(q.GetPoint(), "the nodes look for it there from now on")
 		}),
 	})
-	c.Flags().StringArrayVar(&paths, "path", nil, "NODE=PATH where the disk has another path on a node; NODE= for the path of all; may be given more than once")
+	c.Flags().StringArrayVar(&paths, "path", nil,
+		"NODE=PATH where the disk has another path on a node; NODE= for the path of all; may be given more than once")
 	c.Flags().BoolVar(&q.Force, "force", false,
 		"skip nodes that do not answer; a node that can't find the disk still blocks it")
 	return c
@@ -499,7 +506,8 @@ func followPoints(
 		var e *connect.Error
 		const next = "the change continues; holdfast quorum show reports its progress"
 		switch {
-		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) && e.Code() == connect.CodeDeadlineExceeded:
+		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) &&
+			e.Code() == connect.CodeDeadlineExceeded:
 			return nil, &kit.Failure{Code: errcode.WaitedTooLong, Message: "the coordination points are not in use yet",
 				Next: next}
 		case ctx.Err() != nil:

@@ -205,7 +205,9 @@ func NodeState(n *v1.NodeInfo) string {
 		text string
 	}{
 		{n.GetFrozen(), "frozen"}, {n.GetDetaching() && n.GetPhase() != v1.NodePhase_NODE_PHASE_DOWN, "detaching"},
-		{n.GetDetaching() && n.GetPhase() == v1.NodePhase_NODE_PHASE_DOWN, "detached"}, {n.GetReset_() != "", "to be reset"}, {n.GetSuspected() && n.GetPhase() == v1.NodePhase_NODE_PHASE_RUNNING, "silent"}, {n.GetSilence(), "silence announced"},
+		{n.GetDetaching() && n.GetPhase() == v1.NodePhase_NODE_PHASE_DOWN, "detached"},
+		{n.GetReset_() != "", "to be reset"}, {n.GetSuspected() && n.GetPhase() == v1.NodePhase_NODE_PHASE_RUNNING,
+			"silent"}, {n.GetSilence(), "silence announced"},
 		{n.GetEngineDown(), "engine down"}, {n.GetWaitingForProof() != "", "not proven to have stopped"},
 	} {
 		if more.is {

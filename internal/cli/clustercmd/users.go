@@ -168,7 +168,8 @@ together with the certificate; the cluster only signs.`,
 					return err
 				}
 			}
-			_, err = fmt.Fprintf(a.Out, "made %s: use it with --client-dir %s --api https://NODE:%d\n", out, out, link.DefaultPort)
+			_, err = fmt.Fprintf(a.Out, "made %s: use it with --client-dir %s --api https://NODE:%d\n", out, out,
+				link.DefaultPort)
 			return err
 		}),
 	}

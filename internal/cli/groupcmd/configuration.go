@@ -99,7 +99,8 @@ objects stay, unless you pass --prune. If there are errors, the command lists th
 and changes nothing.
 
 Frozen groups and nodes stay frozen until you unfreeze them.`,
-		Example: "  holdfast apply -f cluster.yaml\n  holdfast export > all.yaml; editor all.yaml; holdfast apply -f all.yaml --prune",
+		Example: "  holdfast apply -f cluster.yaml\n  holdfast export > all.yaml; editor all.yaml; holdfast apply -f " +
+			"all.yaml --prune",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
 			docs, err := read(a, files)
 			if err != nil {
@@ -122,7 +123,8 @@ Frozen groups and nodes stay frozen until you unfreeze them.`,
 				case len(r.Msg.GetChanges()) == 0:
 					fmt.Fprintf(w, "nothing to change: revision %d\n", r.Msg.GetConfigRevision())
 				case dryRun:
-					fmt.Fprintf(w, "this can be applied to revision %d; nothing was changed\n", r.Msg.GetConfigRevision())
+					fmt.Fprintf(w, "this can be applied to revision %d; nothing was changed\n",
+						r.Msg.GetConfigRevision())
 				default:
 					fmt.Fprintf(w, "applied: revision %d\n", r.Msg.GetConfigRevision())
 				}

@@ -194,7 +194,8 @@ func writeNodeExplanation(w io.Writer, m *v1.ExplainNodeResponse) {
 	for _, list := range []struct {
 		heading string
 		groups  []*v1.GroupReason
-	}{{"What runs there", m.GetRuns()}, {"What it could take", m.GetCouldTake()}, {"What it could not take", m.GetCouldNotTake()}} {
+	}{{"What runs there", m.GetRuns()}, {"What it could take", m.GetCouldTake()},
+		{"What it could not take", m.GetCouldNotTake()}} {
 		var lines []string
 		for _, g := range list.groups {
 			lines = append(lines, g.GetGroup()+": "+g.GetReason())
@@ -247,7 +248,8 @@ func LoadLeft(list []*v1.LoadInfo) string {
 func LoadRows(list []*v1.LoadInfo) [][]string {
 	rows := [][]string{{"WHAT", "CAPACITY", "RESERVED", "USED", "LEFT", "NOTE"}}
 	for _, i := range list {
-		row := []string{i.GetDimension(), fmt.Sprint(i.GetCapacity()), fmt.Sprint(i.GetReserved()), fmt.Sprint(i.GetUsed()), fmt.Sprint(i.GetLeft()), ""}
+		row := []string{i.GetDimension(), fmt.Sprint(i.GetCapacity()), fmt.Sprint(i.GetReserved()),
+			fmt.Sprint(i.GetUsed()), fmt.Sprint(i.GetLeft()), ""}
 		if i.GetCapacity() == 0 && !i.GetLimit() {
 			row[1], row[2], row[4] = "no bound", "", ""
 		}

@@ -77,7 +77,8 @@ trigger, and overrides an aborted halt.`, true,
 			_, err := kit.Call(ctx, c, c.Groups.Flush, &v1.FlushGroupRequest{Group: name, Node: node, Force: force})
 			return err
 		})
-	flush.Flags().BoolVar(&force, "force", false, "also while a resource is being cleaned, can't be taken offline, or waits for an administrator")
+	flush.Flags().BoolVar(&force, "force", false,
+		"also while a resource is being cleaned, can't be taken offline, or waits for an administrator")
 	return kit.Grouped(&cobra.Command{Use: "group", Short: "Start, stop, move and freeze service groups"},
 		append([]*cobra.Command{list, groupShowCommand(a), online, offline, sw, migrateCommand(a),
 			cancelMigrationCommand(a), clearCommand(a), flush}, groupFlagCommands(a)...)...)
@@ -157,7 +158,8 @@ func groupOperation(a *kit.App, use, short, flag, help, long string, mayForce bo
 	} else {
 		c.Flags().BoolVar(&o.any, "any", false, "let the cluster choose the node, as it does without this flag")
 	}
-	c.Flags().BoolVar(&o.propagate, "propagate", false, "also the groups that depend on it, or that it depends on, as needed")
+	c.Flags().BoolVar(&o.propagate, "propagate", false,
+		"also the groups that depend on it, or that it depends on, as needed")
 	DryFlag(c, &o.dry)
 	o.Waiting.Flags(c)
 	return c
@@ -254,11 +256,16 @@ func instancePlace(g *v1.GroupInfo, i *v1.InstanceInfo) string {
 func holdWord(h *v1.Hold, where bool) string {
 	text := map[v1.HoldKind]string{
 		v1.HoldKind_HOLD_KIND_FROZEN: "frozen", v1.HoldKind_HOLD_KIND_HELD_OFFLINE: "taken offline by an administrator",
-		v1.HoldKind_HOLD_KIND_DISABLED: "disabled", v1.HoldKind_HOLD_KIND_AUTO_DISABLED: "not known", v1.HoldKind_HOLD_KIND_SWITCHING_OFF: "switching off",
-		v1.HoldKind_HOLD_KIND_MAINTENANCE: "in maintenance", v1.HoldKind_HOLD_KIND_ADMIN_WAIT: "waits for an administrator: " + h.GetResource(),
-		v1.HoldKind_HOLD_KIND_DETACHED: "detached", v1.HoldKind_HOLD_KIND_FAULTED: "faulted", v1.HoldKind_HOLD_KIND_UNABLE_TO_OFFLINE: "unable to offline: " + h.GetResource(),
-		v1.HoldKind_HOLD_KIND_WAITS_FOR_NODE: "waits for its node", v1.HoldKind_HOLD_KIND_RESOURCE_OFFLINE: "left offline: " + h.GetResource(), v1.HoldKind_HOLD_KIND_FLUSHED: "flushed",
-		v1.HoldKind_HOLD_KIND_STOPPED: "stopped", v1.HoldKind_HOLD_KIND_EVICTED: "evicted",
+		v1.HoldKind_HOLD_KIND_DISABLED: "disabled", v1.HoldKind_HOLD_KIND_AUTO_DISABLED: "not known",
+		v1.HoldKind_HOLD_KIND_SWITCHING_OFF: "switching off",
+		v1.HoldKind_HOLD_KIND_MAINTENANCE:   "in maintenance",
+		v1.HoldKind_HOLD_KIND_ADMIN_WAIT:    "waits for an administrator: " + h.GetResource(),
+		v1.HoldKind_HOLD_KIND_DETACHED:      "detached", v1.HoldKind_HOLD_KIND_FAULTED: "faulted",
+		v1.HoldKind_HOLD_KIND_UNABLE_TO_OFFLINE: "unable to offline: " + h.GetResource(),
+		v1.HoldKind_HOLD_KIND_WAITS_FOR_NODE:    "waits for its node",
+		v1.HoldKind_HOLD_KIND_RESOURCE_OFFLINE:  "left offline: " + h.GetResource(),
+		v1.HoldKind_HOLD_KIND_FLUSHED:           "flushed",
+		v1.HoldKind_HOLD_KIND_STOPPED:           "stopped", v1.HoldKind_HOLD_KIND_EVICTED: "evicted",
 	}[h.GetKind()]
 	if h.GetUntilMs() != 0 {
 		text += " until " + kit.Clock(h.GetUntilMs())
@@ -272,7 +279,8 @@ func holdWord(h *v1.Hold, where bool) string {
 // noted: a line of a list names a hold, unless what it says already tells of it.
 func noted(h *v1.Hold, said string) bool {
 	k := h.GetKind()
-	return k != v1.HoldKind_HOLD_KIND_FAULTED && k != v1.HoldKind_HOLD_KIND_WAITS_FOR_NODE && (h.GetReason() == "" || !strings.Contains(said, h.GetReason()))
+	return k != v1.HoldKind_HOLD_KIND_FAULTED && k != v1.HoldKind_HOLD_KIND_WAITS_FOR_NODE &&
+		(h.GetReason() == "" || !strings.Contains(said, h.GetReason()))
 }
 
 // GroupNote is what holds a group, and what is said of it.
@@ -304,7 +312,8 @@ func instanceNote(g *v1.GroupInfo, i *v1.InstanceInfo) string {
 		for _, n := range i.GetNodes() {
 			mine = mine || n == h.GetNode()
 		}
-		if noted(h, i.GetMessage()) && (h.GetNode() == "" && h.GetKind() != v1.HoldKind_HOLD_KIND_HELD_OFFLINE || mine) {
+		if noted(h, i.GetMessage()) && (h.GetNode() == "" && h.GetKind() != v1.HoldKind_HOLD_KIND_HELD_OFFLINE ||
+			mine) {
 			notes = append(notes, holdWord(h, g.GetKind() == v1.GroupKind_GROUP_KIND_HYBRID))
 		}
 	}
@@ -337,8 +346,10 @@ func writeGroup(w io.Writer, m *v1.ShowGroupResponse) {
 		[2]string{"Note", GroupNote(g, g.GetMessage())},
 		[2]string{"Replication", kit.Word(g.GetLeadership().GetReplication())},
 		[2]string{"Failover", g.GetLeadership().GetFailover()},
-		[2]string{"May run on", strings.Join(cfg.GetSystemList(), ", ")}, [2]string{"Starts itself on", strings.Join(cfg.GetAutoStartList(), ", ")},
-		[2]string{"Depends on", strings.Join(needs, ", ")}, [2]string{"Moves", failOver}, [2]string{"Last online on", g.GetLastOnline()}, [2]string{"Owner", cfg.GetOwner()})
+		[2]string{"May run on", strings.Join(cfg.GetSystemList(), ", ")},
+		[2]string{"Starts itself on", strings.Join(cfg.GetAutoStartList(), ", ")},
+		[2]string{"Depends on", strings.Join(needs, ", ")}, [2]string{"Moves", failOver},
+		[2]string{"Last online on", g.GetLastOnline()}, [2]string{"Owner", cfg.GetOwner()})
 	writeFollowers(w, g.GetLeadership())
 	WriteHolds(w, g.GetHolds())
 	rows := [][]string{{"NODE", "STATE", "ONLINE", "WANTED", "NOTE"}}

@@ -74,13 +74,16 @@ Serviceguard package until you run holdfast package enable.`, true,
 func packageSwitch(a *kit.App, on bool) *cobra.Command {
 	var nodes []string
 	reason := ""
-	use, short := "enable PACKAGE [--node NODE]...", "Let a package start and move by itself; with --node, let it run there"
+	use, short := "enable PACKAGE [--node NODE]...",
+		"Let a package start and move by itself; with --node, let it run there"
 	if !on {
-		use, short = "disable PACKAGE [--node NODE]...", "Keep a package from starting and moving by itself; with --node, from running there"
+		use, short = "disable PACKAGE [--node NODE]...",
+			"Keep a package from starting and moving by itself; with --node, from running there"
 	}
 	c := a.WithOutput(&cobra.Command{
 		Use: use, Short: short, Args: kit.Args(1, 1), ValidArgsFunction: a.Complete(kit.GroupNames),
-		Long: short + ".\n\nThese are the two switches of Serviceguard: AUTO_RUN of the whole package (holdfast\ngroup switching), and that of each node (holdfast group enable, disable).",
+		Long: short + ".\n\nThese are the two switches of Serviceguard: AUTO_RUN of the whole package " +
+			"(holdfast\ngroup switching), and that of each node (holdfast group enable, disable).",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			if len(nodes) == 0 {
 				if _, err := kit.Call(ctx, c, c.Groups.SetSwitching,
@@ -124,9 +127,11 @@ func PackageState(s v1.PackageState) string { return strings.ReplaceAll(kit.Word
 // PackageStatus is the coarse status that goes with a state.
 func PackageStatus(s v1.PackageState) string {
 	switch s {
-	case v1.PackageState_PACKAGE_STATE_RUNNING, v1.PackageState_PACKAGE_STATE_MAINTENANCE, v1.PackageState_PACKAGE_STATE_HALT_WAIT, v1.PackageState_PACKAGE_STATE_FAIL_WAIT:
+	case v1.PackageState_PACKAGE_STATE_RUNNING, v1.PackageState_PACKAGE_STATE_MAINTENANCE,
+		v1.PackageState_PACKAGE_STATE_HALT_WAIT, v1.PackageState_PACKAGE_STATE_FAIL_WAIT:
 		return "up"
-	case v1.PackageState_PACKAGE_STATE_HALTED, v1.PackageState_PACKAGE_STATE_FAILED, v1.PackageState_PACKAGE_STATE_BLOCKED,
+	case v1.PackageState_PACKAGE_STATE_HALTED, v1.PackageState_PACKAGE_STATE_FAILED,
+		v1.PackageState_PACKAGE_STATE_BLOCKED,
 		v1.PackageState_PACKAGE_STATE_RELOCATE_WAIT, v1.PackageState_PACKAGE_STATE_START_WAIT:
 		return "down"
 	case v1.PackageState_PACKAGE_STATE_HALT_ABORTED:
@@ -139,7 +144,8 @@ func PackageStatus(s v1.PackageState) string {
 
 // AutoRun of a package.
 func AutoRun(g *v1.GroupInfo) string {
-	if slices.ContainsFunc(g.GetHolds(), func(h *v1.Hold) bool { return h.GetKind() == v1.HoldKind_HOLD_KIND_SWITCHING_OFF }) {
+	if slices.ContainsFunc(g.GetHolds(),
+		func(h *v1.Hold) bool { return h.GetKind() == v1.HoldKind_HOLD_KIND_SWITCHING_OFF }) {
 		return "disabled"
 	}
 	return "enabled"
@@ -187,13 +193,16 @@ func writePackage(w io.Writer, m *v1.ShowGroupResponse) {
 	}
 	kit.Pairs(w, [2]string{"Package", g.GetName()}, [2]string{"Type", PackageType(cfg, g)}, [2]string{"State", state},
 		[2]string{"AUTO_RUN", AutoRun(g)},
-		[2]string{"Note", g.GetMessage()}, [2]string{"Order", strings.Join(cfg.GetSystemList(), " > ")}, [2]string{"failover_policy", policy},
-		[2]string{"failback_policy", cfg.GetPackage().GetFailbackPolicy()}, [2]string{"priority", priority}, [2]string{"Depends on", strings.Join(needs, ", ")})
+		[2]string{"Note", g.GetMessage()}, [2]string{"Order", strings.Join(cfg.GetSystemList(), " > ")},
+		[2]string{"failover_policy", policy},
+		[2]string{"failback_policy", cfg.GetPackage().GetFailbackPolicy()}, [2]string{"priority", priority},
+		[2]string{"Depends on", strings.Join(needs, ", ")})
 	WriteHolds(w, g.GetHolds())
 	rows := [][]string{{"NODE", "STATUS", "STATE", "SWITCHING", "NOTE"}}
 	for _, n := range g.GetNodes() {
 		switching := "enabled"
-		if slices.ContainsFunc(n.GetHolds(), func(h *v1.Hold) bool { return h.GetKind() == v1.HoldKind_HOLD_KIND_DISABLED }) {
+		if slices.ContainsFunc(n.GetHolds(),
+			func(h *v1.Hold) bool { return h.GetKind() == v1.HoldKind_HOLD_KIND_DISABLED }) {
 			switching = "disabled"
 		}
 		rows = append(rows, []string{n.GetNode(), PackageStatus(n.GetPackageState()), PackageState(n.GetPackageState()),

@@ -27,7 +27,8 @@ func actionCommand(a *kit.App) *cobra.Command {
 		Long: `Run an action of a resource on a node, wait for its end, and print what it says.
 holdfast type show lists the actions that resources of a type know. Arguments that
 begin with - go behind --.`,
-		Example: "  holdfast resource action web-db checkpoint --node n1\n  holdfast resource action web-db dump --node n1 -- -v full",
+		Example: "  holdfast resource action web-db checkpoint --node n1\n  holdfast resource action web-db dump " +
+			"--node n1 -- -v full",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			m, err := kit.Call(ctx, c, c.Resources.Action,
 				&v1.ResourceActionRequest{Resource: args[0], Node: node, Action: args[1], Arguments: args[2:]})
@@ -66,7 +67,8 @@ func infoCommand(a *kit.App) *cobra.Command {
 	c := a.WithOutput(&cobra.Command{
 		Use: "info RESOURCE [--node NODE]", Short: "Show what the info entry point of a resource last said",
 		Args: kit.Args(1, 1), ValidArgsFunction: a.Complete(kit.ResourceNames),
-		Long: "Show what the info entry point of a resource last said. Agents ask it every\ninfoInterval, while the resource is online.",
+		Long: "Show what the info entry point of a resource last said. Agents ask it every\ninfoInterval, while the " +
+			"resource is online.",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			m, err := kit.Call(ctx, c, c.Resources.Show, &v1.ShowResourceRequest{Resource: args[0]})
 			if err != nil {
@@ -80,7 +82,8 @@ func infoCommand(a *kit.App) *cobra.Command {
 				if !slices.Contains(names, node) {
 					return kit.NotThere("node", node, names)
 				}
-				m.Resource.Nodes = slices.DeleteFunc(m.Resource.Nodes, func(n *v1.ResourceOnNode) bool { return n.GetNode() != node })
+				m.Resource.Nodes = slices.DeleteFunc(m.Resource.Nodes,
+					func(n *v1.ResourceOnNode) bool { return n.GetNode() != node })
 			}
 			return a.Show("resource/1", m, func(w io.Writer) { writeInfo(w, m) })
 		}),
@@ -101,7 +104,8 @@ func writeInfo(w io.Writer, m *v1.ShowResourceResponse) {
 	if len(rows) == 1 {
 		every := m.GetEffectiveLimits().GetInfoInterval().AsDuration()
 		if every == 0 {
-			fmt.Fprintf(w, "%s is not asked for information: its infoInterval is 0\n", m.GetResource().GetResource().GetName())
+			fmt.Fprintf(w, "%s is not asked for information: its infoInterval is 0\n",
+				m.GetResource().GetResource().GetName())
 			return
 		}
 		fmt.Fprintf(w, "%s has told nothing yet; while it is online it is asked every %s\n",

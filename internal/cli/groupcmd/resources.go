@@ -126,7 +126,8 @@ func writeResource(w io.Writer, m *v1.ShowResourceResponse) {
 		rows = append(rows, []string{n.GetNode(), ResourceState(n.GetStatus()), kit.Clock(n.GetStatus().GetChangedMs()),
 			note})
 		if longest := n.GetStatus().GetMonitorLongestMs(); longest > 0 {
-			times = append(times, []string{n.GetNode(), milliseconds(n.GetStatus().GetMonitorAverageMs()), milliseconds(longest)})
+			times = append(times,
+				[]string{n.GetNode(), milliseconds(n.GetStatus().GetMonitorAverageMs()), milliseconds(longest)})
 		}
 	}
 	kit.Section(w, "Nodes", rows...)

@@ -86,14 +86,17 @@ GROUP@NODE names a group on a node.`,
 	s.stepFlags(a, c)
 	c.Flags().StringVar(&s.snapshot, "snapshot", "", "a snapshot or backup in place of the live cluster")
 	kit.Must(c.MarkFlagFilename("snapshot"))
-	c.Flags().StringArrayVarP(&s.files, "file", "f", nil, "a configuration in place of the live cluster; may be given more than once")
+	c.Flags().StringArrayVarP(&s.files, "file", "f", nil,
+		"a configuration in place of the live cluster; may be given more than once")
 	kit.Must(c.MarkFlagFilename("file", "yaml", "yml"))
 	return c
 }
 
 func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
-	step := func(name, what, help string, names func(*v1.Configuration) []string, make func(name, node string) *v1.SimulateStep) {
-		c.Flags().Var(&stepFlag{&s.steps, func(name, node string) (*v1.SimulateStep, error) { return make(name, node), nil }, what}, name, help)
+	step := func(name, what, help string, names func(*v1.Configuration) []string,
+		make func(name, node string) *v1.SimulateStep) {
+		c.Flags().Var(&stepFlag{&s.steps,
+			func(name, node string) (*v1.SimulateStep, error) { return make(name, node), nil }, what}, name, help)
 		complete := a.Complete(names)
 		kit.Must(c.RegisterFlagCompletionFunc(name,
 			func(c *cobra.Command, _ []string, text string) ([]string, cobra.ShellCompDirective) {
@@ -103,7 +106,8 @@ func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
 	on := func(group, node string) *v1.GroupOnNodeName { return &v1.GroupOnNodeName{Group: group, Node: node} }
 	step("fail", "NODE[,NODE]", "nodes that fail, at the same moment", kit.NodeNames,
 		func(n, _ string) *v1.SimulateStep {
-			return &v1.SimulateStep{Step: &v1.SimulateStep_FailNodes{FailNodes: &v1.NodeNames{Nodes: strings.Split(n, ",")}}}
+			return &v1.SimulateStep{Step: &v1.SimulateStep_FailNodes{FailNodes: &v1.NodeNames{Nodes: strings.Split(n,
+				",")}}}
 		})
 	step("join", "NODE", "a node that comes back", kit.NodeNames, func(n, _ string) *v1.SimulateStep {
 		return &v1.SimulateStep{Step: &v1.SimulateStep_JoinNode{JoinNode: n}}
@@ -113,7 +117,8 @@ func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
 	})
 	step("evacuate", "NODE", "a node that is stopped after its groups have moved away", kit.NodeNames,
 		func(n, _ string) *v1.SimulateStep {
-			return &v1.SimulateStep{Step: &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: n, Evacuate: true}}}
+			return &v1.SimulateStep{Step: &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: n,
+				Evacuate: true}}}
 		})
 	step("move-away", "NODE", "a node that stays, and whose groups move away", kit.NodeNames,
 		func(n, _ string) *v1.SimulateStep {
@@ -148,9 +153,11 @@ func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
 			verb, past = "unfreeze", "unfrozen"
 		}
 		freeze := func(group, node string) *v1.SimulateStep {
-			return &v1.SimulateStep{Step: &v1.SimulateStep_Freeze{Freeze: &v1.FreezeName{Group: group, Node: node, Frozen: frozen}}}
+			return &v1.SimulateStep{Step: &v1.SimulateStep_Freeze{Freeze: &v1.FreezeName{Group: group, Node: node,
+				Frozen: frozen}}}
 		}
-		step(verb, "NAME", "a group, or a node, that is "+past, groupOrNode, func(n, _ string) *v1.SimulateStep { return freeze(n, "") })
+		step(verb, "NAME", "a group, or a node, that is "+past, groupOrNode,
+			func(n, _ string) *v1.SimulateStep { return freeze(n, "") })
 		step(verb+"-node", "NODE", "a node that is "+past+", even if a group is called the same", kit.NodeNames,
 			func(n, _ string) *v1.SimulateStep { return freeze("", n) })
 		step(verb+"-group", "GROUP", "", kit.GroupNames, func(n, _ string) *v1.SimulateStep { return freeze(n, "") })
@@ -159,14 +166,16 @@ func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
 	for _, enabled := range []bool{true, false} {
 		verb := map[bool]string{true: "enable", false: "disable"}[enabled]
 		step(verb, "GROUP[@NODE]", "a group that is "+verb+"d", kit.GroupNames, func(g, n string) *v1.SimulateStep {
-			return &v1.SimulateStep{Step: &v1.SimulateStep_Enable{Enable: &v1.EnableName{Group: g, Node: n, Enabled: enabled}}}
+			return &v1.SimulateStep{Step: &v1.SimulateStep_Enable{Enable: &v1.EnableName{Group: g, Node: n,
+				Enabled: enabled}}}
 		})
 	}
 	for _, on := range []bool{true, false} {
 		word := map[bool]string{true: "on", false: "off"}[on]
 		step("switching-"+word, "GROUP", "a group of which switching is turned "+word, kit.GroupNames,
 			func(g, _ string) *v1.SimulateStep {
-				return &v1.SimulateStep{Step: &v1.SimulateStep_Switching{Switching: &v1.SwitchingName{Group: g, On: on}}}
+				return &v1.SimulateStep{Step: &v1.SimulateStep_Switching{Switching: &v1.SwitchingName{Group: g,
+					On: on}}}
 			})
 	}
 	c.Flags().Var(&stepFlag{&s.steps, s.apply, "FILE"}, "apply", "a file with documents that are applied")
@@ -287,7 +296,8 @@ func SnapshotCommand(a *kit.App) *cobra.Command {
 		Long: `Write the present state into a new file, as text that holdfast simulate --snapshot
 takes anywhere and that may be changed: configuration, members, and what runs
 where. It has no keys, users, invitations, certificates or parameters of fence devices.`,
-		Example: "  holdfast cluster snapshot prod.yaml\n  holdfast simulate --snapshot prod.yaml --apply new.yaml --fail n1",
+		Example: "  holdfast cluster snapshot prod.yaml\n  holdfast simulate --snapshot prod.yaml --apply new.yaml " +
+			"--fail n1",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			m, err := kit.Call(ctx, c, c.Cluster.Snapshot, &v1.SnapshotRequest{})
 			if err != nil {

@@ -56,8 +56,10 @@ func typeImportScriptCommand(a *kit.App) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&in.TypesFile, "types", "", "file that defines the type; without it the .cf file in DIR")
-	c.Flags().StringSliceVar(&in.Attributes, "attributes", nil, "attributes in the order in which they are passed, where no file defines the type")
-	c.Flags().BoolVar(&in.BareValues, "bare-values", false, "the scripts expect values only, as those written before version 50 do")
+	c.Flags().StringSliceVar(&in.Attributes, "attributes", nil,
+		"attributes in the order in which they are passed, where no file defines the type")
+	c.Flags().BoolVar(&in.BareValues, "bare-values", false,
+		"the scripts expect values only, as those written before version 50 do")
 	kit.Must(c.MarkFlagFilename("types", "cf"))
 	return c
 }

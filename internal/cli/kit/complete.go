@@ -31,7 +31,8 @@ func (a *App) Complete(per ...func(*v1.Configuration) []string) Completion {
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}
-		names := slices.DeleteFunc(per[len(args)](m.GetConfiguration()), func(n string) bool { return slices.Contains(args, n) })
+		names := slices.DeleteFunc(per[len(args)](m.GetConfiguration()),
+			func(n string) bool { return slices.Contains(args, n) })
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
 }

@@ -91,7 +91,8 @@ func (a *App) Dial() (*Client, error) {
 	}, nil
 }
 
-// restartPatience with a socket that is there and that nobody serves: its daemon has died a moment ago, and is started again at once.
+// restartPatience with a socket that is there and that nobody serves: its daemon has died a moment ago, and is started
+// again at once.
 const restartPatience = time.Second
 
 func (a *App) Transport(address string) (*http.Client, string, error) {
@@ -110,7 +111,8 @@ func (a *App) Transport(address string) (*http.Client, string, error) {
 				}
 			}
 		}
-		return &http.Client{Transport: &http.Transport{DialContext: dial}}, "http://holdfast", nil // the name is not looked up
+		// the name is not looked up
+		return &http.Client{Transport: &http.Transport{DialContext: dial}}, "http://holdfast", nil
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "https" || u.Host == "" {
@@ -126,7 +128,8 @@ func (a *App) Transport(address string) (*http.Client, string, error) {
 	if err != nil {
 		return nil, "", &Failure{Code: errcode.NotAllowed, Message: err.Error()}
 	}
-	return &http.Client{Transport: &http.Transport{TLSClientConfig: cfg, ForceAttemptHTTP2: true}}, "https://" + u.Host, nil
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: cfg, ForceAttemptHTTP2: true}}, "https://" + u.Host,
+		nil
 }
 
 // Call makes one call with a limit, and turns its error into a failure.
@@ -166,7 +169,8 @@ func (a *App) WithClient(
 	}
 }
 
-// hungUp: a node ends the connections of those whose certificate it does not accept, after the handshake and without a word.
+// hungUp: a node ends the connections of those whose certificate it does not accept, after the handshake and without a
+// word.
 func (c *Client) hungUp(err error) bool {
 	if err == nil || !strings.HasPrefix(c.Address, "https:") {
 		return false

@@ -15,7 +15,8 @@ import (
 
 // FileFlag is -f, which may be given several times.
 func FileFlag(c *cobra.Command, files *[]string) {
-	c.Flags().StringArrayVarP(files, "file", "f", nil, "file with documents, - for standard input; may be given more than once")
+	c.Flags().StringArrayVarP(files, "file", "f", nil,
+		"file with documents, - for standard input; may be given more than once")
 	Must(c.MarkFlagFilename("file", "yaml", "yml"))
 }
 

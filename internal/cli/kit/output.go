@@ -61,7 +61,8 @@ func (a *App) Show(schema string, m proto.Message, table func(w io.Writer)) erro
 // Did prints that something was done to an object.
 func (a *App) Did(object, message string) error {
 	if a.Output == "json" || a.Output == "yaml" {
-		opts := protoyaml.Options{First: []protoyaml.Pair{{Key: "schema", Value: "done/1"}, {Key: "object", Value: object}, {Key: "message", Value: message}}}
+		opts := protoyaml.Options{First: []protoyaml.Pair{{Key: "schema", Value: "done/1"},
+			{Key: "object", Value: object}, {Key: "message", Value: message}}}
 		text := opts.JSON(&v1.FlushGroupResponse{}) // has no fields of its own
 		if a.Output == "yaml" {
 			text = opts.YAML(&v1.FlushGroupResponse{})

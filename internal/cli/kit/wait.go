@@ -146,7 +146,8 @@ func (a *App) Follow(
 		}
 		var e *connect.Error
 		switch {
-		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) && e.Code() == connect.CodeDeadlineExceeded:
+		case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.As(err, &e) &&
+			e.Code() == connect.CodeDeadlineExceeded:
 			return nil, &Failure{Code: errcode.WaitedTooLong,
 				Message: fmt.Sprintf("%s has not ended yet", OperationName(op)),
 				Next:    fmt.Sprintf("it continues; follow it with: holdfast operation wait %d", op.GetId())}
@@ -163,7 +164,8 @@ func (a *App) Follow(
 		}
 		lost++
 		if gone != "" && lost > 5 {
-			op.State, op.Message = v1.OperationState_OPERATION_STATE_DONE, gone+" has stopped: its daemon answers no more"
+			op.State, op.Message = v1.OperationState_OPERATION_STATE_DONE,
+				gone+" has stopped: its daemon answers no more"
 			return op, nil
 		}
 		if lost > 1 {

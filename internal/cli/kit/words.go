@@ -16,9 +16,9 @@ func Either(is bool, then, otherwise string) string {
 	return otherwise
 }
 
-func OnNodeOr(node, else_ string) string {
+func OnNodeOr(node, otherwise string) string {
 	if node == "" {
-		return else_
+		return otherwise
 	}
 	return "on " + node
 }

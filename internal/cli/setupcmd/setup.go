@@ -204,7 +204,8 @@ func (s *setupRun) tell() error {
 	for _, step := range s.steps() {
 		names = append(names, step.name)
 	}
-	_, err := fmt.Fprintf(s.Out, "no faults; nothing was changed\nsteps for %s: %s\n", s.GetNode(), strings.Join(names, ", "))
+	_, err := fmt.Fprintf(s.Out, "no faults; nothing was changed\nsteps for %s: %s\n", s.GetNode(),
+		strings.Join(names, ", "))
 	return err
 }
 

@@ -254,8 +254,10 @@ func (s *setupRun) configure(ctx context.Context) error {
 	}
 	for _, n := range m.GetConfiguration().GetNodes() {
 		i := slices.IndexFunc(s.GetNodes(), func(r *v1.Node) bool { return r.GetName() == n.GetName() })
-		if i >= 0 && !slices.EqualFunc(n.GetLinks(), s.GetNodes()[i].GetLinks(), func(a, b *v1.Link) bool { return proto.Equal(a, b) }) {
-			s.say("note: %s is configured with other links than the response file has; holdfast apply changes them", n.GetName())
+		if i >= 0 && !slices.EqualFunc(n.GetLinks(), s.GetNodes()[i].GetLinks(),
+			func(a, b *v1.Link) bool { return proto.Equal(a, b) }) {
+			s.say("note: %s is configured with other links than the response file has; holdfast apply changes them",
+				n.GetName())
 		}
 	}
 	for _, n := range s.Others() {
@@ -294,7 +296,8 @@ func (s *setupRun) addUsers(ctx context.Context) error {
 		return err
 	}
 	for _, u := range s.Users {
-		if i := slices.IndexFunc(m.GetUsers(), func(h *v1.User) bool { return h.GetName() == u.GetName() }); i >= 0 && covers(m.GetUsers()[i], u) {
+		if i := slices.IndexFunc(m.GetUsers(), func(h *v1.User) bool { return h.GetName() == u.GetName() }); i >= 0 &&
+			covers(m.GetUsers()[i], u) {
 			s.say("%s is there", u.GetName())
 			continue
 		}
@@ -335,9 +338,12 @@ func (s *setupRun) makeTokens(ctx context.Context) error {
 		name := n.GetName()
 		file := filepath.Join(s.GetTokensInto(), name+setup.TokenSuffix)
 		has := tokenID(file)
-		joined := slices.ContainsFunc(security.GetNodes(), func(x *v1.NodeSecurity) bool { return x.GetNode() == name && x.GetCertificateEndsMs() > 0 }) ||
-			slices.ContainsFunc(status.GetNodes(), func(x *v1.NodeInfo) bool { return x.GetName() == name && x.GetRaftId() != 0 })
-		i := slices.IndexFunc(m.GetInvitations(), func(x *v1.InvitationInfo) bool { return x.GetNode() == name && x.GetId() == has })
+		joined := slices.ContainsFunc(security.GetNodes(),
+			func(x *v1.NodeSecurity) bool { return x.GetNode() == name && x.GetCertificateEndsMs() > 0 }) ||
+			slices.ContainsFunc(status.GetNodes(),
+				func(x *v1.NodeInfo) bool { return x.GetName() == name && x.GetRaftId() != 0 })
+		i := slices.IndexFunc(m.GetInvitations(),
+			func(x *v1.InvitationInfo) bool { return x.GetNode() == name && x.GetId() == has })
 		switch {
 		case joined:
 			s.say("%s has joined", name)
@@ -386,7 +392,8 @@ func writeSecret(file, text string) error {
 
 func (s *setupRun) addPoints(ctx context.Context) error {
 	have := knownOf(ctx, s.c).Points
-	add := slices.DeleteFunc(slices.Clone(s.NewPoints), func(p *v1.PointSpec) bool { return slices.Contains(have, p.GetName()) })
+	add := slices.DeleteFunc(slices.Clone(s.NewPoints),
+		func(p *v1.PointSpec) bool { return slices.Contains(have, p.GetName()) })
 	if len(add) == 0 {
 		s.say("they are there: %s", strings.Join(have, ", "))
 		return nil

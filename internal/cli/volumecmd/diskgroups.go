@@ -158,7 +158,8 @@ func dgShow(a *kit.App) *cobra.Command {
 				kit.Pairs(w, [2]string{"Group", g.GetName()}, [2]string{"Identity", g.GetId()},
 					[2]string{"Free", fmt.Sprintf("%s of %s", kit.Size(g.GetFree()), kit.Size(g.GetSize()))},
 					[2]string{"Level", strconv.Itoa(int(max(g.GetLevel(), 1)))},
-					[2]string{"Changes", strconv.FormatUint(g.GetGeneration(), 10)}, [2]string{"Conditions", strings.Join(g.GetConditions(), "\n\t")})
+					[2]string{"Changes", strconv.FormatUint(g.GetGeneration(), 10)},
+					[2]string{"Conditions", strings.Join(g.GetConditions(), "\n\t")})
 				fmt.Fprintln(w)
 				writeDisks(w, m.GetDisks())
 				if len(m.GetVolumes()) > 0 {
@@ -201,7 +202,8 @@ func dgCreate(a *kit.App) *cobra.Command {
 	var level uint32
 	c := a.WithOutput(&cobra.Command{
 		Use: "create GROUP [NAME=]PATH...", Short: "Make a disk group of prepared disks", Args: kit.Args(2, 1000),
-		Example: "  holdfast dg create data --shared /dev/sdb n2:/dev/sdb\n  holdfast dg create data --init /dev/sdb /dev/sdc\n  holdfast dg create data left=/dev/sdb right=/dev/sdc",
+		Example: "  holdfast dg create data --shared /dev/sdb n2:/dev/sdb\n  holdfast dg create data --init /dev/sdb " +
+			"/dev/sdc\n  holdfast dg create data left=/dev/sdb right=/dev/sdc",
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 			disks, err := absolute(args[1:])
 			if err != nil {
@@ -384,7 +386,8 @@ func dgReplaceDisk(a *kit.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			message := fmt.Sprintf("%s is disk %s of %s now; holdfast task watch shows how the copy goes on", args[2], args[1], args[0])
+			message := fmt.Sprintf("%s is disk %s of %s now; holdfast task watch shows how the copy goes on", args[2],
+				args[1], args[0])
 			if lost := m.GetLost(); len(lost) > 0 {
 				message += "\nno copy is left of: " + strings.Join(lost, ", ")
 			}

@@ -40,7 +40,8 @@ func drawText(w io.Writer, m *v1.ShowDiskGroupResponse) {
 		}
 		fmt.Fprintf(w, "%-*s  %8s  %s\n", names, d.GetDisk(), kit.Size(sizes[d.GetDisk()]), bar.String())
 	}
-	fmt.Fprintf(w, "\nVOLUME.PLEX; · is free. Checksums and maps, a thousandth of the data, are drawn with their plex.\n")
+	fmt.Fprintf(w,
+		"\nVOLUME.PLEX; · is free. Checksums and maps, a thousandth of the data, are drawn with their plex.\n")
 }
 
 func diskSizes(m *v1.ShowDiskGroupResponse) (sizes map[string]int64, largest int64) {
@@ -62,7 +63,8 @@ func merged(uses []*v1.DiskUse) []*v1.DiskUse {
 			out[n-1].Length += u.GetLength()
 			continue
 		}
-		out = append(out, &v1.DiskUse{Offset: u.GetOffset(), Length: u.GetLength(), Volume: u.GetVolume(), Plex: u.GetPlex()})
+		out = append(out, &v1.DiskUse{Offset: u.GetOffset(), Length: u.GetLength(), Volume: u.GetVolume(),
+			Plex: u.GetPlex()})
 	}
 	return out
 }
@@ -87,8 +89,11 @@ func DrawSVG(m *v1.ShowDiskGroupResponse) []byte {
 	}
 	var b bytes.Buffer
 	height := 50 + row*len(m.GetMaps())
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="13">`+"\n", left+width+20, height)
-	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="white"/><text x="10" y="24" font-size="17" font-weight="bold">%s</text>`+"\n", text(m.GetGroup().GetName()))
+	fmt.Fprintf(&b,
+		`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="13">`+"\n",
+		left+width+20, height)
+	fmt.Fprintf(&b,
+		`<rect width="100%%" height="100%%" fill="white"/><text x="10" y="24" font-size="17" font-weight="bold">%s</text>`+"\n", text(m.GetGroup().GetName()))
 	for i, d := range m.GetMaps() {
 		y := 40 + i*row
 		fmt.Fprintf(&b, `<text x="10" y="%d">%s</text><text x="10" y="%d" fill="#666" font-size="11">%s</text>`+"\n",
@@ -109,7 +114,9 @@ func DrawSVG(m *v1.ShowDiskGroupResponse) []byte {
 					fill = "#cccccc"
 				}
 			}
-			fmt.Fprintf(&b, `<g><title>%s</title><rect x="%.1f" y="%d" width="%.1f" height="32" fill="%s" stroke="white"/>`, text(title), left+x, y, w, fill)
+			fmt.Fprintf(&b,
+				`<g><title>%s</title><rect x="%.1f" y="%d" width="%.1f" height="32" fill="%s" stroke="white"/>`,
+				text(title), left+x, y, w, fill)
 			if u.GetKind() == "data" && w > float64(8*len(label)) {
 				fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text>`, left+x+5, y+20, text(label))
 			}

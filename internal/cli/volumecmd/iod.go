@@ -73,7 +73,8 @@ func IodCommands(a *kit.App) []*cobra.Command {
 			}
 			keepVolume(m, args)
 			return a.Show("iod-stats/1", m, func(w io.Writer) {
-				rows := [][]string{{"", "READS", "MEAN", "BYTES", "WRITES", "MEAN", "BYTES", "FLUSHES", "ERRORS", "IN FLIGHT"}}
+				rows := [][]string{{"", "READS", "MEAN", "BYTES", "WRITES", "MEAN", "BYTES", "FLUSHES", "ERRORS",
+					"IN FLIGHT"}}
 				for _, v := range m.GetVolumes() {
 					rows = append(rows, counters(v.GetTable().GetName(), v.GetCounters()))
 				}
@@ -104,9 +105,10 @@ func IodCommands(a *kit.App) []*cobra.Command {
 				rows := [][]string{{"SINCE BOOT", "VOLUME", "REQUEST", "OFFSET", "LENGTH", "TOOK", "ERROR"}}
 				for _, r := range m.GetRecords() {
 					name := cmp.Or(names[string(r.GetVolume())], hex.EncodeToString(r.GetVolume()))
-					rows = append(rows, []string{fmt.Sprintf("%.6f", time.Duration(r.GetAt()).Seconds()), name, r.GetOp(),
-						strconv.FormatInt(r.GetOffset(), 10), strconv.FormatInt(r.GetLength(), 10),
-						kit.SpanOf(time.Duration(r.GetTook())), r.GetError()})
+					rows = append(rows,
+						[]string{fmt.Sprintf("%.6f", time.Duration(r.GetAt()).Seconds()), name, r.GetOp(),
+							strconv.FormatInt(r.GetOffset(), 10), strconv.FormatInt(r.GetLength(), 10),
+							kit.SpanOf(time.Duration(r.GetTook())), r.GetError()})
 				}
 				tableOf(w, rows)
 			})

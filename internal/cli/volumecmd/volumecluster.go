@@ -184,7 +184,8 @@ func vxclustadm(
 			fmt.Fprintln(a.Out, "state: out of cluster")
 			return nil
 		}
-		fmt.Fprintf(a.Out, "state: cluster member\n       nodeId=%d\n       members=%s\n       reconfig_seqnum=%d\n", slices.Index(m.GetNodes(), m.GetNode()), strings.Join(m.GetNodes(), ","), m.GetEpoch())
+		fmt.Fprintf(a.Out, "state: cluster member\n       nodeId=%d\n       members=%s\n       reconfig_seqnum=%d\n",
+			slices.Index(m.GetNodes(), m.GetNode()), strings.Join(m.GetNodes(), ","), m.GetEpoch())
 	case args[0] == "setmaster" && len(args) == 2:
 		for _, g := range m.GetGroups() {
 			if _, err := kit.Call(ctx, v.Client, v.Groups.SetMaster,

@@ -58,7 +58,9 @@ func plexCommand(a *kit.App) *cobra.Command {
 		}),
 	})
 	addCommand.Flags().StringSliceVar(&add.Disks, "disk", nil, `only on these disks or domains; "!NAME": not there`)
-	addCommand.Flags().StringSliceVar(&add.Apart, "apart", nil, "kinds of domains that no two mirrors share: host, rack; disk: none (default host and site, where there are enough)")
+	addCommand.Flags().StringSliceVar(&add.Apart, "apart", nil,
+		"kinds of domains that no two mirrors share: host, rack; disk: none (default host and site, where there are "+
+			"enough)")
 	remove := a.WithOutput(&cobra.Command{
 		Use: "remove VOLUME PLEX", Short: "Remove a mirror and free its space", Args: kit.Args(2, 2),
 		ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames),
@@ -190,7 +192,8 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 		[2]string{"Size", kit.Size(v.GetSize())},
 		[2]string{"Layout", v.GetLayout()}, [2]string{"Checksums", checksums}, [2]string{"Reads", v.GetReadPolicy()},
 		[2]string{"Read-only", kit.Yes(v.GetReadOnly())}, [2]string{"Limits", strings.Join(limits, ", ")},
-		[2]string{"Used by", usedBy(v.GetUsers())}, [2]string{"Comment", v.GetComment()}, [2]string{"Tags", strings.Join(tags, " ")}, [2]string{"Conditions", strings.Join(v.GetConditions(), "\n\t")})
+		[2]string{"Used by", usedBy(v.GetUsers())}, [2]string{"Comment", v.GetComment()}, [2]string{"Tags",
+			strings.Join(tags, " ")}, [2]string{"Conditions", strings.Join(v.GetConditions(), "\n\t")})
 	rows := [][]string{{"PLEX", "PART", "STATE", "DISKS", "MISSING", "NOTE"}}
 	for _, p := range v.GetPlexes() {
 		missing, part := "", ""
@@ -200,7 +203,8 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 		if p.GetVolume() != v.GetName() {
 			part = p.GetVolume()
 		}
-		rows = append(rows, []string{strconv.Itoa(int(p.GetNumber())), part, p.GetState(), strings.Join(p.GetDisks(), ","), missing, p.GetReason()})
+		rows = append(rows, []string{strconv.Itoa(int(p.GetNumber())), part, p.GetState(),
+			strings.Join(p.GetDisks(), ","), missing, p.GetReason()})
 	}
 	kit.Section(w, "Copies", rows...)
 	rows = [][]string{{"KIND", "ADDRESS", "CLIENTS"}}
@@ -213,12 +217,14 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 // rulesFlags are those of commands that choose disks.
 func rulesFlags(c *cobra.Command, r *v1.VolumeRules, unit *kit.SizeValue) {
 	f := c.Flags()
-	f.StringVar(&r.Layout, "layout", "", "concat, stripe, mirror, mirror-stripe or stripe-mirror (default: what --mirrors and --columns say)")
+	f.StringVar(&r.Layout, "layout", "",
+		"concat, stripe, mirror, mirror-stripe or stripe-mirror (default: what --mirrors and --columns say)")
 	f.Uint32Var(&r.Mirrors, "mirrors", 0, "copies, 1 to 8")
 	f.Uint32Var(&r.Columns, "columns", 0, "disks that a copy is striped over")
 	f.Var(unit, "stripe-unit", "data on one column before the next one follows (default 256K)")
 	f.StringSliceVar(&r.Disks, "disk", nil, `only on these disks or domains; "!NAME": not there`)
-	f.StringSliceVar(&r.Apart, "apart", nil, "kinds of domains that no two mirrors share: host, rack; disk: none (default host and site, where there are enough)")
+	f.StringSliceVar(&r.Apart, "apart", nil, "kinds of domains that no two mirrors share: host, rack; disk: none "+
+		"(default host and site, where there are enough)")
 	kit.Must(c.RegisterFlagCompletionFunc("layout", cobra.FixedCompletions([]string{"concat", "stripe", "mirror",
 		"mirror-stripe", "stripe-mirror"}, cobra.ShellCompDirectiveNoFileComp)))
 }

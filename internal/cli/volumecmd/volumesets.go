@@ -72,7 +72,8 @@ func volumeSetCommand(a *kit.App) *cobra.Command {
 			func(names []string) *v1.ChangeVolumeSetRequest {
 				return &v1.ChangeVolumeSetRequest{Remove: names}
 			}),
-		run("start", "Serve all volumes of a set, or none", false), run("stop", "Stop all volumes of a set, or none", true))
+		run("start", "Serve all volumes of a set, or none", false),
+		run("stop", "Stop all volumes of a set, or none", true))
 }
 
 func writeSets(w io.Writer, sets []*v1.VolumeSetInfo) {
@@ -101,7 +102,8 @@ func volumeExport(a *kit.App) *cobra.Command {
 		Args: kit.Args(2, 2), ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames),
 		Long: `Present a volume to NBD clients of other machines, over TLS, now and after each start.
 Only clients with a certificate of --client-ca get in. Several volumes may share an address: clients name them GROUP/VOLUME.`,
-		Example: "  holdfast volume export data/web 10.0.0.1:10809 --cert server.pem --key server.key --client-ca clients.pem",
+		Example: "  holdfast volume export data/web 10.0.0.1:10809 --cert server.pem --key server.key --client-ca " +
+			"clients.pem",
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 			q.Volume, q.Address = args[0], args[1]
 			for _, path := range []*string{&q.Certificate, &q.Key, &q.ClientCa} {

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
-// A Command is a command of another cluster product. As with a [vxTool], its synopses are its grammar, and nothing
+// A Command is a command of another cluster product. Its synopses are its grammar, and nothing
 // that it does not understand is ignored. It reads its own options, because pflag has no words behind a single dash.
 type Command struct {
 	Name, Short string
@@ -36,7 +36,7 @@ type Command struct {
 
 // A Form is one way to call a tool.
 type Form struct {
-	// Synopsis is the help and the [compatGrammar].
+	// Synopsis is the help and the grammar.
 	Synopsis string
 	// Native is Holdfast's own command for the same job; empty for the start of a node, which is systemd's.
 	Native string
