@@ -23,7 +23,8 @@ func (g *group) align(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	life, generation := iod.life, g.Config().Generation
+	life := iod.life
+	generation := g.Config().Generation
 	faults := []error{g.answer(ctx, state)}
 	patience := time.Duration(0)
 	if g.unserved(state) {
@@ -43,7 +44,8 @@ func (g *group) align(ctx context.Context) error {
 	faults = append(faults, g.serve(ctx, state), g.present(ctx))
 	g.starting, g.aligned = false, life
 	if err := g.endDiscard(ctx, state); err != nil {
-		g.behind, faults = errDiscarding, append(faults, err)
+		g.behind = errDiscarding
+		faults = append(faults, err)
 	}
 	return errors.Join(faults...)
 }
@@ -76,7 +78,8 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	idle := map[string]string{}
 	var first, late []*tablepb.Table // what somebody uses waits for no others
 	for _, t := range want {
-		now, v := volumeState(state, t.Volume), volumeByID(config, t.Volume)
+		now := volumeState(state, t.Volume)
+		v := volumeByID(config, t.Volume)
 		if len(now.GetExports()) > 0 && replaces(v, now.Table) { // decided after its command had given up: V15
 			if err := g.evict(ctx, v.Id, true); err != nil {
 				return err
@@ -114,7 +117,8 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	keepsOld := func(t *tablepb.Table) bool {
 		return volumeState(state, t.Volume) != nil && (unanswered || idle[string(t.Volume)] != "")
 	}
-	if g.behind = nil; slices.ContainsFunc(append(first, late...), keepsOld) {
+	g.behind = nil
+	if slices.ContainsFunc(append(first, late...), keepsOld) {
 		g.behind = errBehind
 	}
 	for _, v := range config.Volumes {

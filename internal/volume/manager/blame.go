@@ -49,8 +49,12 @@ func (g *group) suspect(id []byte, why string, strike bool) *disk {
 	if g.m.Now()-d.at > forgiveAfter {
 		d.suspicion = suspicion{}
 	}
-	d.failed, d.confirmed, d.at, d.why = true, false, g.m.Now(), why
-	if d.failures++; strike && mediumError(why) {
+	d.failed = true
+	d.confirmed = false
+	d.at = g.m.Now()
+	d.why = why
+	d.failures++
+	if strike && mediumError(why) {
 		d.strikes++
 	}
 	g.stirred++
@@ -84,7 +88,8 @@ func (g *group) suspectAll(p *recordpb.Plex, why string, strike bool) (all []*di
 	var ids [][]byte
 	for _, r := range g.Config().Disks {
 		if layout.PlexUses(p, r.Id) {
-			all, ids = append(all, g.disk(r.Id)), append(ids, r.Id)
+			all = append(all, g.disk(r.Id))
+			ids = append(ids, r.Id)
 		}
 	}
 	for i, d := range all {
@@ -192,7 +197,8 @@ func (g *group) blame(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if d.hurtUsers = false; !r.Failing && !d.perhaps {
+		d.hurtUsers = false
+		if !r.Failing && !d.perhaps {
 			g.m.announce("volume.disk-failing", "disk %s of group %s is failing: %s", r.Name, g.Config().Name, d.why)
 		}
 	}

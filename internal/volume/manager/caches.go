@@ -69,7 +69,8 @@ func (g *group) addCache(next *recordpb.Group, spec layout.Spec) (*recordpb.Volu
 	if err != nil {
 		return nil, fmt.Errorf("cache %s: %w", spec.Name, err)
 	}
-	v.Cache, next.Volumes = &recordpb.Cache{}, append(next.Volumes, v)
+	v.Cache = &recordpb.Cache{}
+	next.Volumes = append(next.Volumes, v)
 	return v, nil
 }
 
@@ -143,7 +144,8 @@ func cachedOf(c *recordpb.Group, source *recordpb.Volume) (names []string) {
 func (g *group) resizeCache(next *recordpb.Group, cache *recordpb.Volume, length int64) error {
 	grown, err := layout.Resize(g.without(next, cache), cache.Name, length)
 	if err == nil {
-		grown.Cache.Grown, grown.Cache.Goal = max(0, cache.Cache.Grown+grown.Length-cache.Length), 0
+		grown.Cache.Grown = max(0, cache.Cache.Grown+grown.Length-cache.Length)
+		grown.Cache.Goal = 0
 		overwrite(cache, grown)
 	}
 	return err
@@ -174,7 +176,8 @@ func (g *group) tendCaches(ctx context.Context) error {
 	}
 	var faults []error
 	for _, v := range g.Config().Volumes {
-		live, one := volumeState(state, v.Id), []*recordpb.Volume{v}
+		live := volumeState(state, v.Id)
+		one := []*recordpb.Volume{v}
 		switch {
 		case v.Cache == nil, !live.GetCache().GetReady(), live.Table.Root.Length != v.Length:
 		case v.Cache.Goal != 0:

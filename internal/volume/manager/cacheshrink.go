@@ -60,14 +60,16 @@ func (g *group) beginShrinking(ctx context.Context, v *recordpb.Volume, live *io
 func setGoal(next *recordpb.Group, cache *recordpb.Volume, length int64) error {
 	shorter, err := layout.Resize(next, cache.Name, max(length, layout.MinCache))
 	if err == nil && shorter.Length < cache.Length {
-		cache.Cache.Goal, cache.Cache.Stuck = shorter.Length, false
+		cache.Cache.Goal = shorter.Length
+		cache.Cache.Stuck = false
 	}
 	return err
 }
 
 // tendShrinking ends it when iod has moved the blocks, and gives it up if the room is needed again.
 func (g *group) tendShrinking(ctx context.Context, was *recordpb.Volume, live *iodpb.VolumeState) error {
-	goal, one := was.Cache.Goal, []*recordpb.Volume{was}
+	goal := was.Cache.Goal
+	one := []*recordpb.Volume{was}
 	if live.Cache.Full || live.Cache.Used*100 >= goal*cacheHighWater || roomPromised(g.Config(), was) ||
 		layout.Steady(g.Config(), was) != nil {
 		return g.upkeep(ctx, "cache "+was.Name+" keeps its size",
@@ -99,7 +101,8 @@ func (g *group) shrinkCache(ctx context.Context, v *recordpb.Volume, length int6
 		return refused("%s", why)
 	}
 	used := volumeState(state, v.Id).Cache.Used
-	if least := max(used*100/cacheHighWater+layout.Unit, layout.MinCache); length < least {
+	least := max(used*100/cacheHighWater+layout.Unit, layout.MinCache)
+	if length < least {
 		return refused("cache %s uses %s, and so needs %d MiB: choose that size, or delete snapshots first",
 			v.Name, layout.Bytes(used), (least+layout.Unit-1)/layout.Unit)
 	}

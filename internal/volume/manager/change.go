@@ -144,7 +144,8 @@ func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 	g.forgetZeroed(c.next)
 	iod := g.m.iod
 	err := iod.prepare(ctx, c.tables, layout.NewMoments(c.old, c.next)...)
-	if g.noteSpoiler(err); err == nil {
+	g.noteSpoiler(err)
+	if err == nil {
 		err = g.mapsWritten(ctx, c)
 	}
 	if err == nil {

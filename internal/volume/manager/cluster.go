@@ -62,7 +62,8 @@ func (m *Manager) View(view *v1.ClusterView, first bool) {
 	old := c.view
 	if view.Epoch < old.GetEpoch() && view.Cluster == old.GetCluster() { // V6: clusterd reads its log again
 		now := proto.CloneOf(old)
-		now.Lease, now.Stopping = view.Lease, view.Stopping
+		now.Lease = view.Lease
+		now.Stopping = view.Stopping
 		view = now
 	}
 	c.view = view
@@ -153,7 +154,8 @@ func (c *cluster) Node() string { return c.view.GetNode() }
 
 // Disks implements [session.Cluster].
 func (c *cluster) Disks(ctx context.Context) []string {
-	members, listed := c.view.GetMembers(), map[string][16]byte{}
+	members := c.view.GetMembers()
+	listed := map[string][16]byte{}
 	fiber.Each(c.m.Scheduler, members, len(members), func(node *v1.ClusterMember) {
 		if node.Node == c.Node() {
 			return
@@ -218,7 +220,8 @@ func (c *cluster) Records(ctx context.Context) (map[ondisk.ID]*session.Record, e
 	if err != nil {
 		return nil, passing{refused("clusterd does not answer: %v; holdfast status says more", err)}
 	}
-	list, versions := map[ondisk.ID]*session.Record{}, uint64(0)
+	list := map[ondisk.ID]*session.Record{}
+	versions := uint64(0)
 	for _, one := range r.Records {
 		id, err := ondisk.ParseID(one.Group)
 		if err != nil {

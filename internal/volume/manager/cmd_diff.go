@@ -40,7 +40,8 @@ func (s snapshotService) Diff(ctx context.Context, q *v1.DiffSnapshotsRequest) (
 	}
 	// What it has grown by differs from zeroes, unless the source's map knows better.
 	source := layout.SourceOf(c, from)
-	zeroedFrom, zeroedTo := source.Tracking.GetZeroedFrom(), source.Tracking.GetZeroedTo()
+	zeroedFrom := source.Tracking.GetZeroedFrom()
+	zeroedTo := source.Tracking.GetZeroedTo()
 	all := []*iodpb.Range{
 		{Offset: from.Length, Length: zeroedFrom - from.Length},
 		{Offset: max(from.Length, zeroedTo), Length: to.Length - max(from.Length, zeroedTo)},
@@ -58,7 +59,8 @@ func (s snapshotService) Diff(ctx context.Context, q *v1.DiffSnapshotsRequest) (
 		if err != nil {
 			return nil, err
 		}
-		all, end = append(all, r.Ranges...), min(end, cmp.Or(r.Next, end))
+		all = append(all, r.Ranges...)
+		end = min(end, cmp.Or(r.Next, end))
 	}
 	return &v1.DiffSnapshotsResponse{Ranges: union(all, q.Offset, end), Next: end % to.Length, Size: to.Length}, nil
 }
@@ -93,7 +95,8 @@ func between(
 	if list, err = namedSnapshots(c, []string{q.From, q.To}); err != nil {
 		return nil, nil, nil, err
 	}
-	if to = list[1]; !bytes.Equal(from.Snapshot.Source, to.Snapshot.Source) {
+	to = list[1]
+	if !bytes.Equal(from.Snapshot.Source, to.Snapshot.Source) {
 		return nil, nil, nil, invalid("%s and %s are snapshots of different volumes", from.Name, to.Name)
 	}
 	return from, to, append(divergence(from), divergence(to)...), nil
@@ -103,7 +106,8 @@ func between(
 func union(all []*iodpb.Range, begin, end int64) (list []*v1.ChangedRange) {
 	slices.SortFunc(all, func(a, b *iodpb.Range) int { return cmp.Compare(a.Offset, b.Offset) })
 	for _, r := range all {
-		from, to := max(r.Offset, begin), min(r.Offset+r.Length, end)
+		from := max(r.Offset, begin)
+		to := min(r.Offset+r.Length, end)
 		switch {
 		case from >= to:
 			continue

@@ -47,8 +47,13 @@ func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
 				i = len(list) - 1
 			}
 			x := list[i]
-			x.Name, x.Group, x.Free, x.Domains = d.Name, c.Name, free[d.Name], d.Domains
-			x.Spare, x.Reserve, x.Failing = d.Spare, d.Reserve, d.Failing
+			x.Group = c.Name
+			x.Free = free[d.Name]
+			x.Name = d.Name
+			x.Domains = d.Domains
+			x.Spare = d.Spare
+			x.Reserve = d.Reserve
+			x.Failing = d.Failing
 			if d.Removed {
 				x.State = v1.DiskState_DISK_STATE_REMOVED
 			}
@@ -69,14 +74,18 @@ func (m *Manager) deviceInfo(d *session.Device, double bool) *v1.DiskInfo {
 		Shared: m.cluster.shares(d.Path),
 	}
 	if d.Err != nil {
-		x.State, x.Fault = v1.DiskState_DISK_STATE_ERROR, d.Err.Error()
+		x.Fault = d.Err.Error()
+		x.State = v1.DiskState_DISK_STATE_ERROR
 		return x
 	}
-	x.Id, x.Name, x.Group = d.Disk.String(), d.GetDiskName(), d.GetGroupName()
+	x.Id = d.Disk.String()
+	x.Name = d.GetDiskName()
+	x.Group = d.GetGroupName()
 	lock := d.GetLock()
 	switch {
 	case double:
-		x.State, x.Fault = v1.DiskState_DISK_STATE_CLONE, "another device has the same identity; holdfast disk "+
+		x.State = v1.DiskState_DISK_STATE_CLONE
+		x.Fault = "another device has the same identity; holdfast disk " +
 			"identify PATH gives the copy one of its own"
 		if d.Clone() {
 			x.Fault = "this is the copy of another device; holdfast disk identify " + d.Path + " gives it an " +

@@ -40,7 +40,8 @@ func (s fileSystemService) Resize(
 	if err != nil {
 		return nil, err
 	}
-	name, id := g.Config().Name+"/"+v.Name, string(v.Id)
+	name := g.Config().Name + "/" + v.Name
+	id := string(v.Id)
 	if slices.Contains(g.resizing, id) {
 		return nil, refused("volume %s is being resized: repeat the command when that has ended", name)
 	}
@@ -50,7 +51,8 @@ func (s fileSystemService) Resize(
 	if err != nil {
 		return nil, err
 	}
-	size, shrinks := planned.Length, planned.Length < v.Length
+	size := planned.Length
+	shrinks := planned.Length < v.Length
 	fit, err := s.fitter(ctx, g, v, size)
 	if err != nil {
 		return nil, err

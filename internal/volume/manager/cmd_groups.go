@@ -60,7 +60,8 @@ func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsRespo
 	}
 	var state *iodpb.StateResponse
 	if len(s.awaited) > 0 {
-		if state = s.look(ctx).state; state == nil {
+		state = s.look(ctx).state
+		if state == nil {
 			return nil, errAwaited
 		}
 	}
@@ -71,7 +72,9 @@ func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsRespo
 	for _, g := range s.awaited {
 		if tables, _ := served(g.Config); serves(state, g.Config) || len(tables) == 0 || s.cluster.view.GetLease() {
 			x := groupInfo(g.Config)
-			x.Imported, x.Shared, x.Conditions = true, true, []string{errAwaited.Error()}
+			x.Conditions = []string{errAwaited.Error()}
+			x.Imported = true
+			x.Shared = true
 			if len(tables) > 0 && !serves(state, g.Config) {
 				x.Outage = errAwaited.Error()
 			}
@@ -217,13 +220,15 @@ func (s groupService) History(
 		if err != nil {
 			return nil, notFound("%v", err)
 		}
-		if id = f.Group; f.Config != nil {
+		id = f.Group
+		if f.Config != nil {
 			config = f.Config.Group
 		}
 	}
 	saved := map[uint64]bool{}
 	for _, c := range s.Tools.Saved(id) {
-		if saved[c.Generation] = true; c.Generation > config.GetGeneration() { // no disk has it readable
+		saved[c.Generation] = true
+		if c.Generation > config.GetGeneration() { // no disk has it readable
 			config = c
 		}
 	}

@@ -196,13 +196,15 @@ func (s groupService) Deport(ctx context.Context, q *v1.DeportDiskGroupRequest) 
 	if err == nil && q.NewName != "" {
 		err = s.rename(ctx, g, q.NewName)
 	}
-	if unlock(); err != nil {
+	unlock()
+	if err != nil {
 		return nil, err
 	}
 	_ = s.patiently(ctx, func() error {
 		defer s.Lock(&s.admin)()
 		defer s.Lock(&g.change)()
-		if err = g.release(ctx, q.Force, o); g.life.Err() != nil {
+		err = g.release(ctx, q.Force, o)
+		if g.life.Err() != nil {
 			return nil // there is nothing left to try
 		}
 		return err
@@ -236,7 +238,8 @@ func (s groupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v
 	if err != nil {
 		return nil, err
 	}
-	name, to := g.Config().Name, memberOf(s.cluster.view, q.Node)
+	name := g.Config().Name
+	to := memberOf(s.cluster.view, q.Node)
 	switch {
 	case !g.Shared():
 		return nil, refused("disk group %s belongs to this machine alone", name)

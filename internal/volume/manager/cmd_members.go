@@ -277,7 +277,9 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 			return refused("no other complete copy is there of: %s. Bring the old disk back, or give them up with "+
 				"--force%s", strings.Join(gone, ", "), g.repairAdvice(old))
 		}
-		lost, next.Disks, next.Volumes = gone, changed.Disks, changed.Volumes
+		lost = gone
+		next.Disks = changed.Disks
+		next.Volumes = changed.Volumes
 		return nil
 	}
 	notes, err := g.replaceDisk(ctx, byCaller(ctx, "dg replace-disk "+q.Disk), old, exchange)

@@ -101,7 +101,8 @@ func (c *campaign) enlist(ctx context.Context, dryRun bool) error {
 	if layout.CheckReplica(c.config) != nil { // the rehearsal has said why
 		return refuseAll(c.mismatches)
 	}
-	answers, faults := map[string]*sitepb.EnlistResponse{}, map[string]error{}
+	answers := map[string]*sitepb.EnlistResponse{}
+	faults := map[string]error{}
 	fiber.Each(c.g.m.Scheduler, c.wishes, atOnce, func(w *v1.NewSecondary) {
 		to := layout.PeerNamed(group, w.Site)
 		if to == nil {
@@ -325,7 +326,10 @@ func (f *founding) planLog(ctx context.Context, q *v1.CreateReplicaRequest, all 
 			f.object(fmt.Errorf("volume %s is attached, in use or has snapshots, so it can't become the log", v.Name))
 		}
 		f.object(cmp.Or(unreplicable(c, v), inNoSet(c, v)))
-		f.former, f.log.Name, f.log.Length, f.log.Rules = v, v.Name, v.Length, proto.CloneOf(v.Rules)
+		f.former = v
+		f.log.Name = v.Name
+		f.log.Length = v.Length
+		f.log.Rules = proto.CloneOf(v.Rules)
 		f.log.Rules.Disks = disksUnder(c, v)
 	}
 	f.config.LogSize = f.log.Length
@@ -352,7 +356,8 @@ func (f *founding) apply(next *recordpb.Group) (*recordpb.Volume, error) {
 	if err != nil {
 		return nil, fmt.Errorf("log %s: %w", f.log.Name, err)
 	}
-	if f.config.LogSize = log.Length; f.former != nil {
+	f.config.LogSize = log.Length
+	if f.former != nil {
 		log.Rules.Disks = f.former.Rules.Disks
 	}
 	log.Replica = &recordpb.Replica{Config: proto.CloneOf(f.config), Founding: true}
@@ -392,7 +397,8 @@ func (s replicaService) AddSecondary(ctx context.Context, q *v1.AddSecondaryRequ
 		c := &campaign{
 			g: r.g, config: proto.CloneOf(r.config()), mirrors: safest(r.bound()).Mirrors, epoch: live.End.GetEpoch(),
 		}
-		if c.admit(q.Secondary); len(c.wishes) == 0 {
+		c.admit(q.Secondary)
+		if len(c.wishes) == 0 {
 			return refuseAll(c.mismatches)
 		}
 		member := layout.MemberNamed(c.config, c.wishes[0].Site)
@@ -412,7 +418,8 @@ func (s replicaService) AddSecondary(ctx context.Context, q *v1.AddSecondaryRequ
 		if err := c.run(ctx, q.DryRun, func() error { return r.reconfigure(ctx, why, add) }); err != nil {
 			return err
 		}
-		if m.Actions, m.Notes = c.actions, c.notes; !q.DryRun {
+		m.Actions, m.Notes = c.actions, c.notes
+		if !q.DryRun {
 			m.Replica = r.info(ctx)
 		}
 		return nil

@@ -111,7 +111,8 @@ func (r replica) expel(ctx context.Context, why cause, all []*replicapb.Member, 
 			notes = append(notes, fmt.Sprintf("Site %s lacks the last %s of writes.", m.Name, layout.Bytes(l.LagBytes)))
 		}
 		theirs, err := r.g.review(ctx, id, r.contact(m))
-		if notes = append(notes, theirs...); err != nil {
+		notes = append(notes, theirs...)
+		if err != nil {
 			notes = append(notes, fmt.Sprintf("%v. If it keeps its part, holdfast replica delete %s --force there "+
 				"ends that.", err, r))
 		}
@@ -214,7 +215,8 @@ func (s replicaService) Resize(ctx context.Context, q *v1.ResizeReplicaRequest) 
 	return m, s.withReplica(q, func(r replica) error {
 		v, size := r.log(), q.Size
 		if q.Volume != "" {
-			if v = layout.Find(r.g.Config(), q.Volume); layout.LogOf(r.g.Config(), v) != r.log() {
+			v = layout.Find(r.g.Config(), q.Volume)
+			if layout.LogOf(r.g.Config(), v) != r.log() {
 				return notFound("replica %s has no volume %q; holdfast replica show %[1]s lists them", r, q.Volume)
 			}
 		}

@@ -42,7 +42,9 @@ func (s replicaService) Repair(ctx context.Context, q *v1.RepairReplicaRequest) 
 				return err
 			}
 		}
-		m.Actions, m.Risks, m.Notes = p.actions, p.risks, p.notes
+		m.Actions = p.actions
+		m.Risks = p.risks
+		m.Notes = p.notes
 		m.Replica = r.info(ctx)
 		return nil
 	})
@@ -68,7 +70,8 @@ func (r replica) planRepair(ctx context.Context, q *v1.RepairReplicaRequest, tok
 			return nil, notFound("replica %s has no volume or log %q; holdfast replica show %[1]s lists them", r, name)
 		}
 		if !includes(p.parts, v.Id) {
-			p.parts, p.named = append(p.parts, v), append(p.named, v)
+			p.parts = append(p.parts, v)
+			p.named = append(p.named, v)
 		}
 	}
 	live := r.in(state)
@@ -230,7 +233,8 @@ func (g *group) replicasOn(disk *recordpb.Disk) []replica {
 // replaceDisk by an edit that gives up some volumes, and then repair the replicas that had parts among them. It moves
 // no role. A Primary's log is rescued before, because the edit ends it.
 func (g *group) replaceDisk(ctx context.Context, why cause, disk *recordpb.Disk, exchange edit) ([]string, error) {
-	affected, tokens := g.replicasOn(disk), map[string]uint64{}
+	affected := g.replicasOn(disk)
+	tokens := map[string]uint64{}
 	if len(affected) > 0 {
 		defer g.m.Lock(&g.replicas.busy)()
 	}
@@ -302,9 +306,11 @@ func (s replicaService) Resync(ctx context.Context, q *v1.ResyncReplicaRequest) 
 		if err != nil {
 			return err
 		}
-		label, branch := live.Kept, live.Kept != "" && live.Kept == live.Branch.GetLabel()
+		label := live.Kept
+		branch := live.Kept != "" && live.Kept == live.Branch.GetLabel()
 		if need := live.Need; need.GetSnapshot() != "" && need.Purpose != replicapb.Purpose_PURPOSE_MESSAGE {
-			label, branch = need.GetSnapshot(), need.Purpose == replicapb.Purpose_PURPOSE_BRANCH
+			label = need.GetSnapshot()
+			branch = need.Purpose == replicapb.Purpose_PURPOSE_BRANCH
 		}
 		switch {
 		case live.Role == rolePrimary:

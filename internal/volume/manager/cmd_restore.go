@@ -75,7 +75,8 @@ func (r *restoration) logged(source *recordpb.Volume) bool {
 func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
 	c := r.g.Config()
 	for _, v := range r.snapshots {
-		info, source := r.g.snapshotInfo(v, r.state), layout.SourceOf(c, v)
+		info := r.g.snapshotInfo(v, r.state)
+		source := layout.SourceOf(c, v)
 		verdict := r.g.judgeSnapshot(v, r.state)
 		obstacle := fillObstacle(c, source, volumeState(r.state, source.Id))
 		switch {
@@ -110,8 +111,10 @@ func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
 		}
 		grown := source.Length - v.Length // counts as changed, and stays as it is
 		differ := min(v.Length, max(info.Changed-grown, 0)+info.Written)
-		r.sources, r.differ = append(r.sources, source), append(r.differ, differ)
-		m.Sources, m.Bytes = append(m.Sources, source.Name), m.Bytes+differ
+		r.sources = append(r.sources, source)
+		r.differ = append(r.differ, differ)
+		m.Sources = append(m.Sources, source.Name)
+		m.Bytes = m.Bytes + differ
 	}
 	return nil
 }
@@ -207,7 +210,8 @@ func (r *restoration) announce(next *recordpb.Group, source *recordpb.Volume) er
 
 // fillObstacle says why the copy into a volume can't go on, and the way out of a restore; "": it can, or there is none.
 func fillObstacle(c *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) string {
-	fill, state := v.Tracking.GetFill(), live.GetSnapshots().GetFill()
+	fill := v.Tracking.GetFill()
+	state := live.GetSnapshots().GetFill()
 	if fill == nil || state.GetId() != fill.Id || state.GetError() == "" {
 		return ""
 	}

@@ -142,9 +142,11 @@ func (s siteService) Invite(ctx context.Context, q *v1.InviteSiteRequest) (*v1.I
 	if valid <= 0 || valid > longestInvitation {
 		return nil, invalid("a token is valid for some time, and for a week at most")
 	}
-	m, secret := &v1.InviteSiteResponse{Expires: timestamppb.New(s.Date().Add(valid))}, s.newSecret()
+	m := &v1.InviteSiteResponse{Expires: timestamppb.New(s.Date().Add(valid))}
+	secret := s.newSecret()
 	return m, s.withSite(q.Group, q.Site, func(g *group, site *recordpb.Site, become func(*recordpb.Group)) error {
-		why, before := byCaller(ctx, "replica pair: a token is made"), g.Config().Site
+		why := byCaller(ctx, "replica pair: a token is made")
+		before := g.Config().Site
 		err := g.edit(ctx, why, false, func(next *recordpb.Group) error {
 			become(next)
 			all := append(next.Site.Invitations, &recordpb.Invitation{Hash: digest(secret), Expires: m.Expires})
@@ -154,7 +156,8 @@ func (s siteService) Invite(ctx context.Context, q *v1.InviteSiteRequest) (*v1.I
 		if err != nil {
 			return err
 		}
-		if _ = s.listenAsSites(); g.replicas.deaf != nil {
+		_ = s.listenAsSites()
+		if g.replicas.deaf != nil {
 			deaf := refused("nobody could use a token, because site %s can't listen: %v; free the port, or give "+
 				"the site an address with another one", site.Name, g.replicas.deaf)
 			return errors.Join(deaf, g.edit(ctx, cause{why.actor, progress}, false, func(next *recordpb.Group) error {
@@ -174,7 +177,8 @@ func (s siteService) Pair(ctx context.Context, q *v1.PairSiteRequest) (*v1.PairS
 	if err != nil {
 		return nil, err
 	}
-	m, peer := &v1.PairSiteResponse{}, s.newPeer(token.Site, token.Key)
+	m := &v1.PairSiteResponse{}
+	peer := s.newPeer(token.Site, token.Key)
 	return m, s.withSite(q.Group, q.Site, func(g *group, site *recordpb.Site, become func(*recordpb.Group)) error {
 		if bytes.Equal(publicKey(site), peer.Key) {
 			return invalid("this group has made the token: use it at the other site")
@@ -213,7 +217,8 @@ func (m *Manager) newPeer(card *sitepb.Card, key []byte) *recordpb.Peer {
 
 // addPeer to a site. It takes the place of one with its name or its key, unless a replica depends on that one.
 func addPeer(next *recordpb.Group, p *recordpb.Peer) error {
-	namesake, twin := layout.PeerNamed(next, p.Name), layout.PeerWith(next, p.Key)
+	namesake := layout.PeerNamed(next, p.Name)
+	twin := layout.PeerWith(next, p.Key)
 	for _, old := range []*recordpb.Peer{namesake, twin} {
 		if shared := layout.SharedWith(next, old.GetKey()); namesake != twin && len(shared) > 0 {
 			return refused("site %s is a member of replica %s with another name or key: remove it from there first, "+
@@ -260,7 +265,8 @@ func (s siteService) Unpair(ctx context.Context, q *v1.UnpairSiteRequest) (*v1.U
 	if err != nil {
 		return nil, err
 	}
-	m, drop := &v1.UnpairSiteResponse{}, func(next *recordpb.Group) error { return dropPeer(next, p) }
+	m := &v1.UnpairSiteResponse{}
+	drop := func(next *recordpb.Group) error { return dropPeer(next, p) }
 	if _, err := g.draft(drop); err != nil {
 		return nil, err
 	}
@@ -309,7 +315,8 @@ func (s siteService) Set(ctx context.Context, q *v1.SetSiteRequest) (*v1.SetSite
 	case s.Sites != nil:
 		_ = s.listenAsSites()
 	}
-	c, m := g.Config(), &v1.SetSiteResponse{Site: g.siteInfo()}
+	c := g.Config()
+	m := &v1.SetSiteResponse{Site: g.siteInfo()}
 	if len(q.Addresses) > 0 {
 		fiber.Each(s.Scheduler, c.Site.Peers, atOnce, func(p *recordpb.Peer) {
 			if err := g.greet(ctx, p, cardOf(c)); err != nil {

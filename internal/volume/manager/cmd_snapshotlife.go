@@ -42,7 +42,8 @@ func (s snapshotService) Delete(
 			if err := g.keepsFallback(v, q); err != nil {
 				return err
 			}
-			source, stuck := layout.SourceOf(next, v), g.copyStuck(next, v, state)
+			source := layout.SourceOf(next, v)
+			stuck := g.copyStuck(next, v, state)
 			if stuck != "" && layout.Restoring(next, v) && goesBack(source) {
 				return refused("%s goes back to its last usable state, and that can't go on: %s. %s",
 					source.Name, stuck, goingBackAdvice(next, source))
@@ -101,13 +102,18 @@ func deleteSnapshot(next *recordpb.Group, v *recordpb.Volume) error {
 		return dropSnapshot(next, v)
 	}
 	endScrub(next, v.Name)
-	v.Name, v.Snapshot.Phase, v.Snapshot.Schedule = layout.FreeName(next, v.Name, "deleted"), layout.Deleted, ""
-	v.Attached, v.Listeners, v.Stopped = false, nil, false
+	v.Name = layout.FreeName(next, v.Name, "deleted")
+	v.Snapshot.Phase = layout.Deleted
+	v.Snapshot.Schedule = ""
+	v.Attached = false
+	v.Listeners = nil
+	v.Stopped = false
 	return nil
 }
 
 func dropSnapshot(next *recordpb.Group, v *recordpb.Volume) error {
-	if source := layout.SourceOf(next, v); v.Snapshot.Kind == layout.BrokenOff {
+	source := layout.SourceOf(next, v)
+	if v.Snapshot.Kind == layout.BrokenOff {
 		without, err := layout.RemoveMirror(next, source.Name, v.Snapshot.Plex)
 		if err != nil {
 			return err
@@ -186,12 +192,15 @@ func (g *group) worthRefreshing(v *recordpb.Volume, state *iodpb.StateResponse) 
 }
 
 func (g *group) refresh(next *recordpb.Group, v *recordpb.Volume) error {
-	source, since := layout.SourceOf(next, v), divergence(v)
+	source := layout.SourceOf(next, v)
+	since := divergence(v)
 	if err := cmp.Or(offered(next, v), childless(next, v), steady(next, source)); err != nil {
 		return err
 	}
-	if g.stamp(v.Snapshot); v.Snapshot.Kind == layout.SpaceOptimised {
-		if v.Length = source.Length; v.Tracking != nil { // its log may still have writes to the old content
+	g.stamp(v.Snapshot)
+	if v.Snapshot.Kind == layout.SpaceOptimised {
+		v.Length = source.Length
+		if v.Tracking != nil { // its log may still have writes to the old content
 			return stale("the last snapshot of %s is still being deleted: try again", v.Name)
 		}
 		return nil
@@ -230,7 +239,10 @@ func (s snapshotService) Reattach(
 			if err := cmp.Or(offered(next, v), childless(next, v), inNoSet(next, v), steady(next, source)); err != nil {
 				return err
 			}
-			v.Snapshot.Phase, v.Attached, v.Listeners, v.Stopped = layout.Reattaching, false, nil, false
+			v.Snapshot.Phase = layout.Reattaching
+			v.Attached = false
+			v.Listeners = nil
+			v.Stopped = false
 			source.Tracking.Fill = &recordpb.Fill{
 				Id: s.newMoment(), From: &recordpb.Point{Volume: source.Id}, Since: divergence(v)[1:],
 			}

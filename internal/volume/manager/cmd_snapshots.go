@@ -151,7 +151,8 @@ func (g *group) track(next *recordpb.Group, v *recordpb.Volume) error {
 	}
 	log, err := layout.NewLog(g.without(next, nil), v, g.m.newID)
 	if err == nil {
-		next.Volumes, v.Tracking = append(next.Volumes, log), &recordpb.Tracking{Log: log.Id}
+		next.Volumes = append(next.Volumes, log)
+		v.Tracking = &recordpb.Tracking{Log: log.Id}
 	}
 	return err
 }
@@ -176,7 +177,8 @@ func (t *taking) numberedSuffix(c *recordpb.Group) string {
 }
 
 func (t *taking) take(next *recordpb.Group, source *recordpb.Volume) (err error) {
-	g, name := t.g, layout.FreeName(next, source.Name, t.freeSuffix)
+	g := t.g
+	name := layout.FreeName(next, source.Name, t.freeSuffix)
 	if t.Label != "" {
 		name = source.Name + "." + t.Label
 	}
@@ -202,8 +204,12 @@ func (t *taking) take(next *recordpb.Group, source *recordpb.Volume) (err error)
 	if err != nil {
 		return err
 	}
-	v.Snapshot, v.BlockSize, v.ReadOnly, v.Comment = s, layout.BlockSize(next, source), t.ReadOnly, t.Comment
-	next.Volumes, t.taken = append(next.Volumes, v), append(t.taken, v)
+	v.BlockSize = layout.BlockSize(next, source)
+	v.Snapshot = s
+	v.ReadOnly = t.ReadOnly
+	v.Comment = t.Comment
+	next.Volumes = append(next.Volumes, v)
+	t.taken = append(t.taken, v)
 	if t.kind == layout.SpaceOptimised {
 		return nil
 	}
@@ -261,7 +267,8 @@ func (t *taking) breakOff(next *recordpb.Group, source *recordpb.Volume) (uint32
 			source.Name, next.Name)
 	}
 	for _, p := range best {
-		p.State, p.Reason = plexOffline, "broken off as a snapshot"
+		p.State = plexOffline
+		p.Reason = "broken off as a snapshot"
 	}
 	return best[0].Number, nil
 }

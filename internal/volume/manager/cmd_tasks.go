@@ -144,7 +144,8 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 			for _, x := range layout.Parts(v) {
 				for _, p := range x.Plexes {
 					if x.Name == part && p.Number == t.Plex {
-						p.State, p.Reason = plexOffline, "its copy was given up by hand"
+						p.State = plexOffline
+						p.Reason = "its copy was given up by hand"
 					}
 				}
 			}

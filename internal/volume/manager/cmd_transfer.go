@@ -77,7 +77,8 @@ func (s moveService) planTransfer(
 		return nil, nil, err
 	}
 	shared, _ := s.cluster.sharedGroup(ctx, q.Target) // without clusterd no shared group changes
-	switch target = s.lookup(q.Target); {
+	target = s.lookup(q.Target)
+	switch {
 	case t.Split:
 		if f, _ := scan.Find(q.Target); f != nil || target != nil || shared != nil {
 			return nil, nil, refused("there is a disk group %s already: choose another name, or use holdfast dg move",

@@ -18,7 +18,9 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 	asked := q.GetUser()
 	u := &recordpb.User{Node: asked.GetNode(), Shared: asked.GetShared(), ReadOnly: asked.GetReadOnly()}
 	if asked.GetStandby() {
-		u.Shared, u.ReadOnly, u.Standby = true, true, true
+		u.Shared = true
+		u.ReadOnly = true
+		u.Standby = true
 	}
 	g, _, err := s.find(q.Volume)
 	if err != nil {
@@ -125,7 +127,8 @@ func (s volumeService) attachHere(ctx context.Context, q *v1.AttachVolumeRequest
 func (c *cluster) tellMaster(
 	ctx context.Context, g *session.SharedGroup, v *recordpb.Volume, q *v1.SetVolumeUserRequest,
 ) error {
-	q.User.Node, q.Volume = c.Node(), g.Config.Name+"/"+v.Name
+	q.User.Node = c.Node()
+	q.Volume = g.Config.Name + "/" + v.Name
 	if master := c.otherMaster(g); master != nil {
 		_, err := c.ship(ctx, master, q, iodPatience)
 		if KindOf(err) != NotFound {

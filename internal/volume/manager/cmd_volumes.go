@@ -217,17 +217,23 @@ func takeNewest(part *recordpb.Volume, away func(*recordpb.Plex) bool) recordpb.
 		return slices.Index(order, a.State) - slices.Index(order, b.State)
 	})
 	was := best.State
-	best.State, best.Reason, best.BeginAgain = plexActive, "", false
+	best.State = plexActive
+	best.Reason = ""
+	best.BeginAgain = false
 	for _, p := range part.Plexes {
 		const reason = "the volume was started by force from another copy"
 		switch {
 		case p == best:
 		case away(p) && inUse(p.State):
-			p.State, p.Reason, p.BeginAgain = plexStale, reason, true
+			p.State = plexStale
+			p.Reason = reason
+			p.BeginAgain = true
 		case away(p), p.State == plexOffline:
 			p.BeginAgain = true
 		default:
-			p.State, p.Reason, p.BeginAgain = plexTemp, reason, false
+			p.State = plexTemp
+			p.Reason = reason
+			p.BeginAgain = false
 		}
 	}
 	return was
@@ -342,7 +348,8 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 				if v.Tags == nil {
 					v.Tags = map[string]string{}
 				}
-				if v.Tags[k] = value; value == "" {
+				v.Tags[k] = value
+				if value == "" {
 					delete(v.Tags, k)
 				}
 			}
@@ -409,7 +416,8 @@ func limit(v *recordpb.Volume, q *v1.SetVolumeRequest) error {
 	if l.Iops < 0 || l.Bandwidth < 0 || l.Burst < 0 || l.Burst > time.Hour.Milliseconds() {
 		return refused("limits are 0 (none) or more, and a burst lasts an hour at most")
 	}
-	if v.Limits = l; l.Iops == 0 && l.Bandwidth == 0 {
+	v.Limits = l
+	if l.Iops == 0 && l.Bandwidth == 0 {
 		v.Limits = nil
 	}
 	return nil
@@ -476,7 +484,8 @@ func setPlex(part *recordpb.Volume, p *recordpb.Plex, online, running bool) erro
 	case p.State == plexActive && !otherActive(part, p):
 		return refused("plex %d is the last complete copy of %s: it stays in service", p.Number, part.Name)
 	default:
-		p.State, p.Reason = plexOffline, "taken out by hand"
+		p.State = plexOffline
+		p.Reason = "taken out by hand"
 	}
 	return nil
 }

@@ -71,7 +71,10 @@ func repeatable[Q, R proto.Message](run func(context.Context, Q) (R, error)) com
 }
 
 func (m *Manager) commands() []command {
-	d, g, v, t := diskService{m}, groupService{m}, volumeService{m}, taskService{m}
+	d := diskService{m}
+	g := groupService{m}
+	v := volumeService{m}
+	t := taskService{m}
 	moves := moveService{m}
 	return []command{
 		repeatable(d.List), once(d.Init), once(d.Clear), once(d.Identify), once(d.Share),

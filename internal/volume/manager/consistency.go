@@ -28,7 +28,8 @@ func consistentSites(c *recordpb.Group) (sites []string) {
 
 // setSiteConsistent turns the policy on or off.
 func setSiteConsistent(next *recordpb.Group, on bool) error {
-	if next.SiteConsistent = on; !on {
+	next.SiteConsistent = on
+	if !on {
 		return nil
 	}
 	if len(consistentSites(next)) < 2 {
@@ -49,7 +50,8 @@ func hasAt(c *recordpb.Group, part *recordpb.Volume, site string, such func(*rec
 
 // leaveSites at which a change takes the last copy of some volume out of service.
 func (g *group) leaveSites(next *recordpb.Group, state *iodpb.StateResponse) {
-	old, serves := g.Config(), func(p *recordpb.Plex) bool { return inUse(p.State) }
+	old := g.Config()
+	serves := func(p *recordpb.Plex) bool { return inUse(p.State) }
 	for _, site := range consistentSites(next) {
 		before := map[string]bool{}
 		for _, part := range partsOf(old) {

@@ -75,7 +75,10 @@ func (g *group) miss(d *disk) {
 		d.missed = g.m.Now()
 		g.stirred++
 	}
-	d.path, d.hangsAt, d.opened, d.unopened = "", "", 0, 0
+	d.path = ""
+	d.hangsAt = ""
+	d.opened = 0
+	d.unopened = 0
 	d.suspicion = suspicion{failed: d.failed}
 	g.acquit(d)
 }
@@ -83,7 +86,8 @@ func (g *group) miss(d *disk) {
 // noticeFailures of the session on disks that are believed to be here.
 func (g *group) noticeFailures() {
 	for _, r := range g.Config().Disks {
-		d, failed := g.disk(r.Id), g.Standing(ondisk.IDOf(r.Id)).Err != nil
+		d := g.disk(r.Id)
+		failed := g.Standing(ondisk.IDOf(r.Id)).Err != nil
 		if failed && !d.noticed {
 			g.stirred++
 			g.checkOutage()
@@ -96,7 +100,8 @@ func (g *group) noticeFailures() {
 // is used then. The caller has g.change.
 func (g *group) reach(ctx context.Context, config *recordpb.Group, patience time.Duration) {
 	for _, r := range config.Disks {
-		d, standing := g.disk(r.Id), g.Standing(ondisk.IDOf(r.Id))
+		d := g.disk(r.Id)
+		standing := g.Standing(ondisk.IDOf(r.Id))
 		joins := diskByID(g.Config(), r.Id) == nil
 		if d.path == "" || d.opening || g.Shared() && !standing.Locked && !joins { // F2 of package remote
 			continue
@@ -113,7 +118,8 @@ func (g *group) awaitOpen(ctx context.Context, config *recordpb.Group, patience 
 
 // pending: iod is opening the disk, and nothing suggests that it will fail.
 func (g *group) pending(r *recordpb.Disk) bool {
-	d, s := g.disks[string(r.Id)], g.Standing(ondisk.IDOf(r.Id))
+	d := g.disks[string(r.Id)]
+	s := g.Standing(ondisk.IDOf(r.Id))
 	return d != nil && d.opening && d.path != "" && !s.Late && (s.Err == nil || s.Err == diskgroup.ErrAbsent)
 }
 
@@ -126,7 +132,9 @@ func (g *group) open(r *recordpb.Disk, d *disk) {
 	m := g.m
 	q := &iodpb.Disk{Id: r.Id, Path: d.path, Importer: m.Host.ID[:]}
 	if g.Shared() {
-		q.Epoch, q.Importer, q.Addresses = g.Config().Epoch, m.importer(), m.cluster.addressesOf(d.path)
+		q.Epoch = g.Config().Epoch
+		q.Importer = m.importer()
+		q.Addresses = m.cluster.addressesOf(d.path)
 		m.cluster.awaitIntroduction(g.life)
 	}
 	life := m.iod.life
@@ -135,13 +143,15 @@ func (g *group) open(r *recordpb.Disk, d *disk) {
 		err = m.report(m.iod.open(g.life, q), "the data path can't use a disk", "group", g.Config().Name, "disk",
 			r.Name)
 	}
-	if d.unopened = 0; err != nil {
+	d.unopened = 0
+	if err != nil {
 		d.unopened = life
 	}
 	if err != nil || d.path != q.Path {
 		life = 0
 	}
-	if d.opening = false; d.opened != life {
+	d.opening = false
+	if d.opened != life {
 		d.opened = life
 		g.misaligned++
 	}

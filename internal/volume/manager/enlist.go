@@ -53,7 +53,8 @@ func (g *group) outfitted(next *recordpb.Group, rules *recordpb.Rules, mirrors u
 	mirrors = min(max(mirrors, 1), layout.MaxMirrors)
 	for ; rules.GetMirrors() == 0 && rules.GetLayout() == ""; mirrors-- {
 		trial := &outfit{g: g, next: proto.CloneOf(next), rules: withMirrors(rules, mirrors)}
-		if plan(trial); !trial.cramped || mirrors == 1 {
+		plan(trial)
+		if !trial.cramped || mirrors == 1 {
 			rules = trial.rules
 		}
 	}
@@ -89,7 +90,8 @@ func (o *outfit) create(kind string, spec layout.Spec) *recordpb.Volume {
 		o.object(fmt.Sprintf("%s %s of %s: ", kind, spec.Name, layout.Bytes(spec.Length)), err)
 		return nil
 	}
-	o.next.Volumes, o.fresh = append(o.next.Volumes, v), append(o.fresh, [2]*recordpb.Volume{nil, v})
+	o.fresh = append(o.fresh, [2]*recordpb.Volume{nil, v})
+	o.next.Volumes = append(o.next.Volumes, v)
 	o.actions = append(o.actions, creation(o.next, kind, v))
 	return v
 }
@@ -118,7 +120,8 @@ func (o *outfit) provide(log *recordpb.Volume, want *replicapb.Config, offered f
 		v := layout.Find(o.next, x.Name)
 		switch {
 		case v == nil:
-			if v = o.create("volume", layout.Spec{Name: x.Name, Length: x.Length}); v == nil {
+			v = o.create("volume", layout.Spec{Name: x.Name, Length: x.Length})
+			if v == nil {
 				continue
 			}
 			v.BlockSize = max(v.BlockSize, x.BlockSize)
@@ -243,7 +246,8 @@ func (v visit) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.Enl
 	}
 	_, err = g.draft(func(next *recordpb.Group) error { return errors.Join(forget(next), enlist(next)) })
 	if o != nil {
-		m.Mismatches, m.Actions = append(m.Mismatches, o.mismatches...), o.actions
+		m.Mismatches = append(m.Mismatches, o.mismatches...)
+		m.Actions = o.actions
 	}
 	if len(m.Mismatches) > 0 {
 		return m, nil
@@ -316,7 +320,8 @@ func stored(c *replicapb.Config) *replicapb.Config {
 func dismiss(next *recordpb.Group, log *recordpb.Volume) {
 	for _, v := range layout.Bound(next, log) {
 		used := v.Attached || v.Tracking != nil || len(v.Users)+len(v.Listeners) > 0 || inNoSet(next, v) != nil
-		if v.Binding = nil; holds(log.Replica.Created, v.Id) && !used {
+		v.Binding = nil
+		if holds(log.Replica.Created, v.Id) && !used {
 			dropVolume(next, v)
 		}
 	}
@@ -327,7 +332,8 @@ func dismiss(next *recordpb.Group, log *recordpb.Volume) {
 func (r replica) following(next *recordpb.Group, want *replicapb.Config, decided bool) *outfit {
 	return r.g.outfitted(next, nil, safest(r.bound()).Mirrors, func(o *outfit) {
 		log := volumeByID(o.next, r.id)
-		if o.decided = decided; decided {
+		o.decided = decided
+		if decided {
 			o.clearNames(log, want)
 		}
 		o.provide(log, want, func(v *recordpb.Volume) bool { return holds(log.Replica.Offered, v.Id) })

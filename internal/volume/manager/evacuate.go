@@ -113,7 +113,8 @@ func (s moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*
 			}
 			return nil
 		})
-		if g.stirred++; err == nil {
+		g.stirred++
+		if err == nil {
 			s.announce("volume.disk-failing", "%s", what)
 		}
 	}

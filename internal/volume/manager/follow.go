@@ -117,7 +117,8 @@ func (c *cluster) place(g *session.SharedGroup, state *iodpb.StateResponse) *v1.
 			m.Go(func() { _ = m.disown(m.life, g.ID, g.Config) })
 		}
 		// A lock that names this node is from before its restart. The others do not know.
-		if master = c.otherMaster(g); master == nil {
+		master = c.otherMaster(g)
+		if master == nil {
 			c.stepIn(g)
 			return nil
 		}
@@ -202,7 +203,8 @@ func (c *cluster) stepIn(g *session.SharedGroup) {
 	if _, known := c.orphans[g.ID]; !known {
 		c.orphans[g.ID] = m.Now()
 	}
-	if wait := c.orphans[g.ID] + time.Duration(turn)*turnToTake - m.Now(); wait > 0 {
+	wait := c.orphans[g.ID] + time.Duration(turn)*turnToTake - m.Now()
+	if wait > 0 {
 		m.After(wait, func() { c.news++ })
 		return
 	}

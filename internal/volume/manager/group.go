@@ -87,7 +87,8 @@ func (g *group) start() {
 		keep(g.life, g.m, time.Minute, news, func() error {
 			defer g.m.Lock(&g.change)()
 			err := g.align(g.life)
-			if tried = true; g.life.Err() != nil {
+			tried = true
+			if g.life.Err() != nil {
 				err = nil
 			}
 			return g.m.report(err, "volumes can't be served as decided yet", "group", g.Config().Name)

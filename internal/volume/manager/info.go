@@ -32,7 +32,8 @@ func (m *Manager) look(ctx context.Context, groups ...*group) (s sight) {
 	behind := func(g *group) bool { return g.aligned != m.iod.life && g.life.Err() == nil }
 	caughtUp := func() bool { return m.iod.up && !slices.ContainsFunc(groups, behind) }
 	for limit := min(requestOf(ctx).until, m.Now()+iodPatience); ; {
-		if m.Within(ctx, limit-m.Now(), caughtUp); !m.iod.up {
+		m.Within(ctx, limit-m.Now(), caughtUp)
+		if !m.iod.up {
 			return sight{}
 		}
 		life := m.iod.life
@@ -136,7 +137,8 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 			info.Lost, few(damaged))
 	}
 	for _, e := range s.waiting {
-		if why := cmp.Or(e.GetPlexFailed().GetError(), e.GetMapFailed().GetError()); why != "" &&
+		why := cmp.Or(e.GetPlexFailed().GetError(), e.GetMapFailed().GetError())
+		if why != "" &&
 			bytes.Equal(e.Volume, v.Id) {
 			j.degraded = true
 			j.say("a copy has failed, and writes wait until the group has recorded that: %s", why)
@@ -315,7 +317,9 @@ func groupInfo(g *recordpb.Group) *v1.DiskGroupInfo {
 func (g *group) info() *v1.DiskGroupInfo {
 	c := g.Config()
 	m := groupInfo(c)
-	m.Imported, m.Shared, m.Outage = true, g.Shared(), g.outage()
+	m.Imported = true
+	m.Shared = g.Shared()
+	m.Outage = g.outage()
 	free := layout.Free(c)
 	for _, d := range c.Disks {
 		if d.Removed || g.missing(d.Id) {

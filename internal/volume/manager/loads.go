@@ -90,7 +90,9 @@ func (m *Manager) sampleLoads(ctx context.Context) {
 	if slices.ContainsFunc(m.groups, func(g *group) bool { return slices.ContainsFunc(g.Config().Volumes, measured) }) {
 		state, _ = m.iod.state(ctx) // without it the records get a gap
 	}
-	now, date, life := m.Now(), m.Date(), m.iod.life
+	now := m.Now()
+	date := m.Date()
+	life := m.iod.life
 	defer m.Lock(&m.loads.lock)()
 	for _, g := range m.imported() {
 		c := g.Config()
@@ -116,16 +118,21 @@ func (m *Manager) sampleLoads(ctx context.Context) {
 
 // readLoad returns nil unless applications can write to the volumes here, and one record alone counts them.
 func readLoad(state *iodpb.StateResponse, c *recordpb.Group, v *recordpb.Volume, r reading) *reading {
-	own, volumes := volumeState(state, v.Id), []*recordpb.Volume{v}
+	own := volumeState(state, v.Id)
+	volumes := []*recordpb.Volume{v}
 	if own == nil || v.Binding != nil || v.Replica != nil && own.Replica.GetRole() != replicapb.Role_ROLE_PRIMARY {
 		return nil
 	}
 	if v.Replica != nil {
-		volumes, r.term, r.logged = layout.Bound(c, v), own.Replica.Term, own.Replica.End.GetOffset()
+		volumes = layout.Bound(c, v)
+		r.term = own.Replica.Term
+		r.logged = own.Replica.End.GetOffset()
 	}
 	for _, v := range volumes {
 		n := volumeState(state, v.Id).GetCounters()
-		r.writes, r.zeroes, r.bytes = r.writes+n.GetWrites(), r.zeroes+n.GetZeroes(), r.bytes+n.GetWriteBytes()
+		r.writes = r.writes + n.GetWrites()
+		r.zeroes = r.zeroes + n.GetZeroes()
+		r.bytes = r.bytes + n.GetWriteBytes()
 	}
 	r.volumes = len(volumes)
 	return &r
@@ -133,7 +140,8 @@ func readLoad(state *iodpb.StateResponse, c *recordpb.Group, v *recordpb.Volume,
 
 func (l *load) advance(now *reading, date time.Time) {
 	was := l.last
-	if l.last = now; was == nil || now == nil || now.life != was.life || now.term != was.term ||
+	l.last = now
+	if was == nil || now == nil || now.life != was.life || now.term != was.term ||
 		now.volumes != was.volumes || now.writes < was.writes || now.bytes < was.bytes || now.zeroes < was.zeroes ||
 		now.logged < was.logged {
 		return
@@ -144,7 +152,8 @@ func (l *load) advance(now *reading, date time.Time) {
 	if now.term != 0 { // writes share headers; what the log takes beyond them is the copy of a new volume
 		s.Logged = min(s.Logged, now.logged-was.logged)
 	}
-	l.record, l.unsaved = l.record.Add(s), l.unsaved+s.Length
+	l.record = l.record.Add(s)
+	l.unsaved = l.unsaved + s.Length
 }
 
 func (m *Manager) saveLoad(id string) {
@@ -255,11 +264,14 @@ func (s loadService) Advise(_ context.Context, q *v1.AdviseRequest) (*v1.AdviseR
 		if len(logs) != 1 {
 			return nil, notFound("name one replica of disk group %s; holdfast replica list has all", c.Name)
 		}
-		volumes, own, answer.LogSize = layout.Bound(c, logs[0]), s.loadOf(g, logs[0].Id).record, logs[0].Length
+		volumes = layout.Bound(c, logs[0])
+		own = s.loadOf(g, logs[0].Id).record
+		answer.LogSize = logs[0].Length
 	}
 	var records []advisor.Record
 	for _, v := range volumes {
-		if answer.Size += v.Length; measured(v) {
+		answer.Size += v.Length
+		if measured(v) {
 			records = append(records, s.loadOf(g, v.Id).record)
 		} else if len(q.Volumes) > 0 {
 			return nil, refused("nobody records the writes of %s: holdfast replica advise %s/%[1]s --collect", v.Name,

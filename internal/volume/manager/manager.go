@@ -62,7 +62,8 @@ func New(life context.Context, c Config) *Manager {
 	m := &Manager{
 		Config: c, life: life, began: c.Now(), givenUp: map[ondisk.ID]bool{}, reported: map[string]string{},
 	}
-	m.iod, m.loads.of = &dataPath{m: m}, map[string]*load{}
+	m.loads.of = map[string]*load{}
+	m.iod = &dataPath{m: m}
 	m.devices = deviceWork{thaws: map[string]Thaw{}, preferred: map[string]string{}}
 	m.cluster = &cluster{
 		m: m, listed: map[string][16]byte{}, orphans: map[ondisk.ID]time.Duration{}, claiming: map[ondisk.ID]bool{},
@@ -113,7 +114,8 @@ func keep[N comparable](ctx context.Context, m *Manager, every time.Duration, ne
 			pause = retryFirst
 		} else {
 			m.Sleep(ctx, min(pause, retryCalm)) // a failure may cause the news that would repeat it
-			wait, pause = pause-retryCalm, min(2*pause, retryMost)
+			wait = pause - retryCalm
+			pause = min(2*pause, retryMost)
 		}
 		m.Within(ctx, wait, func() bool { return news() != seen })
 	}

@@ -33,7 +33,8 @@ func (g *group) standing(id, key []byte) *sitepb.MembershipResponse {
 	c := r.config()
 	m := &sitepb.MembershipResponse{Standing: standingStranger, Term: c.Term, Version: c.Version}
 	if slices.ContainsFunc(c.Members, func(m *replicapb.Member) bool { return bytes.Equal(m.Key, key) }) {
-		m.Standing, m.Members = standingMember, proto.CloneOf(c).Members
+		m.Members = proto.CloneOf(c).Members
+		m.Standing = standingMember
 	}
 	return m
 }
@@ -124,7 +125,8 @@ func (r replica) leave(ctx context.Context, why cause, live *replicapb.State, ab
 			"is at byte %d of volume %s.", bad.Offset, layout.Configured(live.Config, bad.Volume).GetName()))
 	}
 	err := r.edit(ctx, why, func(_ *recordpb.Group, log *recordpb.Volume) error {
-		log.Replica.Leaving, log.Replica.Abandoned = true, log.Replica.Abandoned || abandon
+		log.Replica.Leaving = true
+		log.Replica.Abandoned = log.Replica.Abandoned || abandon
 		return nil
 	})
 	if err != nil && r.log() != nil {
@@ -185,7 +187,8 @@ func (r replica) inquire(ctx context.Context) {
 	whom := r.record().GetSponsor()
 	if whom == "" {
 		live := r.glance(ctx)
-		if whom = live.GetPrimary(); live.GetRole() != roleSecondary || linkTo(live, whom).GetConnected() {
+		whom = live.GetPrimary()
+		if live.GetRole() != roleSecondary || linkTo(live, whom).GetConnected() {
 			return
 		}
 	}

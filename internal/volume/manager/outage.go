@@ -40,7 +40,8 @@ func (g *group) checkOutage() {
 
 // outage says why users get errors, or have got some lately; "": they do not.
 func (g *group) outage() string {
-	switch g.checkOutage(); {
+	g.checkOutage()
+	switch {
 	case g.m.Now() < g.lastOutage.until:
 		return g.lastOutage.why
 	case !g.m.iod.up || g.aligned != g.m.iod.life:

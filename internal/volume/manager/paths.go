@@ -65,8 +65,15 @@ func (m *Manager) syncPaths(ctx context.Context, thorough bool, retry string) ([
 	for _, s := range answer.GetPaths() {
 		if d, p := findPath(all, s.Device); d.GetId() == ondisk.IDOf(s.Disk).String() {
 			c := s.Counters
-			p.State, p.Reason, p.Failures, p.Errors, p.InFlight = s.State, s.Reason, s.Failures, c.Errors, c.InFlight
-			p.Reads, p.ReadBytes, p.Writes, p.WriteBytes = c.Reads, c.ReadBytes, c.Writes, c.WriteBytes
+			p.State = s.State
+			p.Reason = s.Reason
+			p.Failures = s.Failures
+			p.Errors = c.Errors
+			p.InFlight = c.InFlight
+			p.Reads = c.Reads
+			p.ReadBytes = c.ReadBytes
+			p.Writes = c.Writes
+			p.WriteBytes = c.WriteBytes
 			p.ReadTime = durationpb.New(time.Duration(c.ReadTime) * time.Microsecond)
 			p.WriteTime = durationpb.New(time.Duration(c.WriteTime) * time.Microsecond)
 			p.Latency = durationpb.New(time.Duration(s.Latency))
@@ -85,7 +92,8 @@ func diskLabel(d *v1.MultipathDisk) string {
 
 func findPath(all []*v1.MultipathDisk, device string) (*v1.MultipathDisk, *v1.PathInfo) {
 	for _, d := range all {
-		if i := slices.IndexFunc(d.Paths, func(p *v1.PathInfo) bool { return p.Device == device }); i >= 0 {
+		i := slices.IndexFunc(d.Paths, func(p *v1.PathInfo) bool { return p.Device == device })
+		if i >= 0 {
 			return d, d.Paths[i]
 		}
 	}
@@ -115,11 +123,13 @@ func (m *Manager) announcePaths(before map[string]bool, all []*v1.MultipathDisk)
 			good, known := before[p.Device]
 			switch multipath.State(p.State) {
 			case multipath.Active, multipath.Standby:
-				if now[p.Device] = true; known && !good {
+				now[p.Device] = true
+				if known && !good {
 					m.announce("volume.path-restored", "path %s to disk %s works again", p.Device, diskLabel(d))
 				}
 			case multipath.Failed, multipath.WrongDisk, multipath.Unstable:
-				if now[p.Device] = false; (good || !known) && p.Access != "standby" {
+				now[p.Device] = false
+				if (good || !known) && p.Access != "standby" {
 					m.announce("volume.path-failed", "path %s to disk %s has failed: %s",
 						p.Device, diskLabel(d), p.Reason)
 				}

@@ -179,7 +179,8 @@ func (g *group) mapFailed(k *iodpb.MapFailed, strike bool) reply {
 	}
 	return reply{k.Mirror, "a map can't be written: " + k.Error, func(next *recordpb.Group) {
 		if _, p := findPlex(next, k.Mirror, k.Plex); here {
-			p.MapFailed, g.retryMaps = true, g.m.Now()+retryMapsEvery
+			p.MapFailed = true
+			g.retryMaps = g.m.Now() + retryMapsEvery
 		}
 	}}
 }
@@ -205,7 +206,8 @@ func incomplete(config *recordpb.Group, state *iodpb.StateResponse) (list []repl
 			action := fmt.Sprintf("plex %d of %s/%s lacks data", x.Number, config.Name, v.Name)
 			list = append(list, reply{part.Id, action, func(next *recordpb.Group) {
 				if part, p := findPlex(next, part.Id, x.Number); p.GetState() == plexActive && otherActive(part, p) {
-					p.State, p.Reason = plexReturning, "it lacks what another copy has"
+					p.State = plexReturning
+					p.Reason = "it lacks what another copy has"
 				}
 			}})
 		}
@@ -261,7 +263,8 @@ func (g *group) comeBack(ctx context.Context, proven map[string]bool) (more bool
 		return false, err
 	}
 	unproven := func(d *recordpb.Disk) bool { return !proven[string(d.Id)] || !g.sound(d) }
-	back, waits := 0, waitsForSite(g.Config(), state, unproven)
+	back := 0
+	waits := waitsForSite(g.Config(), state, unproven)
 	err = g.amend(ctx, cause{"vold", "disks are back"}, state, func(next *recordpb.Group) {
 		for v, part := range partsOf(next) {
 			for _, x := range mirrorState(volumeState(state, v.Id), part.Id).GetPlexes() {
@@ -301,7 +304,9 @@ func fail(p *recordpb.Plex, state recordpb.PlexState, reason string) {
 
 // comesBack lets a plex return: what it misses is copied, or all of it where that is not known.
 func comesBack(p *recordpb.Plex) {
-	p.State, p.Reason, p.MapFailed = plexReturning, "", false
+	p.State = plexReturning
+	p.Reason = ""
+	p.MapFailed = false
 	if p.BeginAgain {
 		p.State, p.BeginAgain = plexTemp, false
 	}

@@ -57,7 +57,8 @@ func (g *group) reclaimFreed(ctx context.Context, v *recordpb.Volume) {
 	done := false
 	g.m.Go(func() {
 		r, err := g.reclaim(g.life, layout.Used(v))
-		if done = true; err != nil || len(r.Skipped) > 0 {
+		done = true
+		if err != nil || len(r.Skipped) > 0 {
 			g.m.Log.Warn("not all space of a deleted volume was given back; holdfast dg reclaim does that",
 				"group", g.Config().Name, "volume", v.Name, "disks", r.Skipped, "error", err)
 		}
@@ -80,13 +81,16 @@ func (g *group) reclaimSnapshots(ctx context.Context, before *recordpb.Group) {
 
 // reclaim what is free of these places.
 func (g *group) reclaim(ctx context.Context, places []*recordpb.Subdisk) (*v1.ReclaimSpaceResponse, error) {
-	r, config := &v1.ReclaimSpaceResponse{}, g.Config()
+	r := &v1.ReclaimSpaceResponse{}
+	config := g.Config()
 	for _, s := range layout.Unused(config, places...) {
-		name, end := diskByID(config, s.Disk).Name, s.Offset+s.Length
+		name := diskByID(config, s.Disk).Name
+		end := s.Offset + s.Length
 		for at := s.Offset; at < end && !slices.Contains(r.Skipped, name); at += discardAtOnce {
 			piece := &recordpb.Subdisk{Disk: s.Disk, Offset: at, Length: min(discardAtOnce, end-at)}
 			n, err := g.discardSome(ctx, piece)
-			if r.Bytes += n; err == errUnsound {
+			r.Bytes += n
+			if err == errUnsound {
 				r.Skipped = append(r.Skipped, name)
 			} else if err != nil {
 				return r, err
@@ -103,7 +107,9 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 	if err := cmp.Or(context.Cause(g.life), ctx.Err(), g.behind); err != nil {
 		return 0, err
 	}
-	config, iod, id := g.Config(), g.m.iod, g.blanking()
+	config := g.Config()
+	iod := g.m.iod
+	id := g.blanking()
 	places := layout.Unused(config, piece)
 	switch {
 	case config.Transfer != nil:

@@ -147,7 +147,8 @@ func startable(v *recordpb.Volume) bool {
 // same tables, whatever generation they were compiled from. iod does not show the site's key, which never changes.
 func same(a, b *tablepb.Table) bool {
 	b = proto.CloneOf(b)
-	if b.Generation = a.GetGeneration(); b.Replica != nil {
+	b.Generation = a.GetGeneration()
+	if b.Replica != nil {
 		b.Replica.Key = a.GetReplica().GetKey()
 	}
 	return proto.Equal(a, b)

@@ -27,7 +27,8 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 	case q.Reverse && (proto.Size(q.Rules) > 0 || q.Step != 0):
 		return nil, invalid("--reverse returns to the layout that the volume had, and takes no other")
 	}
-	action, plan := "relayout", func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+	action := "relayout"
+	plan := func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 		if q.Rate != nil {
 			v.CopyRate = *q.Rate
 		}
@@ -70,7 +71,8 @@ func (g *group) planRelayout(c *recordpb.Group, v *recordpb.Volume, q *v1.Relayo
 	if err != nil {
 		return nil, err
 	}
-	v.Relayout.Started, v.CopyPaused = timestamppb.New(g.m.Date()), false
+	v.Relayout.Started = timestamppb.New(g.m.Date())
+	v.CopyPaused = false
 	return v, nil
 }
 
@@ -98,7 +100,8 @@ func (g *group) advance(ctx context.Context, volume []byte) error {
 	defer g.m.Lock(&g.change)()
 	state, err := g.m.iod.state(ctx)
 	c := g.Config()
-	v, live := volumeByID(c, volume), volumeState(state, volume)
+	v := volumeByID(c, volume)
+	live := volumeState(state, volume)
 	if err != nil || v.GetRelayout() == nil {
 		return err
 	}
@@ -119,8 +122,10 @@ func (g *group) advance(ctx context.Context, volume []byte) error {
 	}
 	return g.amend(ctx, why, state, func(next *recordpb.Group) {
 		v := volumeByID(next, volume)
-		if layout.Advance(v); v.Relayout.GetBorder() == v.Length && g.behind == nil {
-			if plan := layout.RelayoutLog(g.without(next, nil), v, g.m.newID); plan != nil {
+		layout.Advance(v)
+		if v.Relayout.GetBorder() == v.Length && g.behind == nil {
+			plan := layout.RelayoutLog(g.without(next, nil), v, g.m.newID)
+			if plan != nil {
 				volumeByID(next, v.Tracking.Log).Relayout = plan
 			}
 		}

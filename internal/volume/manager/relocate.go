@@ -29,7 +29,8 @@ func (a absences) look(now time.Duration, g *recordpb.Group) (due func(part *rec
 					continue
 				}
 				k := key(part, p)
-				if out[k] = true; a[k] == 0 {
+				out[k] = true
+				if a[k] == 0 {
 					a[k] = now
 				}
 			}
@@ -86,7 +87,8 @@ func (g *group) relieve(ctx context.Context) error {
 func replaced(next *recordpb.Group) func(changed *recordpb.Group, err error) error {
 	return func(changed *recordpb.Group, err error) error {
 		if err == nil {
-			next.Disks, next.Volumes = changed.Disks, changed.Volumes
+			next.Disks = changed.Disks
+			next.Volumes = changed.Volumes
 		}
 		return err
 	}

@@ -184,7 +184,8 @@ func (g *group) protectElsewhere(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c, want := g.Config(), map[string]map[string]bool{}
+	c := g.Config()
+	want := map[string]map[string]bool{}
 	for _, v := range c.Volumes {
 		is, known := secondary(v, state)
 		for _, node := range g.otherUsers(v) {
@@ -197,7 +198,8 @@ func (g *group) protectElsewhere(ctx context.Context) error {
 		}
 	}
 	if p.generation != c.Generation { // a node may have attached a volume anew
-		p.generation, p.told = c.Generation, map[string]map[string]bool{}
+		p.generation = c.Generation
+		p.told = map[string]map[string]bool{}
 	}
 	var faults []error
 	fiber.Each(m.Scheduler, slices.Sorted(maps.Keys(want)), atOnce, func(node string) {

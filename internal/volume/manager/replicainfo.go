@@ -63,7 +63,8 @@ func (s replicaService) List(ctx context.Context, q *v1.ListReplicasRequest) (*v
 		return nil, err
 	}
 	m := &v1.ListReplicasResponse{}
-	if groups = slices.DeleteFunc(groups, func(g *group) bool { return len(g.allReplicas()) == 0 }); len(groups) > 0 {
+	groups = slices.DeleteFunc(groups, func(g *group) bool { return len(g.allReplicas()) == 0 })
+	if len(groups) > 0 {
 		state := s.surveyedState(ctx, groups...)
 		for _, g := range groups {
 			for _, r := range g.allReplicas() {
@@ -164,10 +165,12 @@ func weighLog(info *v1.ReplicaInfo, live *replicapb.State, l *replicapb.LinkStat
 	if live.GetRole() != rolePrimary || l == nil || l.Overflowed || l.Phase == phaseStopped || l.Phase == phaseStale {
 		return
 	}
-	lag, growth := min(l.LagBytes, live.LogSize), live.WriteRate
+	lag := min(l.LagBytes, live.LogSize)
+	growth := live.WriteRate
 	info.LogUsed = max(info.LogUsed, lag)
 	if l.Phase == phaseReplicating {
-		if growth -= l.Rate; lag < live.LogSize/20 || growth < live.WriteRate/20 { // rates never agree exactly
+		growth -= l.Rate
+		if lag < live.LogSize/20 || growth < live.WriteRate/20 { // rates never agree exactly
 			return
 		}
 	}

@@ -13,7 +13,8 @@ import (
 // name, and that this configuration does not mean, keeps its content under another name.
 func (o *outfit) clearNames(log *recordpb.Volume, want *replicapb.Config) {
 	for _, x := range want.Volumes {
-		v, meant := layout.Find(o.next, x.Name), layout.BoundAs(o.next, log, x.Number)
+		v := layout.Find(o.next, x.Name)
+		meant := layout.BoundAs(o.next, log, x.Number)
 		switch {
 		case v == nil || v == meant:
 		case layout.LogOf(o.next, v) == log && v != log,

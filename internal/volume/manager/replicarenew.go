@@ -138,7 +138,8 @@ func (n *renewal) move(next *recordpb.Group, v *recordpb.Volume, kind string) er
 		return refused("%s %s of %s gets no new space: %v; add a disk with holdfast dg add-disk %s --init PATH",
 			kind, v.Name, layout.Bytes(v.Length), err, next.Name)
 	}
-	if size := layout.BlockSize(next, v); v.Replica != nil {
+	size := layout.BlockSize(next, v)
+	if v.Replica != nil {
 		v.BlockSize = fresh.BlockSize
 	} else if fresh.BlockSize > size {
 		return refused("volume %s has blocks of %d bytes: choose a disk with such blocks, with --disk", v.Name, size)
@@ -147,9 +148,15 @@ func (n *renewal) move(next *recordpb.Group, v *recordpb.Volume, kind string) er
 		fresh.Rules.Disks = nil
 	}
 	endScrub(next, v.Name)
-	v.Id, v.Length, v.Rules = fresh.Id, fresh.Length, fresh.Rules
-	v.Plexes, v.Region, v.Checksums = fresh.Plexes, fresh.Region, fresh.Checksums
-	v.ReadPolicy, v.Relayout, v.Users = "", nil, nil
+	v.Id = fresh.Id
+	v.Length = fresh.Length
+	v.Rules = fresh.Rules
+	v.Plexes = fresh.Plexes
+	v.Region = fresh.Region
+	v.Checksums = fresh.Checksums
+	v.ReadPolicy = ""
+	v.Relayout = nil
+	v.Users = nil
 	n.actions = append(n.actions, creation(next, kind, v))
 	return nil
 }

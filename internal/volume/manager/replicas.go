@@ -179,7 +179,8 @@ func (r replica) others() []*replicapb.Member {
 // other member by its name; "" stands for the only one.
 func (r replica) other(name string) (*replicapb.Member, error) {
 	all := r.others()
-	switch i := slices.IndexFunc(all, func(m *replicapb.Member) bool { return m.Name == name }); {
+	i := slices.IndexFunc(all, func(m *replicapb.Member) bool { return m.Name == name })
+	switch {
 	case i >= 0:
 		return all[i], nil
 	case name == r.site():
@@ -336,7 +337,8 @@ func (r replica) revised(live *replicapb.State, f replicaEdit) edit {
 			v.Torn = v.Torn && !v.Restoring // that was about an earlier restore
 		}
 		c.Sets = describeSets(next, c)
-		if c.LogSize = log.Length; !proto.Equal(before, c) {
+		c.LogSize = log.Length
+		if !proto.Equal(before, c) {
 			c.Term, c.Version = live.Term, max(c.Version, live.Config.GetVersion())+1
 		}
 		return nil
@@ -349,7 +351,8 @@ func markTorn(next *recordpb.Group, v *recordpb.Volume) {
 	if !layout.Rewriting(v) {
 		return
 	}
-	if x := layout.Configured(layout.LogOf(next, v).GetReplica().GetConfig(), v.Binding.GetNumber()); x != nil {
+	x := layout.Configured(layout.LogOf(next, v).GetReplica().GetConfig(), v.Binding.GetNumber())
+	if x != nil {
 		x.Torn = true
 	}
 }

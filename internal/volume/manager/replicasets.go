@@ -22,7 +22,8 @@ func describeSets(g *recordpb.Group, c *replicapb.Config) (sets []*replicapb.Vol
 	for _, set := range g.VolumeSets {
 		described := &replicapb.VolumeSet{Name: set.Name}
 		for _, name := range set.Volumes {
-			if i := slices.IndexFunc(c.Volumes, func(v *replicapb.Volume) bool { return v.Name == name }); i >= 0 {
+			i := slices.IndexFunc(c.Volumes, func(v *replicapb.Volume) bool { return v.Name == name })
+			if i >= 0 {
 				described.Volumes = append(described.Volumes, c.Volumes[i].Number)
 			}
 		}
@@ -130,7 +131,8 @@ func (g *group) changeSet(ctx context.Context, why cause, name string, added []s
 
 // joinSet replicates the volumes that a change adds to a set. A Secondary that is away creates them when it is back.
 func (r replica) joinSet(ctx context.Context, why cause, set string, joining []*recordpb.Volume, change edit) error {
-	described, names := r.g.describeAll(r.config(), joining), volumeNames(joining)
+	described := r.g.describeAll(r.config(), joining)
+	names := volumeNames(joining)
 	add := func(next *recordpb.Group, log *recordpb.Volume) error {
 		if err := change(next); err != nil {
 			return err

@@ -60,7 +60,8 @@ func setGiven[T any](to, given *T) {
 // withSettings returns settings as a request changes them.
 func withSettings(old *replicapb.Settings, q *v1.ReplicaSettings) (*replicapb.Settings, error) {
 	s := &replicapb.Settings{}
-	if proto.Merge(s, old); q == nil {
+	proto.Merge(s, old)
+	if q == nil {
 		return s, nil
 	}
 	setGiven(&s.EveryWrite, q.EveryWrite)

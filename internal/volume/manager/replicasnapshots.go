@@ -117,7 +117,8 @@ func (r replica) markPosition(ctx context.Context, mark, site string) (position 
 	}
 	work := r.work()
 	r.g.m.Within(ctx, revertPatience, func() bool { return len(r.marked(mark)) > 0 || work.missed[0] == mark })
-	switch r.g.awaitChange(); {
+	r.g.awaitChange()
+	switch {
 	case len(r.marked(mark)) > 0:
 		return answer.GetPosition().GetOffset(), nil
 	case work.missed[0] == mark:
@@ -165,13 +166,16 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	var use recordpb.SnapshotUse
 	switch {
 	case purpose == replicapb.Purpose_PURPOSE_RESYNC:
-		use, t.Comment = layout.ForResync, "the last usable state, kept during a resynchronisation"
+		use = layout.ForResync
+		t.Comment = "the last usable state, kept during a resynchronisation"
 	case purpose == replicapb.Purpose_PURPOSE_BRANCH:
-		use, t.Comment = layout.ForBranch, "has writes that were given up when another site took over"
+		use = layout.ForBranch
+		t.Comment = "has writes that were given up when another site took over"
 	case beforeRepair:
 		t.Comment = "may have writes that no other site got"
 	case strings.HasPrefix(mark, verifyMark):
-		use, t.Comment = layout.ForVerify, "is being compared with another site"
+		use = layout.ForVerify
+		t.Comment = "is being compared with another site"
 	}
 	t.ReadOnly = use != 0
 	apply := func(next *recordpb.Group) error {
@@ -266,7 +270,8 @@ func (r replica) makeRoom(ctx context.Context, mark string, room int64, state *i
 			live := volumeState(state, cache.Id)
 			var logged, most int64 // what the logs of its sources have is still to be saved
 			for _, v := range layout.Served(next, cache) {
-				logged, most = logged+volumeByID(next, v.Tracking.Log).Length, most+v.Length
+				logged = logged + volumeByID(next, v.Tracking.Log).Length
+				most = most + v.Length
 			}
 			needed := min(room+logged, most)
 			lacks := needed + needed/8 - (live.GetCache().GetSize() - live.GetCache().GetUsed())
@@ -290,7 +295,9 @@ func (r replica) sweep(ctx context.Context, live *replicapb.State) error {
 	if live.GetRole() == 0 || live.Error != "" {
 		return nil
 	}
-	g, work, now := r.g, r.work(), r.g.m.Now()
+	g := r.g
+	work := r.work()
+	now := r.g.m.Now()
 	var old []*recordpb.Volume
 	for _, v := range r.bound() {
 		for _, s := range layout.SnapshotsOf(g.Config(), v) {

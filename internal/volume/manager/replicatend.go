@@ -26,7 +26,8 @@ func (g *group) keepReplicas() {
 		})
 		var faults []error
 		for _, r := range g.allReplicas() {
-			if err := r.tend(g.life); g.life.Err() == nil {
+			err := r.tend(g.life)
+			if g.life.Err() == nil {
 				faults = append(faults, g.m.report(err, "work on a replica waits", "replica", r.String()))
 			}
 		}
@@ -36,7 +37,8 @@ func (g *group) keepReplicas() {
 
 // heardOfReplica in iod.
 func (g *group) heardOfReplica(news *replicapb.News) {
-	if g.replicas.news++; news.Code != "" {
+	g.replicas.news++
+	if news.Code != "" {
 		g.m.announce(news.Code, "%s", news.Text)
 	}
 }
@@ -56,7 +58,8 @@ func (r replica) tend(ctx context.Context) error {
 	case unmet == nil:
 		work.obstacle = ""
 	case r.g.life.Err() == nil:
-		if work.obstacle = forCaller(unmet).Error(); !passes(unmet) && work.announced != live.Need.Id {
+		work.obstacle = forCaller(unmet).Error()
+		if !passes(unmet) && work.announced != live.Need.Id {
 			work.announced = live.Need.Id
 			r.g.m.announce("replica.waiting", "replica %s applies nothing: %s", r, work.obstacle)
 		}
@@ -83,7 +86,8 @@ func (r replica) meet(ctx context.Context, state *iodpb.StateResponse) (err erro
 	}
 	if err == nil {
 		_, err = r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Proceed{Proceed: need.Id}})
-		if r.g.replicas.news++; err != nil { // the need has changed, or the next round repeats this
+		r.g.replicas.news++
+		if err != nil { // the need has changed, or the next round repeats this
 			return passing{err}
 		}
 	}
@@ -106,7 +110,8 @@ func (r replica) follow(ctx context.Context, want *replicapb.Config) error {
 		record, c := log.Replica, stored(want)
 		history := editionOf(want).compare(joined(record)) < 0
 		if absent := layout.MemberNamed(c, r.site()) == nil; absent || history {
-			c.Members, record.Leaving = record.Config.Members, record.Leaving || !history
+			c.Members = record.Config.Members
+			record.Leaving = record.Leaving || !history
 		}
 		r.g.adoptSets(next, log, record.Config, c)
 		record.Config = c
@@ -200,7 +205,8 @@ func (r replica) lead(ctx context.Context, live *replicapb.State) error {
 			if live.Usable && log.Replica.Renewal != nil {
 				log.Replica.Renewal.Emptied = nil
 			}
-			log.Replica.Founding, log.Replica.Paused = false, log.Replica.Paused && live.Role != rolePrimary
+			log.Replica.Founding = false
+			log.Replica.Paused = log.Replica.Paused && live.Role != rolePrimary
 			return nil
 		}))
 	if err != nil || r.leads(live) != nil || r.g.replicas.busy.Held() {
@@ -212,7 +218,9 @@ func (r replica) lead(ctx context.Context, live *replicapb.State) error {
 			if p := layout.PeerWith(next, m.Key); p != nil {
 				m.Addresses = layout.Shifted(p.Addresses, 1)
 			} else if m.Name == next.Site.Name {
-				m.Addresses, m.Activity, m.Seed = layout.Shifted(next.Site.Addresses, 1), 0, nil
+				m.Addresses = layout.Shifted(next.Site.Addresses, 1)
+				m.Activity = 0
+				m.Seed = nil
 			}
 		}
 		return nil

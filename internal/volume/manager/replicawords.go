@@ -61,7 +61,8 @@ func usability(f *v1.ReplicaFitness) string {
 // explain a member: its summary, why it is not synchronous, and the next command. secondary is that end of the link.
 func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live *replicapb.State) {
 	l := linkTo(live, m.Site)
-	leads, follows := live.GetRole() == rolePrimary, m.Site == live.GetPrimary()
+	leads := live.GetRole() == rolePrimary
+	follows := m.Site == live.GetPrimary()
 	fitness := secondaryFitness(m, live)
 	usable := usability(fitness)
 	resume := fmt.Sprintf("holdfast replica resume %s --site %s", r, m.Site)
@@ -86,7 +87,8 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 	case phase == phaseReplicating && !isFit(fitness):
 		m.Summary = usable
 	case phase == phaseReplicating:
-		if m.Summary = usable + ", " + behind(m); m.Remaining.AsDuration() >= time.Second {
+		m.Summary = usable + ", " + behind(m)
+		if m.Remaining.AsDuration() >= time.Second {
 			m.Summary += ", catches up in about " + roughly(m.Remaining)
 		}
 	case phase == phaseIdle && l.Role == 0:
@@ -109,9 +111,11 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 		}
 		m.Next = fmt.Sprintf("holdfast replica sites %s --probe", r.g.Config().Name)
 	case follows:
-		m.Summary, m.Next = fmt.Sprintf("%s, so this copy may be behind; it is %s", m.State, usable), resume
+		m.Summary = fmt.Sprintf("%s, so this copy may be behind; it is %s", m.State, usable)
+		m.Next = resume
 	default:
-		m.Summary, m.Next = fmt.Sprintf("%s, %s, %s", m.State, usable, behind(m)), resume
+		m.Summary = fmt.Sprintf("%s, %s, %s", m.State, usable, behind(m))
+		m.Next = resume
 	}
 	switch {
 	case m.Synchronous:
@@ -153,12 +157,14 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 	broken := unserved || live.GetError() != ""
 	switch {
 	case record.Sponsor != "":
-		info.State, info.Summary = "creating", "Site "+record.Sponsor+" has not confirmed the replica yet."
+		info.State = "creating"
+		info.Summary = "Site " + record.Sponsor + " has not confirmed the replica yet."
 		j.say("it begins, or goes, when site %s answers; holdfast replica delete %s --force does not wait",
 			record.Sponsor, r)
 		return
 	case record.Leaving:
-		info.State, info.Summary = "deleting", "The volumes get the rest of the log, which is deleted then."
+		info.State = "deleting"
+		info.Summary = "The volumes get the rest of the log, which is deleted then."
 		abandon := fmt.Sprintf("holdfast replica delete %s --force --abandon gives up what only the log has", r)
 		if broken {
 			j.say("%s; %s", r.fault(live), abandon)
@@ -167,22 +173,26 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		}
 		return
 	case state == nil:
-		info.State, info.Summary = "failed", "The data path does not answer."
+		info.State = "failed"
+		info.Summary = "The data path does not answer."
 		j.say("the data path (holdfast iod) does not answer; requests wait for it")
 		return
 	case broken:
-		info.State, info.Summary = "failed", "The replica does not work at this site: "+r.fault(live)+"."
+		info.Summary = "The replica does not work at this site: " + r.fault(live) + "."
+		info.State = "failed"
 		if len(stuck) == 0 {
 			j.say("%s; bring the disks back (holdfast disk list), or replace what was on them with holdfast replica "+
 				"repair %s", r.fault(live), r)
 		}
 		return
 	case live.GetAwaits() != "":
-		info.State, info.Summary = "starting", "This site is the Primary, and refuses reads and writes."
+		info.State = "starting"
+		info.Summary = "This site is the Primary, and refuses reads and writes."
 		j.say("%s", r.awaitingWords(live))
 		return
 	case live.GetRole() == 0 || live.Starting:
-		info.State, info.Summary = "starting", "The replica reads its log, and asks the other sites for their roles."
+		info.State = "starting"
+		info.Summary = "The replica reads its log, and asks the other sites for their roles."
 		return
 	}
 	r.judgeMember(&j, info, live)
@@ -205,7 +215,8 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 			r.judgeLink(&j, m, live)
 		}
 	}
-	if info.State = "ok"; j.degraded {
+	info.State = "ok"
+	if j.degraded {
 		info.State = "degraded"
 	}
 	switch {
@@ -225,7 +236,8 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 // stuckRestores describes the volumes that can't go back to their last usable state.
 func (r replica) stuckRestores(state *iodpb.StateResponse) (all []string) {
 	for _, v := range r.bound() {
-		if why := fillObstacle(r.g.Config(), v, volumeState(state, v.Id)); why != "" && goesBack(v) {
+		why := fillObstacle(r.g.Config(), v, volumeState(state, v.Id))
+		if why != "" && goesBack(v) {
 			all = append(all, fmt.Sprintf("volume %s can't go back to its last usable state: %s", v.Name, why))
 		}
 	}

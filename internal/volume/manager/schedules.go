@@ -136,7 +136,8 @@ func (t *taking) onSchedule(ctx context.Context, why cause, r *recordpb.Schedule
 
 // turnOf a schedule that is due. Turns that were missed count as one, and a clock that was set back stops nothing.
 func turnOf(r *recordpb.Schedule, now time.Time) (turn time.Time, due bool) {
-	every, passed := time.Duration(r.Every)*time.Second, now.Sub(r.Last.AsTime())
+	every := time.Duration(r.Every) * time.Second
+	passed := now.Sub(r.Last.AsTime())
 	if passed < 0 {
 		return now, passed < -every
 	}

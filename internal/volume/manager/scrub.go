@@ -81,7 +81,8 @@ func (s volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1
 	if err != nil {
 		return nil, err
 	}
-	if c := g.Config(); v.Snapshot.GetKind() == layout.SpaceOptimised {
+	c := g.Config()
+	if v.Snapshot.GetKind() == layout.SpaceOptimised {
 		return nil, refused("snapshot %s has no disks of its own: it shares blocks with volume %s, and holdfast "+
 			"volume scrub %s/%s checks the others", v.Name, layout.SourceOf(c, v).GetName(), c.Name,
 			layout.CacheOf(c, v).GetName())
@@ -106,7 +107,8 @@ func (s volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1
 		}
 		return tell(ctx, s.iod, &iodpb.ScrubRequest{Volume: v.Id}) // iod says whether there is anything to compare
 	})
-	if unlock(); err == nil {
+	unlock()
+	if err == nil {
 		err = g.tendScrubs(ctx)
 	}
 	return &v1.ScrubVolumeResponse{}, err
@@ -192,7 +194,8 @@ func (m *Manager) setScrub(ctx context.Context, volume string, q *v1.SetTaskRequ
 		case q.Abort:
 			endScrub(next, x.Name)
 		case q.Paused != nil:
-			if t.Paused = *q.Paused; at.running {
+			t.Paused = *q.Paused
+			if at.running {
 				t.Checkpoint = max(t.Checkpoint, at.behind)
 			}
 		}

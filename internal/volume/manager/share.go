@@ -87,7 +87,8 @@ func (c *cluster) serve(ctx context.Context) error {
 	}
 	life := m.iod.life
 	err := tell(ctx, m.iod, q)
-	if c.introduced = life; err != nil {
+	c.introduced = life
+	if err != nil {
 		c.offered = nil // a path may lead to another disk now
 	}
 	return errors.Join(err, admitted)
@@ -119,7 +120,8 @@ func (c *cluster) shares(path string) bool {
 
 // record of a disk for a group. In a cluster it is known which node the disk fails with.
 func (c *cluster) record(d *session.Device, name string) *recordpb.Disk {
-	h, node := c.m.Host, cmp.Or(nodeOf(d.Path), c.Node())
+	h := c.m.Host
+	node := cmp.Or(nodeOf(d.Path), c.Node())
 	h.Name = cmp.Or(node, h.Name)
 	r := d.Record(name, h)
 	if node != "" {

@@ -74,7 +74,8 @@ func (m *Manager) admit(ctx context.Context, q proto.Message) error {
 		return nil
 	}
 	// The asker takes the group on this answer, so it is given only when nothing here is about to serve it.
-	if m.survey(ctx); m.surveyed && m.awaits(name) == nil && m.lookup(name) == nil && !m.admin.Held() {
+	m.survey(ctx)
+	if m.surveyed && m.awaits(name) == nil && m.lookup(name) == nil && !m.admin.Held() {
 		return notFound("node %s does not have shared disk group %q: holdfast dg import %[2]s", m.cluster.Node(), name)
 	}
 	return stale("this node does not have shared disk group %q now: try again", name)

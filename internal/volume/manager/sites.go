@@ -70,7 +70,8 @@ func cardOf(c *recordpb.Group) *sitepb.Card {
 func withPorts(addresses []string) (list []string) {
 	for _, a := range addresses {
 		host, port := layout.SplitAddress(a)
-		if a = fmt.Sprintf("%s:%d", host, cmp.Or(port, SitePort)); !slices.Contains(list, a) {
+		a = fmt.Sprintf("%s:%d", host, cmp.Or(port, SitePort))
+		if !slices.Contains(list, a) {
 			list = append(list, a)
 		}
 	}
@@ -98,7 +99,8 @@ func (g *group) identify(q *v1.SiteIdentity) (*recordpb.Site, error) {
 	if s == nil {
 		s = &recordpb.Site{Name: g.m.Host.Name, Key: g.m.newSecret(), Addresses: withPorts(g.hosts())}
 	}
-	if s.Name, s.Listen = cmp.Or(q.GetName(), s.Name), cmp.Or(q.GetListen(), s.Listen); len(q.GetAddresses()) > 0 {
+	s.Name, s.Listen = cmp.Or(q.GetName(), s.Name), cmp.Or(q.GetListen(), s.Listen)
+	if len(q.GetAddresses()) > 0 {
 		s.Addresses = withPorts(q.Addresses)
 	}
 	return s, nil
@@ -149,7 +151,8 @@ func (m *Manager) listenAsSites() error {
 			g.replicas.deaf = nil
 			continue
 		}
-		groups, sites = append(groups, g), append(sites, LocalSite{privateKey(c.Site), layout.Listen(c.Site)})
+		groups = append(groups, g)
+		sites = append(sites, LocalSite{privateKey(c.Site), layout.Listen(c.Site)})
 	}
 	faults := m.Sites.Listen(sites)
 	for i, err := range faults {

@@ -121,7 +121,8 @@ func (v visit) Greet(ctx context.Context, q *sitepb.GreetRequest) (*sitepb.Greet
 		if p == nil {
 			return errUnpaired
 		}
-		p.Addresses, p.Group = q.Site.Addresses, q.Site.Group
+		p.Addresses = q.Site.Addresses
+		p.Group = q.Site.Group
 		return nil
 	})
 }

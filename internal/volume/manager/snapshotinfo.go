@@ -26,7 +26,8 @@ func (s snapshotService) List(ctx context.Context, q *v1.ListSnapshotsRequest) (
 		}
 		groups = []*group{g}
 	}
-	m, state := &v1.ListSnapshotsResponse{}, s.look(ctx, groups...).state
+	m := &v1.ListSnapshotsResponse{}
+	state := s.look(ctx, groups...).state
 	for _, g := range groups {
 		g.listSnapshots(m, state)
 	}
@@ -102,7 +103,9 @@ func (g *group) snapshotInfo(v *recordpb.Volume, state *iodpb.StateResponse) *v1
 		info.Used, info.Written = moment.GetSaved()+moment.GetWritten(), moment.GetWritten()
 	}
 	verdict := g.judgeSnapshot(v, state)
-	if info.State, info.Reason = verdict.State, verdict.Reason; verdict.State == snapshot.Filling {
+	info.State = verdict.State
+	info.Reason = verdict.Reason
+	if verdict.State == snapshot.Filling {
 		info.Left, _ = fillProgress(v, volumeState(state, v.Id))
 	}
 	return info
@@ -191,7 +194,8 @@ func unfitSnapshot(v *recordpb.Volume, verdict snapshot.Verdict) error {
 
 // judgeSnapshots adds what snapshots mean for the health of a volume, and says why it fails; "": it does not.
 func (g *group) judgeSnapshots(j *verdict, v *recordpb.Volume, state *iodpb.StateResponse) string {
-	c, live := g.Config(), volumeState(state, v.Id).GetSnapshots()
+	c := g.Config()
+	live := volumeState(state, v.Id).GetSnapshots()
 	if why := g.brokenBy(v, state); why != "" {
 		return "the snapshot is broken: " + why
 	}

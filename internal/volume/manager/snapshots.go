@@ -282,7 +282,9 @@ func (m *Manager) newMoment() uint64 { return binary.BigEndian.Uint64(m.newID())
 // stamp a snapshot with a new moment. Snapshots of one change get one generation, which is higher than that of all
 // others, also of those that have come from another group.
 func (g *group) stamp(s *recordpb.Snapshot) {
-	s.Moment, s.Taken, s.Broken = g.m.newMoment(), timestamppb.New(g.m.Date()), ""
+	s.Moment = g.m.newMoment()
+	s.Taken = timestamppb.New(g.m.Date())
+	s.Broken = ""
 	s.Generation = g.Config().Generation + 1
 	for _, v := range g.Config().Volumes {
 		s.Generation = max(s.Generation, v.Snapshot.GetGeneration()+1)

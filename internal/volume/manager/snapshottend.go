@@ -37,7 +37,8 @@ func (g *group) keepSnapshots() {
 			if c := g.Config(); len(c.Schedules) == 0 && !slices.ContainsFunc(c.Volumes, involved) {
 				return nil
 			}
-			if err := work(g.life); g.life.Err() == nil {
+			err := work(g.life)
+			if g.life.Err() == nil {
 				return g.m.report(err, waits, "group", g.Config().Name)
 			}
 			return nil
@@ -75,7 +76,8 @@ func (g *group) tidySnapshots(ctx context.Context) error {
 			}
 		}
 		for _, v := range layout.Snapshots(before) {
-			if why := volumeByID(g.Config(), v.Id).GetSnapshot().GetBroken(); why != "" && v.Snapshot.Broken == "" {
+			why := volumeByID(g.Config(), v.Id).GetSnapshot().GetBroken()
+			if why != "" && v.Snapshot.Broken == "" {
 				g.m.announce("snapshot.broken", "snapshot %s/%s is broken: %s", before.Name, v.Name, why)
 			}
 		}
@@ -99,8 +101,10 @@ func (g *group) chore(
 	if v == nil || roleOf(v) == "" && v.Tracking == nil {
 		return "", nil
 	}
-	live, children := volumeState(state, v.Id).GetSnapshots(), layout.SnapshotsOf(c, v)
-	fill, own := v.Tracking.GetFill(), v.Log || v.Cache.GetAutomatic()
+	live := volumeState(state, v.Id).GetSnapshots()
+	children := layout.SnapshotsOf(c, v)
+	fill := v.Tracking.GetFill()
+	own := v.Log || v.Cache.GetAutomatic()
 	switch {
 	case v.Snapshot.GetPhase() == layout.BreakingOff:
 		return "mirror " + v.Name + " was not broken off in time", g.rejoin
@@ -154,7 +158,8 @@ func abortRestore(next *recordpb.Group, v *recordpb.Volume) error {
 
 func (g *group) endFill(next *recordpb.Group, v *recordpb.Volume) error {
 	endRestore(next, v)
-	if v.Tracking.Fill = nil; v.Snapshot.GetKind() == layout.FullSized {
+	v.Tracking.Fill = nil
+	if v.Snapshot.GetKind() == layout.FullSized {
 		v.Snapshot.Broken = "" // it had all blocks before its moment broke
 	}
 	for _, s := range layout.SnapshotsOf(next, v) {
@@ -168,7 +173,8 @@ func (g *group) endFill(next *recordpb.Group, v *recordpb.Volume) error {
 // rejoin ends a broken-off mirror. Its plexes return to the source, now or when their disks do.
 func (g *group) rejoin(next *recordpb.Group, v *recordpb.Volume) error {
 	for _, p := range layout.Borrowed(next, v) {
-		if comesBack(p); g.away(next, p) != "" {
+		comesBack(p)
+		if g.away(next, p) != "" {
 			fail(p, plexStale, missingDisk(g.away(next, p)))
 		}
 	}

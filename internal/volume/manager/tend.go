@@ -21,7 +21,8 @@ const (
 func (g *group) keepTending() {
 	for pause := tendFirst; g.life.Err() == nil; {
 		seen := g.stirred
-		if err := g.tend(g.life); g.life.Err() == nil {
+		err := g.tend(g.life)
+		if g.life.Err() == nil {
 			_ = g.m.report(err, "work on a disk group waits", "group", g.Config().Name)
 		}
 		c, longer := g.Config(), min(2*pause, lookEvery)

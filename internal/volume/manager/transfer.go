@@ -149,7 +149,9 @@ func (t transfer) create(scan *session.Scan, found *diskgroup.Finding, given *re
 
 // receive the cargo that the target knows to be released, after what has to come first.
 func (t transfer) receive(source, target *group, expected *recordpb.Transfer) error {
-	m, cargo, id := t.m, expected.Cargo, ondisk.IDOf(t.Source).String()
+	m := t.m
+	cargo := expected.Cargo
+	id := ondisk.IDOf(t.Source).String()
 	scan := m.set.Scan(m.life)
 	if f, _ := scan.Find(id); f != nil && f.Config != nil && f.Config.Generation > cargo.Generation &&
 		!bytes.Equal(f.Config.Transfer.GetId(), t.Id) {

@@ -19,7 +19,8 @@ func volumeTree(g *recordpb.Group, v *recordpb.Volume) *v1.VolumeTree {
 			for _, piece := range column.Pieces {
 				x := plexPiece(g, piece)
 				x.Column, x.Offset = uint32(i), offset
-				plex.Pieces, offset = append(plex.Pieces, x), offset+x.Length
+				plex.Pieces = append(plex.Pieces, x)
+				offset = offset + x.Length
 			}
 		}
 		t.Plexes = append(t.Plexes, plex)

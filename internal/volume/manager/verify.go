@@ -149,7 +149,8 @@ func (v *verification) compareRange(ctx context.Context, source, snapshot *recor
 		return fmt.Errorf("volume %s is shorter at one site", source.Name)
 	}
 	for i := range here {
-		if offset := at + int64(i)*digestUnit; len(here[i]) == 0 || !bytes.Equal(here[i], there[i]) {
+		offset := at + int64(i)*digestUnit
+		if len(here[i]) == 0 || !bytes.Equal(here[i], there[i]) {
 			v.differs(source.Name, offset, min(digestUnit, at+length-offset))
 		}
 	}
@@ -177,9 +178,10 @@ func (v *verification) remote(ctx context.Context, volume uint32, at, length int
 		if err != nil || !answer.Early {
 			return answer.GetSums(), err
 		}
-		if live, ok := v.r.await(ctx, usualTimeout, func(s *replicapb.State) bool {
+		live, ok := v.r.await(ctx, usualTimeout, func(s *replicapb.State) bool {
 			return linkTo(s, v.Member).GetPhase() == phaseReplicating
-		}); !ok {
+		})
+		if !ok {
 			return nil, fmt.Errorf("the link to site %s is %s", v.Member, phaseName(linkTo(live, v.Member)))
 		}
 		if !v.r.g.m.Sleep(ctx, pause) {
@@ -189,13 +191,16 @@ func (v *verification) remote(ctx context.Context, volume uint32, at, length int
 }
 
 func (v *verification) end(err error) {
-	r, m, life := v.r, v.r.g.m, v.r.g.life
+	m := v.r.g.m
+	life := v.r.g.life
+	r := v.r
 	work := r.work()
 	defer func() { work.verifying, r.g.replicas.news = nil, r.g.replicas.news+1 }()
 	if life.Err() != nil {
 		return
 	}
-	switch v.Ended = timestamppb.New(m.Date()); {
+	v.Ended = timestamppb.New(m.Date())
+	switch {
 	case err != nil:
 		v.Failure = foreign(forCaller(err).Error())
 		m.announce("replica.unverified", "replica %s was not compared with site %s: %s", r, v.Member, v.Failure)

@@ -128,7 +128,8 @@ func (r *replica) roomToCopy() bool {
 }
 
 func (r *replica) copySpan(x span) error {
-	v, sealed := r.volume(x.volume.Number), r.head.offset
+	v := r.volume(x.volume.Number)
+	sealed := r.head.offset
 	if v == nil || r.table.Leaving || volumeIn(r.head.config, x.volume.Number) == nil {
 		return errStopped
 	}
@@ -144,12 +145,15 @@ func (r *replica) copySpan(x span) error {
 	}
 	q := request(block.Write, 0, x.offset, buffer)
 	if !slices.ContainsFunc(buffer, func(b byte) bool { return b != 0 }) {
-		q.Op, q.Flags, q.Data = block.Zero, block.Unmap, nil
+		q.Op = block.Zero
+		q.Flags = block.Unmap
+		q.Data = nil
 	}
 	if !r.primary() || r.over() || r.table.Leaving || volumeIn(r.head.config, x.volume.Number) == nil {
 		return errStopped
 	}
-	t, o := &transfer{host: r.Host}, &op{user: q, number: x.volume.Number}
+	t := &transfer{host: r.Host}
+	o := &op{user: q, number: x.volume.Number}
 	t.submit(func(*block.Request) { r.queue = slices.Insert(r.queue, 0, o) }, q)
 	if !r.wait(func() bool { return t.left == 0 }) {
 		return errStopped

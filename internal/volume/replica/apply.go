@@ -72,7 +72,8 @@ func (r *replica) keepApplying() {
 		r.waitFor(r.setback.pause, func() bool { return !r.isSetBack() })
 	}
 	for r.wait(due) {
-		if r.waitFor(gather, pressing); !due() || !r.secure(r.applicable()) || !due() {
+		r.waitFor(gather, pressing)
+		if !due() || !r.secure(r.applicable()) || !due() {
 			continue
 		}
 		if r.header.Bound <= r.applied.offset {
@@ -95,7 +96,8 @@ func (r *replica) keepApplying() {
 				r.applied = b.end
 				r.forget(b)
 			}
-			r.trouble, r.inherited = "", min(r.inherited, r.head.offset-r.applied.offset)
+			r.trouble = ""
+			r.inherited = min(r.inherited, r.head.offset-r.applied.offset)
 		}
 	}
 }
@@ -103,12 +105,14 @@ func (r *replica) keepApplying() {
 // raiseBound notes how far the volumes may get. After a crash a member then knows where they are consistent, and takes
 // no damaged batch that they have for a torn one.
 func (r *replica) raiseBound() {
-	bound, limit := r.applied.offset, min(r.applicable(), r.durable)
+	bound := r.applied.offset
+	limit := min(r.applicable(), r.durable)
 	for _, b := range r.batches {
 		if b.end.offset > limit || b.from-r.applied.offset >= boundUnits*r.unit {
 			break
 		}
-		if bound = b.end.offset; b.note.GetMessage() != nil {
+		bound = b.end.offset
+		if b.note.GetMessage() != nil {
 			break
 		}
 	}
@@ -124,7 +128,8 @@ func (r *replica) nextRound() (round []*batch) {
 		if b.end.offset > limit || len(round) > 0 && b.note != nil {
 			break
 		}
-		if round = append(round, b); b.note != nil {
+		round = append(round, b)
+		if b.note != nil {
 			break
 		}
 	}
@@ -217,7 +222,8 @@ func (r *replica) load(round []*batch) (changes []change, release func(), _ erro
 		for i := len(b.entries) - 1; i >= 0; i-- {
 			c := change{entry: &b.entries[i], to: r.volume(b.entries[i].volume)}
 			if c.flags&flagZero == 0 {
-				if c.data = c.in(data); b.from < to && checksum(0, c.data) != c.sum {
+				c.data = c.in(data)
+				if b.from < to && checksum(0, c.data) != c.sum {
 					r.fail(fmt.Errorf("the log is damaged at offset %d", b.from)) // recovery finds out what is left
 					return nil, release, r.failure
 				}
@@ -258,16 +264,20 @@ func nextWave(changes []change) (wave, rest []change) {
 }
 
 func (r *replica) writeWave(wave []change) (first error) {
-	t, requests := transfer{host: r.Host}, make([]block.Request, len(wave))
+	t := transfer{host: r.Host}
+	requests := make([]block.Request, len(wave))
 	for i, c := range wave {
 		q := &requests[i]
-		if *q = (block.Request{Op: block.Write, Offset: c.offset, Length: int64(c.length),
-			Data: c.data}); c.data == nil {
-			if q.Op = block.Zero; c.flags&flagUnmap != 0 {
+		*q = (block.Request{Op: block.Write, Offset: c.offset, Length: int64(c.length),
+			Data: c.data})
+		if c.data == nil {
+			q.Op = block.Zero
+			if c.flags&flagUnmap != 0 {
 				q.Flags = block.Unmap
 			}
 		}
-		if t.submit(c.to.below, q); t.left == appliedAtOnce {
+		t.submit(c.to.below, q)
+		if t.left == appliedAtOnce {
 			_ = t.drain(appliedAtOnce / 2) // each request has its own error
 		}
 	}

@@ -183,7 +183,8 @@ func (r *replica) overwritten(v *Volume, from, to int64) {
 // lacks reports whether a request needs a lost block. It does not where the log has all that it wants of it.
 func (r *replica) lacks(v *Volume, q *block.Request, visible int64) bool {
 	for p, lost := range r.bad {
-		from, to := max(p.offset, q.Offset), min(p.offset+page, q.End())
+		from := max(p.offset, q.Offset)
+		to := min(p.offset+page, q.End())
 		if !lost || p.volume != v.number() || from >= to {
 			continue
 		}
@@ -286,7 +287,8 @@ func (r *replica) suspect(x *replicapb.Range) error {
 func (r *replica) keepMending() {
 	pressing := func() bool { return len(r.suspects) > 0 || r.freshlyLost }
 	for r.wait(func() bool { return pressing() || len(r.bad) > 0 }) {
-		if r.waitFor(mendAgain, pressing); len(r.suspects) > 0 {
+		r.waitFor(mendAgain, pressing)
+		if len(r.suspects) > 0 {
 			r.mendRange(r.suspects[0])
 			r.suspects = r.suspects[1:]
 			continue

@@ -233,7 +233,8 @@ func (t *candidacy) abandoned(l *link) bool {
 
 // isNewer reports whether one member's history goes on from that of another one.
 func isNewer(one, other *replicapb.Hello) bool {
-	ours, theirs := lastEpoch(one.Epochs), lastEpoch(other.Epochs)
+	ours := lastEpoch(one.Epochs)
+	theirs := lastEpoch(other.Epochs)
 	return cmp.Or(
 		cmp.Compare(ours.GetTerm(), theirs.GetTerm()),
 		cmp.Compare(ours.GetFrom(), theirs.GetFrom()),
@@ -244,7 +245,9 @@ func isNewer(one, other *replicapb.Hello) bool {
 // answer judges this member as it will be when it has the log of a source; nil: as it is.
 func (t *candidacy) answer(source *link) *replicapb.Answer {
 	r := t.replica
-	state, facts, heardLoss := r.fallback(), r.facts(), t.heardLoss
+	state := r.fallback()
+	facts := r.facts()
+	heardLoss := t.heardLoss
 	answer := &replicapb.Answer{Position: state.position(), Time: state.time}
 	answer.Reverting = r.header.Repair.GetLabel() != ""
 	answer.Dropped = r.droppedByRevert()

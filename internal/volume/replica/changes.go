@@ -22,7 +22,8 @@ func newChangeMap(pages uint32) changeMap {
 // of yields the entries of a range.
 func (m *changeMap) of(v *replicapb.Volume, offset, length int64) iter.Seq[int] {
 	return func(yield func(int) bool) {
-		first, size := offset>>v.RegionShift, int64(len(m.entries))
+		first := offset >> v.RegionShift
+		size := int64(len(m.entries))
 		for i := first; i <= (offset+length-1)>>v.RegionShift && i < first+size; i++ {
 			if !yield(int((int64(v.FirstEntry) + i) % size)) {
 				return
@@ -79,7 +80,8 @@ type span struct {
 func (m *changeMap) spans(c *replicapb.Config, pick func(v *replicapb.Volume, offset int64) selection) iter.Seq[span] {
 	return func(yield func(span) bool) {
 		for _, v := range c.GetVolumes() {
-			s, region := span{volume: v}, int64(1)<<v.RegionShift
+			s := span{volume: v}
+			region := int64(1) << v.RegionShift
 			for at := int64(0); at < v.Length; at += region {
 				i := (int64(v.FirstEntry) + at>>v.RegionShift) % int64(len(m.entries))
 				if pick(v, min(at+region, v.Length))[i/8]&(1<<(i%8)) == 0 {
@@ -109,7 +111,8 @@ func (m *changeMap) bytesSince(c *replicapb.Config, offset int64) (n int64) {
 			if m.entries[(int64(v.FirstEntry)+i)%size] <= offset {
 				continue
 			}
-			if n += ((last-i)/size + 1) << v.RegionShift; i == last%size {
+			n += ((last-i)/size + 1) << v.RegionShift
+			if i == last%size {
 				n -= (last+1)<<v.RegionShift - v.Length
 			}
 		}

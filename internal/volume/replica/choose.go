@@ -126,7 +126,8 @@ func (r *replica) readMapPages(first int, buffer []byte) error {
 func (v *Volume) Review(pages []int64, done func(lost []int64, err error)) {
 	v.host.spawn(func() {
 		open := func() bool { return v.replica != nil && v.replica.open && !v.replica.over() }
-		if v.host.within(arrival, func() bool { return v.closed != nil || open() }); !open() {
+		v.host.within(arrival, func() bool { return v.closed != nil || open() })
+		if !open() {
 			done(nil, errors.New("the log has not been read"))
 			return
 		}
@@ -206,7 +207,8 @@ func (r *replica) offsetAt(at int64) (offset int64, used bool) {
 // repairBatch repairs those of some sorted pages that lie in the same batch as the last, and returns the others.
 func (r *replica) repairBatch(offsets []int64, buffer []byte) (others, damaged []int64, err error) {
 	last := offsets[len(offsets)-1]
-	from, least := last, max(last-r.unit+page, r.circle().oldest(r.head.offset))
+	from := last
+	least := max(last-r.unit+page, r.circle().oldest(r.head.offset))
 	for found := false; ; from -= page {
 		if from < least { // its heading is overwritten or damaged
 			return offsets[:len(offsets)-1], []int64{last}, nil

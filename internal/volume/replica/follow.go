@@ -79,7 +79,8 @@ func (s *session) await(holds func() bool) bool {
 }
 
 func (s *session) say(f *replicapb.Frame, data []byte) {
-	if f.Session = s.id; s.alive() {
+	f.Session = s.id
+	if s.alive() {
 		s.link.send(f, data)
 	}
 }
@@ -101,7 +102,8 @@ func (r *replica) source() *link {
 func (r *replica) keepFollowing() {
 	r.greetAll()
 	for wasPaused := r.table.Paused; r.wait(func() bool { return r.source() != nil || r.table.Paused != wasPaused }); {
-		if l := r.source(); r.table.Paused != wasPaused {
+		l := r.source()
+		if r.table.Paused != wasPaused {
 			wasPaused = r.table.Paused
 			r.greetAll()
 		} else {
@@ -114,7 +116,8 @@ func (r *replica) keepFollowing() {
 func (r *replica) follow(l *link, goesOn func() bool) {
 	s := &session{replica: r, link: l, hello: l.hello, greetings: l.greetings, goesOn: goesOn}
 	s.fetching = l.hello.GetRole() != primary
-	r.session, s.id = s, uint64(l.heard)<<32|uint64(uint32(r.random()))
+	s.id = uint64(l.heard)<<32 | uint64(uint32(r.random()))
+	r.session = s
 	if r.rest() && s.alive() {
 		s.ask()
 		r.work(s.keepAcknowledging)
@@ -147,14 +150,17 @@ func (s *session) ask() {
 	seed := memberIn(s.table.Config, s.table.Member).GetSeed()
 	switch {
 	case repair == nil && diverged:
-		if s.diverged = true; common >= s.header.Horizon {
+		s.diverged = true
+		if common >= s.header.Horizon {
 			s.asked.From = common
 		}
 	case repair == nil, sameTerm && repair.Until > 0 && !diverged:
 		s.truncate(common)
 		s.asked.From, s.asked.NeedsPass = common, false
 	case sameTerm && repair.Until == 0:
-		s.asked.From, s.asked.Since, s.asked.Cursor = repair.Base, repair.Since, repair.Cursor
+		s.asked.From = repair.Base
+		s.asked.Since = repair.Since
+		s.asked.Cursor = repair.Cursor
 	case repair.Term == 0 && repair.Damage == "" && seed != nil && historyOf(s.hello).has(seed):
 		s.asked.From = seed.Offset
 	}
@@ -171,7 +177,8 @@ func (s *session) ask() {
 }
 
 func (s *session) receive(f *replicapb.Frame, data []byte) error {
-	if s.waiting += int64(len(data)); s.waiting > 2*windowUnits*s.unit || len(s.inbox) > 1<<14 {
+	s.waiting += int64(len(data))
+	if s.waiting > 2*windowUnits*s.unit || len(s.inbox) > 1<<14 {
 		return errors.New("more than its window")
 	}
 	news := f.GetBatches()
@@ -196,7 +203,8 @@ func (s *session) receive(f *replicapb.Frame, data []byte) error {
 			}
 		}
 		b.data, data = s.keep(data[:b.end.offset-b.from]), data[b.end.offset-b.from:]
-		s.inbox, s.received = append(s.inbox, delivery{batch: b, data: b.data}), b.end
+		s.received = b.end
+		s.inbox = append(s.inbox, delivery{batch: b, data: b.data})
 	}
 	s.told = max(s.told, news.Durable)
 	if !s.fetching {
@@ -217,7 +225,8 @@ func (s *session) keep(data []byte) []byte {
 }
 
 func (s *session) free(d delivery) {
-	if s.waiting -= int64(len(d.data)); d.data != nil {
+	s.waiting -= int64(len(d.data))
+	if d.data != nil {
 		s.Loop.Free(d.data)
 	}
 }

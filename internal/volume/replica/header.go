@@ -26,7 +26,8 @@ func (r *replica) save(edit func(h *replicapb.Header)) bool {
 		return false
 	}
 	h := proto.CloneOf(r.header)
-	if h.Serial++; edit != nil {
+	h.Serial++
+	if edit != nil {
 		edit(h)
 	}
 	if h.Role == primary && r.primary() {
@@ -57,7 +58,9 @@ func (r *replica) checkpoint(edit func(h *replicapb.Header)) bool {
 }
 
 func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
-	applied, progress, messages := r.applied, r.progress, r.pendingMessages()
+	applied := r.applied
+	progress := r.progress
+	messages := r.pendingMessages()
 	lost := r.lostBlocks()
 	r.lostMoved = false
 	dirty := slices.DeleteFunc(slices.Clone(r.bound), func(v *Volume) bool { return !v.dirty })
@@ -92,13 +95,16 @@ func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
 			h.LostUntil = 0
 		}
 		if repair := h.Repair; repair != nil && progress != nil && !before(progress.Cursor, repair.Cursor) {
-			repair.Since, repair.Cursor = progress.Since, progress.Cursor
+			repair.Since = progress.Since
+			repair.Cursor = progress.Cursor
 		}
 		if edit != nil {
 			edit(h)
 		}
-		if repaired = complete(h.Repair, h.Applied.Offset); repaired {
-			h.Repair, h.Horizon = nil, min(h.Horizon, h.Applied.Offset)
+		repaired = complete(h.Repair, h.Applied.Offset)
+		if repaired {
+			h.Repair = nil
+			h.Horizon = min(h.Horizon, h.Applied.Offset)
 		}
 	})
 	if r.progress == progress {
@@ -143,7 +149,8 @@ func (r *replica) keepCheckpointing() {
 			len(r.header.Messages) > r.countPending() || r.primary() && r.linksMoved()
 	}
 	for r.wait(due) {
-		if r.waitFor(checkpointEvery, func() bool { return grown() || pressing() }); grown() {
+		r.waitFor(checkpointEvery, func() bool { return grown() || pressing() })
+		if grown() {
 			r.holds++
 			r.save(func(h *replicapb.Header) { h.Circle = circle{h.Circle}.grown(r.head.offset, r.space()) })
 			r.holds--
@@ -166,13 +173,18 @@ func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
 	r.pauses++
 	defer func() { r.pauses-- }()
 	saved := r.checkpointLocked(func(h *replicapb.Header) {
-		h.Applied, h.Bound, h.Circle, h.Messages = m.proto(), m.offset, r.emptyCircle(m.offset), nil
+		h.Circle = r.emptyCircle(m.offset)
+		h.Applied = m.proto()
+		h.Bound = m.offset
+		h.Messages = nil
 		h.LostUntil = 0
 		edit(h)
 	})
 	if saved {
 		r.truncate(r.applied.offset)
-		r.applied, r.head, r.told = m, m, m.offset
+		r.applied = m
+		r.head = m
+		r.told = m.offset
 		r.truncate(m.offset)
 		r.rate = meter{}
 		r.trouble = "" // no round would end it: the writes that failed are gone

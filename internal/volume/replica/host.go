@@ -57,7 +57,8 @@ func NewHost(c Config) *Host {
 	h.timer.Fire = func() {
 		h.woken = true // Run looks again by itself
 		next := h.fibers.Run()
-		if h.woken = false; next != fiber.Never {
+		h.woken = false
+		if next != fiber.Never {
 			h.Loop.Set(&h.timer, next)
 		}
 	}

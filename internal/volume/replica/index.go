@@ -114,7 +114,8 @@ func (x *index) find(volume uint32, from, to, visible int64) (pieces []piece, co
 				}
 				rest := []piece{{from: gap.from, to: p.from}, {from: p.to, to: gap.to}}
 				rest = slices.DeleteFunc(rest, func(p piece) bool { return p.from == p.to })
-				pieces, open = append(pieces, p), slices.Replace(open, i, i+1, rest...)
+				pieces = append(pieces, p)
+				open = slices.Replace(open, i, i+1, rest...)
 				i += len(rest) - 1
 			}
 		}

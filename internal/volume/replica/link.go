@@ -101,7 +101,8 @@ func (r *replica) relink() {
 		}
 	}
 	slices.SortFunc(links, func(a, b *link) int { return strings.Compare(a.name, b.name) })
-	if r.links = links; r.open {
+	r.links = links
+	if r.open {
 		r.answer()
 	}
 }
@@ -118,7 +119,10 @@ func (r *replica) Connect(member string, c Conn) Receiver {
 	} else {
 		l.end.conn.Close(errors.New("a newer connection takes its place"))
 	}
-	l.end, l.reason, l.hello, l.service = &end{link: l, conn: c}, "", nil, nil
+	l.end = &end{link: l, conn: c}
+	l.reason = ""
+	l.hello = nil
+	l.service = nil
 	l.greet()
 	r.wake()
 	return l.end
@@ -168,7 +172,8 @@ func (l *link) send(f *replicapb.Frame, data []byte) {
 func (l *link) greet() {
 	r := l.replica
 	hello := &replicapb.Hello{}
-	if h := r.header; r.open {
+	h := r.header
+	if r.open {
 		hello = &replicapb.Hello{
 			Role: r.role, Term: h.Term, Primary: h.Primary, Epochs: r.head.epochs, End: r.written,
 			Usable: r.usable(), Paused: r.table.Paused && !r.primary(), Offer: h.Offer, Horizon: h.Horizon,

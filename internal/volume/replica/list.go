@@ -128,7 +128,8 @@ func (r *replica) unstartable() error {
 
 // listStep returns the next change of the member's standing; nil: none is due.
 func (l *link) listStep() func(*link) {
-	r, wanted := l.replica, l.synchronous() != protectionOff
+	r := l.replica
+	wanted := l.synchronous() != protectionOff
 	stuck := l.acked < l.flushTo && r.Loop.Now()-l.advanced > l.timeout()
 	switch {
 	case l.awaited && stuck && !l.slow:
@@ -160,11 +161,15 @@ func (l *link) list() {
 
 // unlist a member. Flushes go on without it only when that is durable: L12.
 func (l *link) unlist() {
-	r, was, why := l.replica, l.listed, cmp.Or(l.hindrance(), "synchronous is off")
-	if l.listed = false; was && !r.save(r.recordLinks) {
+	r := l.replica
+	was := l.listed
+	why := cmp.Or(l.hindrance(), "synchronous is off")
+	l.listed = false
+	if was && !r.save(r.recordLinks) {
 		return
 	}
-	if l.awaited = false; was {
+	l.awaited = false
+	if was {
 		r.announce("replica.asynchronous", "flushes go on without %s: %s", l.name, why)
 	}
 }
@@ -174,11 +179,13 @@ func (r *replica) keepList() {
 	var step func(*link)
 	var next *link
 	due := func() bool {
-		if step = nil; !r.primary() || !r.leading {
+		step = nil
+		if !r.primary() || !r.leading {
 			return false
 		}
 		for _, next = range r.links {
-			if step = next.listStep(); step != nil {
+			step = next.listStep()
+			if step != nil {
 				return true
 			}
 		}
@@ -243,9 +250,12 @@ func (r *replica) restoreLinks() {
 	for _, l := range r.links {
 		l.standing = standing{graceUntil: r.Loop.Now() + l.timeout(), advanced: r.Loop.Now()}
 		if record := r.recordOf(l); record != nil {
-			l.acked, l.ackedWrites = min(record.Offset, r.head.offset), record.Writes
+			l.acked = min(record.Offset, r.head.offset)
+			l.ackedWrites = record.Writes
 			l.logged = l.acked >= r.circle().oldest(r.head.offset) && !record.Stale
-			l.awaited, l.listed, l.stale = record.Listed, record.Listed, record.Stale
+			l.awaited = record.Listed
+			l.listed = record.Listed
+			l.stale = record.Stale
 		}
 	}
 }

@@ -36,7 +36,8 @@ func (b *batch) writes() []entry {
 }
 
 func (r *replica) release(b *batch) {
-	if b.users--; b.users == 0 {
+	b.users--
+	if b.users == 0 {
 		r.Loop.Free(b.data)
 		b.data = nil
 	}
@@ -148,7 +149,9 @@ func (r *replica) append(b *batch) {
 	}
 	heading(b.data).stamp(r.circle().Salt, r.settled())
 	r.remember(b)
-	b.users, r.cache, r.writing = 2, append(r.cache, b), append(r.writing, b)
+	b.users = 2
+	r.cache = append(r.cache, b)
+	r.writing = append(r.writing, b)
 	for r.head.offset-r.cache[0].from > cacheUnits*r.unit && r.cache[0].end.offset <= r.written {
 		r.uncache(r.cache[0])
 	}
@@ -169,7 +172,8 @@ func (a *appending) Completed(q *block.Request) {
 		r.unlogged = true
 		r.fail(fmt.Errorf("the log can't be written: %w", q.Err))
 	}
-	if a.left--; a.left > 0 {
+	a.left--
+	if a.left > 0 {
 		return
 	}
 	r.workers--
@@ -230,10 +234,14 @@ func (r *replica) truncate(offset int64) {
 	invariant.Check(len(r.writing) == 0, "the log is truncated only while its disk has nothing to write")
 	for len(r.batches) > 0 && r.head.offset > offset {
 		r.forget(r.batches[len(r.batches)-1])
-		if r.head = r.applied; len(r.batches) > 0 {
+		r.head = r.applied
+		if len(r.batches) > 0 {
 			r.head = r.batches[len(r.batches)-1].end
 		}
 	}
 	end := r.head.offset
-	r.written, r.durable, r.wanted, r.told = end, end, end, min(r.told, end)
+	r.written = end
+	r.durable = end
+	r.wanted = end
+	r.told = min(r.told, end)
 }

@@ -161,7 +161,8 @@ func (r *replica) mend(v *Volume, offset int64, buffer []byte) (exact bool, err 
 		if x.at == nil || memberIn(r.head.config, l.name).GetDiffers() { // its positions prove nothing
 			continue
 		}
-		if exact, err = r.writeBack(x, buffer); !exact {
+		exact, err = r.writeBack(x, buffer)
+		if !exact {
 			exact, err = r.borrowHalted(x, buffer)
 		}
 		if exact {

@@ -103,7 +103,10 @@ func (r *replica) register(q *replicapb.Registration) error {
 		return fmt.Errorf("EIBC_NOMEM: %d applications are registered: unregister one", maxApplications)
 	}
 	a := r.application(q.Application, true)
-	a.registered, a.unregistered, a.deliverTimeout, a.since = true, false, milliseconds(q.DeliverTimeout), r.Loop.Now()
+	a.deliverTimeout = milliseconds(q.DeliverTimeout)
+	a.registered = true
+	a.unregistered = false
+	a.since = r.Loop.Now()
 	return nil
 }
 
@@ -115,14 +118,17 @@ func (r *replica) unregister(name string) error {
 	if len(a.pending) > 0 || r.frozen != nil && r.frozen.application == a {
 		return fmt.Errorf("EIBC_IBC_PENDING: a message for %q waits to be received or unfrozen", name)
 	}
-	a.registered, a.unregistered, a.dropped = false, true, 0
+	a.registered = false
+	a.unregistered = true
+	a.dropped = 0
 	return nil
 }
 
 func (r *replica) unfreeze(name string) error {
 	a, err := r.registered(name)
 	if err == nil && r.frozen != nil && r.frozen.application == a {
-		a.pending, r.frozen = without(a.pending, r.frozen), nil
+		a.pending = without(a.pending, r.frozen)
+		r.frozen = nil
 	}
 	return err
 }
@@ -177,7 +183,9 @@ func (r *replica) receiveMessage(q *replicapb.Receive) (*replicapb.Answer, error
 		return nil, errors.New("ENOENT: no message has arrived")
 	}
 	m := a.pending[0]
-	a.pending, m.delivered, m.at = a.pending[1:], true, r.Loop.Now()
+	a.pending = a.pending[1:]
+	m.delivered = true
+	m.at = r.Loop.Now()
 	return &replicapb.Answer{Message: m.Message}, nil
 }
 
@@ -209,7 +217,8 @@ func (r *replica) stopAt(b *batch) {
 		n := r.post(&replicapb.Need{
 			Kind: &replicapb.Need_Snapshot{Snapshot: m.Snapshot}, Purpose: replicapb.Purpose_PURPOSE_MESSAGE,
 		})
-		if r.waitFor(snapshotPatience, func() bool { return n.met || !here() }); !n.met && !r.over() {
+		r.waitFor(snapshotPatience, func() bool { return n.met || !here() })
+		if !n.met && !r.over() {
 			r.announce("replica.message-dropped", "snapshots %s were not taken in time", m.Snapshot)
 		}
 		if r.need == n {
@@ -228,7 +237,8 @@ func (r *replica) stopAt(b *batch) {
 		r.frozen = pending
 		r.announce("replica.frozen", "a message for %q has frozen this copy", m.Application)
 		r.wait(func() bool { return r.frozen == nil || !here() })
-		pending.application.pending, r.frozen = without(pending.application.pending, pending), nil
+		pending.application.pending = without(pending.application.pending, pending)
+		r.frozen = nil
 		r.announce("replica.unfrozen", "this copy goes on after a message for %q", m.Application)
 	}
 }
@@ -253,7 +263,8 @@ func (r *replica) untakenSnapshots() (labels []string) {
 // deliver a message to its application's queue; nil: that wants none.
 func (r *replica) deliver(m *replicapb.Message) *message {
 	a := r.application(m.Application, true)
-	if i := slices.IndexFunc(a.pending, func(p *message) bool { return p.Offset == m.Offset }); i >= 0 {
+	i := slices.IndexFunc(a.pending, func(p *message) bool { return p.Offset == m.Offset })
+	if i >= 0 {
 		return a.pending[i]
 	}
 	if a.unregistered {
@@ -268,7 +279,9 @@ func (r *replica) deliver(m *replicapb.Message) *message {
 
 func (r *replica) drop(m *message) {
 	a := m.application
-	if a.pending, a.dropped = without(a.pending, m), a.dropped+1; r.frozen == m {
+	a.pending = without(a.pending, m)
+	a.dropped = a.dropped + 1
+	if r.frozen == m {
 		r.frozen = nil
 	}
 	r.announce("replica.message-dropped", "a message for %q was not received in time", a.name)

@@ -43,7 +43,8 @@ func (m *meter) perSecond() int64 {
 	if len(m.samples) < 2 {
 		return 0
 	}
-	first, last := m.samples[0], m.samples[len(m.samples)-1]
+	first := m.samples[0]
+	last := m.samples[len(m.samples)-1]
 	if last.at-m.rose >= meterStall {
 		return 0
 	}

@@ -94,7 +94,8 @@ func (r *replica) handOver(l *link) error {
 	arrived := func() bool { return l.streaming() && l.acked == end && l.service.ack.Usable && r.safe() == end }
 	if !r.waitFor(handOver, arrived) {
 		late := l
-		if i := slices.IndexFunc(r.links, func(o *link) bool { return o.awaited && o.acked < end }); i >= 0 {
+		i := slices.IndexFunc(r.links, func(o *link) bool { return o.awaited && o.acked < end })
+		if i >= 0 {
 			late = r.links[i]
 		}
 		return fmt.Errorf("%s has not got the last writes within %v; this site stays Primary", late.name, handOver)

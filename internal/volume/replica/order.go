@@ -30,7 +30,8 @@ func (v *Volume) Order(o *replicapb.Order, done func(*replicapb.Answer, error)) 
 		}
 		r.workers++
 		answer, err := r.carryOut(o)
-		if r.workers--; err != nil {
+		r.workers--
+		if err != nil {
 			done(nil, err)
 		} else {
 			done(cmp.Or(answer, &replicapb.Answer{}), nil)

@@ -79,7 +79,8 @@ func (l *link) behind(low bool) bool {
 	}
 	writes, tenths := s.HighWrites, int64(10)
 	if low {
-		writes, tenths = min(s.LowWrites+1, s.HighWrites), 9
+		writes = min(s.LowWrites+1, s.HighWrites)
+		tenths = 9
 	}
 	return s.HighWrites > 0 && r.head.writes-l.ackedWrites >= writes ||
 		s.HighBytes > 0 && r.head.offset-l.acked >= s.HighBytes*tenths/10 ||
@@ -87,7 +88,8 @@ func (l *link) behind(low bool) bool {
 }
 
 func (l *link) byLatency() throttle {
-	protection, was := l.settings().GetLatencyProtection(), l.replica.throttle
+	protection := l.settings().GetLatencyProtection()
+	was := l.replica.throttle
 	if protection == protectionOff || !l.protected() || !l.behind(was == throttle{byLatency, l.name, false}) {
 		return throttle{}
 	}

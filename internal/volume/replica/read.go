@@ -68,7 +68,8 @@ func (r *replica) readAt(v *Volume, q *block.Request, visible int64) {
 
 // copy a piece into a request, from bytes in which its entry's data begins at an offset.
 func (p piece) copy(q *block.Request, data []byte, at int64) {
-	if to := q.Data[p.from-q.Offset : p.to-q.Offset]; p.flags&flagZero != 0 {
+	to := q.Data[p.from-q.Offset : p.to-q.Offset]
+	if p.flags&flagZero != 0 {
 		clear(to)
 	} else {
 		copy(to, data[at+p.from-p.offset:])
@@ -81,7 +82,8 @@ func (r *replica) overlay(v *Volume, q *block.Request, visible int64, covered bo
 		err = r.do(v.below, request(block.Read, 0, q.Offset, q.Data))
 	}
 	for _, p := range cached {
-		if p.copy(q, p.batch.data, int64(p.at)); p.flags&flagZero == 0 {
+		p.copy(q, p.batch.data, int64(p.at))
+		if p.flags&flagZero == 0 {
 			r.release(p.batch)
 		}
 	}
@@ -98,7 +100,8 @@ func (r *replica) readPiece(p piece, q *block.Request) error {
 	r.until(func() bool { return r.logReaders < maxLogReaders })
 	r.logReaders++
 	defer func() { r.logReaders-- }()
-	at, buffer := p.batch.from+int64(p.at), r.Loop.Alloc(int(roundUpToPage(int64(p.length))))
+	at := p.batch.from + int64(p.at)
+	buffer := r.Loop.Alloc(int(roundUpToPage(int64(p.length))))
 	defer r.Loop.Free(buffer)
 	if at >= r.circle().Floor {
 		if _, err := r.checkedEntry(at, buffer, p.length, p.sum).Choose(); err != nil {

@@ -71,7 +71,8 @@ func (r *replica) recover() error {
 		}
 	}
 	r.promised.written, r.promised.durable = 0, 0
-	if r.role, r.told = r.header.Role, r.header.Bound; r.primary() {
+	r.role, r.told = r.header.Role, r.header.Bound
+	if r.primary() {
 		listen := listenFirst
 		if r.head.epoch() == nil { // the replica is new, so nobody can have taken over
 			listen = 0
@@ -92,7 +93,10 @@ func (r *replica) noteDamage(h *replicapb.Header) {
 		KeptLost: h.Repair.GetKeptLost(), Unique: h.Repair.GetUnique() || h.Role == primary,
 		Damage: fmt.Sprintf("the log is damaged at offset %d, and writes after that are lost here", r.head.offset),
 	}
-	h.Role, h.Bound, h.Offer, h.Links = secondary, h.Applied.Offset, nil, nil
+	h.Role = secondary
+	h.Bound = h.Applied.Offset
+	h.Offer = nil
+	h.Links = nil
 }
 
 func (r *replica) readHeader() error {
@@ -130,11 +134,16 @@ func (r *replica) readHeader() error {
 			return err
 		}
 	case r.table.Founding:
-		h.Role, h.Term, h.Primary, h.Applied.Config = primary, r.table.Config.Term, r.table.Member, r.table.Config
+		h.Role = primary
+		h.Term = r.table.Config.Term
+		h.Primary = r.table.Member
+		h.Applied.Config = r.table.Config
 	case torn:
-		h.Role, h.Repair = secondary, &replicapb.Repair{Base: -1, Damage: "both copies of the log's header are damaged"}
+		h.Role = secondary
+		h.Repair = &replicapb.Repair{Base: -1, Damage: "both copies of the log's header are damaged"}
 	default:
-		h.Role, h.Repair = secondary, &replicapb.Repair{Base: -1}
+		h.Role = secondary
+		h.Repair = &replicapb.Repair{Base: -1}
 	}
 	for i := range r.changes.dirty {
 		r.changes.dirty[i] = true

@@ -20,7 +20,8 @@ type repairing struct {
 
 // repair the volumes by a pass, which is next in the inbox.
 func (s *session) repair() error {
-	s.announced, s.last = s.inbox[0].frame.GetPass(), nil
+	s.announced = s.inbox[0].frame.GetPass()
+	s.last = nil
 	if s.announced.GetMark() == nil || s.announced.Base < -1 || !saneOffset(s.announced.Mark.Offset) {
 		return errors.New("it has sent a part of a pass that it has not announced")
 	}
@@ -28,7 +29,8 @@ func (s *session) repair() error {
 		return err
 	}
 	s.free(s.inbox[0])
-	if s.inbox = s.inbox[1:]; !s.beginRepair() {
+	s.inbox = s.inbox[1:]
+	if !s.beginRepair() {
 		return nil
 	}
 	if s.insist(s.alive, func() error { return s.clearSurplus(s.applied.config, s.alive) }) != nil {
@@ -66,13 +68,15 @@ func (s *session) beginRepair() bool {
 		KeptLost: was.GetKeptLost(), Damage: was.GetDamage(),
 	}
 	if p.Base == s.asked.From {
-		repair.Since, repair.Cursor = s.asked.Since, s.asked.Cursor
+		repair.Since = s.asked.Since
+		repair.Cursor = s.asked.Cursor
 	}
 	if was == nil || was.Until > 0 { // after this no checkpoint ends the earlier repair behind its back
 		s.draining++
 		s.told = s.head.offset
 		drained := s.secure(s.head.offset) && s.await(func() bool { return s.applied.offset == s.head.offset })
-		if s.draining--; !drained || !s.checkpoint(nil) {
+		s.draining--
+		if !drained || !s.checkpoint(nil) {
 			return false
 		}
 		if s.unusable && s.usable() { // its snapshots go, and what it has asked for no longer fits
@@ -83,7 +87,8 @@ func (s *session) beginRepair() bool {
 	if was == nil {
 		s.patched = nil
 		s.patchedUnknown = false
-		if branch = s.branch(); !s.keepState(repair, branch) {
+		branch = s.branch()
+		if !s.keepState(repair, branch) {
 			return false
 		}
 	}
@@ -97,14 +102,16 @@ func (s *session) beginRepair() bool {
 	at := s.applied
 	at.era = markOf(p.Mark).era
 	saved := s.restart(at, func(h *replicapb.Header) {
-		if h.Repair, h.Offer = repair, nil; branch != nil {
+		h.Repair, h.Offer = repair, nil
+		if branch != nil {
 			h.Branch = branch
 		}
 		if was != nil && was.Term == 0 { // its volumes began as a copy, whose history it does not know
 			h.Horizon = max(0, p.Base)
 		}
 	})
-	if s.need = nil; saved && branch != nil {
+	s.need = nil
+	if saved && branch != nil {
 		s.announce("replica.branch-kept", "writes to %d KiB never reached the new Primary; snapshots %s keep them",
 			branch.Bytes>>10, branch.Label)
 	}
@@ -127,13 +134,16 @@ func (s *session) branch() *replicapb.Branch {
 
 // keepState has snapshots taken. Their label names the position, so asking twice takes none twice.
 func (s *session) keepState(repair *replicapb.Repair, branch *replicapb.Branch) bool {
-	kind, purpose := "resync", replicapb.Purpose_PURPOSE_RESYNC
+	kind := "resync"
+	purpose := replicapb.Purpose_PURPOSE_RESYNC
 	if branch != nil {
-		kind, purpose = "branch", replicapb.Purpose_PURPOSE_BRANCH
+		kind = "branch"
+		purpose = replicapb.Purpose_PURPOSE_BRANCH
 	}
 	repair.Label = fmt.Sprintf("%s-%04x-%x", kind, s.head.epoch().GetId()>>48, s.head.offset/page)
 	repair.KeptLost = s.lostBlocks()
-	if repair.Kept = s.head.proto(); branch != nil {
+	repair.Kept = s.head.proto()
+	if branch != nil {
 		branch.Label = repair.Label
 	}
 	if repair.Label == s.waived {
@@ -182,7 +192,9 @@ func (r *replica) waive(label string) error {
 }
 
 func forgetKept(repair *replicapb.Repair) {
-	repair.Label, repair.Kept, repair.KeptLost = "", nil, nil
+	repair.Label = ""
+	repair.Kept = nil
+	repair.KeptLost = nil
 	repair.Damage = "it is being resynchronised without snapshots"
 }
 
@@ -200,7 +212,8 @@ func (r *replica) hasBranch() bool {
 func (s *session) endRepair(until int64) {
 	p := s.announced
 	s.restart(markOf(p.Mark), func(h *replicapb.Header) {
-		h.Repair.Until, h.Repair.Cursor = max(until, p.Mark.Offset), nil
+		h.Repair.Until = max(until, p.Mark.Offset)
+		h.Repair.Cursor = nil
 		if p.Base < 0 {
 			h.Horizon = max(h.Horizon, s.hello.Horizon)
 		}
@@ -234,7 +247,9 @@ func (s *session) takeChunks(all []delivery, answered map[*replicapb.Frame]bool)
 	s.patching = false
 	for i := 0; err == nil && i < len(all); i++ {
 		if c := all[i].frame.GetPatch().GetChunk(); c != nil {
-			s.patches, s.done, s.copied = s.patches+1, s.done+c.Length, s.copied+int64(len(all[i].data))
+			s.patches = s.patches + 1
+			s.done = s.done + c.Length
+			s.copied = s.copied + int64(len(all[i].data))
 			s.link.advance += c.Length
 			cursor := &replicapb.Cursor{Volume: c.Volume, Offset: c.Offset + c.Length}
 			s.progress = &replicapb.Repair{Since: s.announced.Mark.Offset, Cursor: cursor}
@@ -245,7 +260,8 @@ func (s *session) takeChunks(all []delivery, answered map[*replicapb.Frame]bool)
 
 // locate a chunk that another member has named.
 func (s *session) locate(c *replicapb.Chunk, longest int64) (*Volume, *replicapb.Volume, error) {
-	v, config := s.volume(c.GetVolume()), volumeIn(s.applied.config, c.GetVolume())
+	v := s.volume(c.GetVolume())
+	config := volumeIn(s.applied.config, c.GetVolume())
 	if v == nil || config == nil || c.Offset < 0 || c.Offset%page != 0 || c.Length <= 0 || c.Length > longest ||
 		c.Length > config.Length-c.Offset || !v.has(c.Offset, c.Length) {
 		return nil, nil, errors.New("it has named a range that no volume has")
@@ -317,12 +333,14 @@ func (s *session) patch(p *replicapb.Patch, data []byte) error {
 		}
 		q := &block.Request{Op: block.Zero, Flags: block.Unmap, Offset: p.Chunk.Offset + run.Offset, Length: run.Length}
 		if !run.Zero {
-			q, data = request(block.Write, 0, q.Offset, data[:run.Length]), data[run.Length:]
+			q = request(block.Write, 0, q.Offset, data[:run.Length])
+			data = data[run.Length:]
 		}
 		t.submit(v.below, q)
 	}
 	err = t.drain(0)
-	if v.dirty = v.dirty || len(p.Runs) > 0; err != nil {
+	v.dirty = v.dirty || len(p.Runs) > 0
+	if err != nil {
 		return fmt.Errorf("volume %s %w on the Secondary: %w", config.Name, errUnwritable, err)
 	}
 	for _, run := range p.Runs {

@@ -66,7 +66,8 @@ func (r *replica) keepRescue() {
 	h.Lost, h.Messages = r.lostBlocks(), nil
 	for _, record := range h.Links {
 		if l := r.link(record.Member); l != nil && l.logged {
-			record.Offset, record.Writes = l.acked, l.ackedWrites
+			record.Offset = l.acked
+			record.Writes = l.ackedWrites
 		}
 	}
 	r.rescue = x

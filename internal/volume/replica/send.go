@@ -71,7 +71,8 @@ func (s *service) waitTelling(holds func() bool) bool {
 }
 
 func (s *service) say(f *replicapb.Frame, data []byte) {
-	if f.Session = s.id; s.alive() {
+	f.Session = s.id
+	if s.alive() {
 		s.send(f, data)
 	}
 }
@@ -111,7 +112,8 @@ func (s *service) run() {
 	r := s.replica
 	has := func() bool { return s.next >= r.circle().oldest(r.head.offset) }
 	if r.primary() {
-		s.logged, s.acked = !s.asked.NeedsPass && has() && !s.stale, max(s.next, 0)
+		s.logged = !s.asked.NeedsPass && has() && !s.stale
+		s.acked = max(s.next, 0)
 	}
 	if !s.asked.NeedsPass {
 		s.stream(func() bool { return has() && (s.logged || !r.primary()) })
@@ -145,12 +147,16 @@ func (s *service) stream(has func() bool) {
 		}
 		var data []byte
 		if batches() {
-			if data = s.fetch(buffer); data == nil {
+			data = s.fetch(buffer)
+			if data == nil {
 				return
 			}
 		}
-		if s.said = (&replicapb.Batches{End: r.head.offset}); r.primary() {
-			s.said.Durable, s.said.Flush, s.said.Listed = r.durable, s.flushTo, s.hasAllFlushes()
+		s.said = (&replicapb.Batches{End: r.head.offset})
+		if r.primary() {
+			s.said.Durable = r.durable
+			s.said.Flush = s.flushTo
+			s.said.Listed = s.hasAllFlushes()
 		}
 		s.next += int64(len(data))
 		s.say(&replicapb.Frame{Kind: &replicapb.Frame_Batches{Batches: s.said}}, data)
@@ -169,7 +175,8 @@ func (s *service) fetch(buffer []byte) []byte {
 		}
 		return buffer[:n]
 	}
-	data, salt := buffer[:min(r.unit, max(0, r.written-s.next))], r.circle().Salt
+	data := buffer[:min(r.unit, max(0, r.written-s.next))]
+	salt := r.circle().Salt
 	if r.readChosen(s.next, data) != nil {
 		return nil
 	}

@@ -78,7 +78,8 @@ func (s *service) sendPass() {
 	if r.hasTwin(s.hello) {
 		next := proto.CloneOf(r.head.config)
 		next.Term = r.header.Term
-		if r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}}); !s.alive() {
+		r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}})
+		if !s.alive() {
 			return
 		}
 	}
@@ -106,7 +107,8 @@ func (s *service) sendPass() {
 		s.say(&replicapb.Frame{Kind: &replicapb.Frame_PassEnd{PassEnd: &replicapb.PassEnd{Until: until}}}, nil)
 	} else if s.alive() {
 		s.reason = fmt.Sprint(err)
-		if r.waitFor(retry, never); s.alive() {
+		r.waitFor(retry, never)
+		if s.alive() {
 			s.greet() // the member asks again, from where it is
 		}
 	}
@@ -146,7 +148,8 @@ func (s *service) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, in
 				s.say(&replicapb.Frame{Kind: &replicapb.Frame_Compare{Compare: j.chunk()}}, nil)
 			}
 			s.jobs, s.issued = append(s.jobs, j), s.issued+1
-			x.offset, x.length = x.offset+j.length, x.length-j.length
+			x.offset = x.offset + j.length
+			x.length = x.length - j.length
 		}
 	}
 	return s.patchUntil(func() bool { return len(s.jobs) == 0 })
@@ -187,13 +190,16 @@ func (s *service) patchUntil(holds func() bool) error {
 		for _, j := range jobs {
 			if err == nil {
 				s.say(&replicapb.Frame{Kind: &replicapb.Frame_Patch{Patch: j.patch}}, j.data)
-				s.done, s.copied, s.advance = s.done+j.length, s.copied+int64(len(j.data)), s.advance+j.length
+				s.done = s.done + j.length
+				s.copied = s.copied + int64(len(j.data))
+				s.advance = s.advance + j.length
 			}
 			if j.data != nil {
 				r.Loop.Free(j.data[:j.length])
 			}
 		}
-		if s.jobs = s.jobs[n:]; err != nil {
+		s.jobs = s.jobs[n:]
+		if err != nil {
 			return err
 		}
 	}
@@ -223,7 +229,8 @@ func (s *service) compare(j *job) error {
 		if slices.Contains(j.patch.Lost, at) {
 			continue
 		}
-		ours, theirs := buffer[at:min(at+page, j.length)], [sumSize]byte(j.sums[at/page*sumSize:])
+		ours := buffer[at:min(at+page, j.length)]
+		theirs := [sumSize]byte(j.sums[at/page*sumSize:])
 		zero := isZero(ours)
 		if empty := theirs == [sumSize]byte{}; zero && empty || !zero && !empty && sumOf(ours) == theirs {
 			continue
@@ -232,7 +239,8 @@ func (s *service) compare(j *job) error {
 			last = &replicapb.Run{Offset: at, Zero: zero}
 			j.patch.Runs = append(j.patch.Runs, last)
 		}
-		if last.Length += int64(len(ours)); !zero {
+		last.Length += int64(len(ours))
+		if !zero {
 			j.data = append(j.data, ours...) // it moves down within the buffer
 		}
 	}

@@ -90,7 +90,8 @@ func (s *Settling) settle(r *replica, label string, hold bool, undo *[]func()) e
 			*undo = append(*undo, func() { r.holds-- })
 			reached = wait(func() bool { return r.applied.offset >= r.head.offset })
 		}
-		if r.hurry--; !reached {
+		r.hurry--
+		if !reached {
 			return errStopped
 		}
 	}

@@ -31,14 +31,29 @@ func (v *Volume) State() *replicapb.State {
 		return s
 	}
 	h := r.header
-	s.Role, s.Term, s.Primary, s.Starting, s.Offered = r.role, h.Term, h.Primary, r.starting, h.Offer.GetTo()
-	s.Usable, s.Kept, s.KeptTime, s.Damage = r.usable(), r.kept(), h.Repair.GetKept().GetTime(), h.Repair.GetDamage()
-	s.End, s.Time, s.Writes = r.head.position(), r.head.time, r.head.writes
+	s.Role = r.role
+	s.Term = h.Term
+	s.Primary = h.Primary
+	s.Starting = r.starting
+	s.Offered = h.Offer.GetTo()
+	s.Usable = r.usable()
+	s.Kept = r.kept()
+	s.KeptTime = h.Repair.GetKept().GetTime()
+	s.Damage = h.Repair.GetDamage()
+	s.End = r.head.position()
+	s.Time = r.head.time
+	s.Writes = r.head.writes
 	s.Durable, s.Applied = r.durable, r.applied.offset
-	s.LogSize, s.WriteRate, s.Config, s.Branch = r.circle().Size, r.rate.perSecond(), r.head.config, h.Branch
-	s.Error, s.Need, s.Throttle = cmp.Or(s.Error, r.trouble), r.currentNeed(), r.throttling().String()
+	s.LogSize = r.circle().Size
+	s.WriteRate = r.rate.perSecond()
+	s.Config = r.head.config
+	s.Branch = h.Branch
+	s.Error = cmp.Or(s.Error, r.trouble)
+	s.Need = r.currentNeed()
+	s.Throttle = r.throttling().String()
 	s.Diverged = r.hasBranch()
-	s.Bad, s.Mending = r.badRanges(), len(r.suspects) > 0
+	s.Bad = r.badRanges()
+	s.Mending = len(r.suspects) > 0
 	for _, v := range r.bound {
 		if !v.released && r.lacksContent(v.number()) {
 			s.Incomplete = append(s.Incomplete, v.number())
@@ -103,13 +118,16 @@ func (l *link) state() *replicapb.LinkState {
 	case r.primary():
 		l.describeSecondary(s)
 	case l.name == r.header.Primary:
-		s.Listed, s.Unapplied = r.believesListed(), r.head.offset-r.applied.offset
+		s.Listed = r.believesListed()
+		s.Unapplied = r.head.offset - r.applied.offset
 		s.Reason = cmp.Or(r.hindered(), s.Reason)
 		if r.usable() {
 			s.LagBytes = max(0, max(r.last.GetEnd(), l.hello.GetEnd())-r.durable)
 		}
 		if session != nil && session.announced != nil {
-			s.PassBytes, s.PassDone, s.PassCopied = session.announced.Bytes, session.done, session.copied
+			s.PassBytes = session.announced.Bytes
+			s.PassDone = session.done
+			s.PassCopied = session.copied
 		}
 	}
 	return s
@@ -117,8 +135,10 @@ func (l *link) state() *replicapb.LinkState {
 
 func (l *link) describeSecondary(s *replicapb.LinkState) {
 	r := l.replica
-	s.Listed, s.Overflowed = l.hasAllFlushes() && l.hindrance() == "", !l.logged
-	s.LagBytes, s.LagWrites = r.head.offset-l.acked, r.head.writes-l.ackedWrites
+	s.Listed = l.hasAllFlushes() && l.hindrance() == ""
+	s.Overflowed = !l.logged
+	s.LagBytes = r.head.offset - l.acked
+	s.LagWrites = r.head.writes - l.ackedWrites
 	s.LagMilliseconds = l.lag().Milliseconds()
 	if l.synchronous() != protectionOff && !s.Listed {
 		s.Unlisted = cmp.Or(l.hindrance(), fmt.Sprintf("it is catching up, and lacks %d KiB", s.LagBytes>>10))
@@ -129,7 +149,9 @@ func (l *link) describeSecondary(s *replicapb.LinkState) {
 		s.Unapplied = service.ack.Written - service.ack.Applied
 	}
 	if service != nil && service.passing {
-		s.PassBytes, s.PassDone, s.PassCopied = service.total, service.done, service.copied
+		s.PassBytes = service.total
+		s.PassDone = service.done
+		s.PassCopied = service.copied
 	} else if !l.logged && l.acked > 0 {
 		s.PassBytes = r.changes.bytesSince(r.head.config, l.acked)
 	}

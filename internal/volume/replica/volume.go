@@ -97,7 +97,8 @@ func (v *Volume) Check(t *tablepb.Table) error {
 	if err := checkConfig(t.Replica.Config, v.host.unit); err != nil {
 		return err
 	}
-	if least := mapStart + int64(t.Replica.Config.MapPages)*page + 4*v.host.unit; t.GetRoot().GetLength() < least {
+	least := mapStart + int64(t.Replica.Config.MapPages)*page + 4*v.host.unit
+	if t.GetRoot().GetLength() < least {
 		return fmt.Errorf("the log of this replica needs at least %d KiB", least>>10)
 	}
 	return nil
@@ -148,7 +149,8 @@ func (h *Host) bind() {
 		if v.owner != nil && v.owner.stopped && v.isFree() {
 			v.former = v.owner
 		}
-		if v.owner = h.replica(v.table.GetBinding().GetLog()); v.owner != nil {
+		v.owner = h.replica(v.table.GetBinding().GetLog())
+		if v.owner != nil {
 			v.owner.bound = append(v.owner.bound, v)
 		}
 	}
@@ -282,7 +284,8 @@ func (v *Volume) Stop(done func(error)) {
 		if busy {
 			r.work(func() {
 				r.pauses++
-				if v.stopped = true; !r.secure(r.head.offset) {
+				v.stopped = true
+				if !r.secure(r.head.offset) {
 					lost = cmp.Or(lost, r.failure)
 				} else if r.wait(func() bool { return !r.applying && !r.patching }) {
 					r.checkpoint(nil) // it only shortens the next start
@@ -295,7 +298,8 @@ func (v *Volume) Stop(done func(error)) {
 		if r.promised.written > r.promised.durable || r.failure != nil && r.primary() && r.acknowledged > r.durable {
 			lost = cmp.Or(lost, r.failure, r.down)
 		}
-		if v.stopped = true; v.replica != nil {
+		v.stopped = true
+		if v.replica != nil {
 			v.host.until(func() bool { return r.pauses == 0 || r.over() }) // the other volumes are stopping
 			r.stop()
 			v.host.until(func() bool { return r.ended })

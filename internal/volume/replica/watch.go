@@ -57,7 +57,8 @@ func (r *replica) keepWatching() {
 		r.checkThoroughly()
 		switch t := r.throttling(); {
 		case t != throttle{}:
-			if throttled = r.Loop.Now(); t != told && t.fails {
+			throttled = r.Loop.Now()
+			if t != told && t.fails {
 				r.announce("replica.writes-fail", "%v", t)
 			} else if t != told {
 				r.announce("replica.throttled", "%v", t)

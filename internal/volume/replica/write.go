@@ -79,8 +79,10 @@ func (r *replica) write(v *Volume, q *block.Request) {
 	} else {
 		o = &op{}
 	}
-	if *o = (op{user: q, volume: v, number: v.number()}); q.Op == block.Flush {
-		o.end, r.flushing = r.acknowledged, append(r.flushing, o)
+	*o = (op{user: q, volume: v, number: v.number()})
+	if q.Op == block.Flush {
+		o.end = r.acknowledged
+		r.flushing = append(r.flushing, o)
 		r.wantEverywhere(o.end)
 		r.answer()
 	} else {
@@ -109,7 +111,8 @@ func (r *replica) answer() {
 			r.finish(o, nil)
 		}
 	}
-	if r.sealed = slices.Delete(r.sealed, 0, n); len(r.flushing) == 0 {
+	r.sealed = slices.Delete(r.sealed, 0, n)
+	if len(r.flushing) == 0 {
 		return
 	}
 	safe, refusal := r.safe(), r.unsynchronised()
@@ -175,7 +178,8 @@ func (r *replica) keepSealing() {
 			r.sealNote(r.notes[0])
 			continue
 		}
-		switch r.throttle = r.strictestThrottle(); {
+		r.throttle = r.strictestThrottle()
+		switch {
 		case r.throttle.fails:
 			for _, o := range r.queue {
 				r.finish(o, r.throttle.err())
@@ -228,18 +232,23 @@ func (r *replica) sealWrites() {
 		q := o.user
 		e := entry{volume: o.number, offset: q.Offset + o.sealed, at: uint32(size)}
 		left := q.Length - o.sealed
-		if e.length = uint32(min(left, r.unit-size)); q.Op == block.Zero {
-			if e.length, e.flags = uint32(min(left, maxZero)), flagZero; q.Flags&block.Unmap != 0 {
+		e.length = uint32(min(left, r.unit-size))
+		if q.Op == block.Zero {
+			e.length = uint32(min(left, maxZero))
+			e.flags = flagZero
+			if q.Flags&block.Unmap != 0 {
 				e.flags |= flagUnmap
 			}
 		}
 		if e.length == 0 || len(b.entries) == maxEntries || r.collides(o) {
 			break
 		}
-		if b.entries = append(b.entries, e); q.Op == block.Write {
+		b.entries = append(b.entries, e)
+		if q.Op == block.Write {
 			size += roundUpToPage(int64(e.length))
 		}
-		if o.sealed += int64(e.length); o.sealed < q.Length {
+		o.sealed += int64(e.length)
+		if o.sealed < q.Length {
 			break
 		}
 		whole++
@@ -250,7 +259,8 @@ func (r *replica) sealWrites() {
 		if o.user.Op == block.Write {
 			copy(e.in(b.data), o.user.Data[e.offset-o.user.Offset:])
 		}
-		if o.end = r.head.offset + size; i < whole && r.needsFlush(o) {
+		o.end = r.head.offset + size
+		if i < whole && r.needsFlush(o) {
 			r.wantEverywhere(o.end)
 		}
 	}

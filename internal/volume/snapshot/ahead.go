@@ -38,15 +38,21 @@ func (a *ahead) goal() int64 {
 // follow a long write of a user.
 func (a *ahead) follow(r *block.Request) {
 	if disorder := 4 * r.Length; r.Offset < max(a.start, a.end-disorder) || r.Offset > a.end+disorder {
-		a.start, a.end, a.written, a.next = r.Offset, r.Offset, 0, 0
+		a.start = r.Offset
+		a.end = r.Offset
+		a.written = 0
+		a.next = 0
 	}
 	first := a.written == 0
-	a.end, a.written = max(a.end, r.End()), a.written+r.Length
+	a.end = max(a.end, r.End())
+	a.written = a.written + r.Length
 	if first || a.late || a.goal() < r.End() || !a.possible() {
 		a.next = max(a.next, pageCount(r.End())*page)
 	}
 	if !first && !a.busy && a.due() {
-		a.busy, a.from, a.to = true, a.next, a.next
+		a.busy = true
+		a.from = a.next
+		a.to = a.next
 		a.source.spawn(a.work)
 	}
 }
@@ -84,7 +90,8 @@ func (a *ahead) await(o *op) {
 func (a *ahead) work() {
 	for a.due() {
 		a.from, a.to = a.next, min(a.goal(), a.next+a.most())
-		if a.next = a.to; a.save() != nil {
+		a.next = a.to
+		if a.save() != nil {
 			a.start, a.written = a.end, 0 // the mover meets the error again, and knows what to do
 		}
 		a.late = false
@@ -96,7 +103,9 @@ func (a *ahead) work() {
 // home is overwritten meanwhile, the cache has the old block already and ignores this one.
 func (a *ahead) save() error {
 	s := a.source
-	c, moments, current := s.cache(), slices.Clone(s.moments), s.header.Current
+	c := s.cache()
+	moments := slices.Clone(s.moments)
+	current := s.header.Current
 	var items []item
 	for b, end := a.from/page, min(a.to, s.savedLength())/page; b < end; b++ {
 		if !s.saved.has(b) {

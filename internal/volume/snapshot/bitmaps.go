@@ -71,7 +71,8 @@ func (v *Volume) Changed(name string, offset, length int64) (run int64, changed 
 		}
 	}
 	for _, m := range v.inherited() {
-		if p := v.parent(); m.Name == name && v.logEmpty() {
+		p := v.parent()
+		if m.Name == name && v.logEmpty() {
 			x := p.diverged(m, offset, length).or(p.writtenToView(v.view.Moment, offset, length))
 			return x.length, x.changed
 		}
@@ -86,7 +87,8 @@ func (s *source) changedSince(id uint64, at, most int64) stretch {
 
 // diverged is where the source and the snapshot of one of its moments may differ.
 func (s *source) diverged(m *tablepb.Moment, at, most int64) stretch {
-	since, shown := s.changedSince(m.Id, at, most), s.served(m.Volume)
+	since := s.changedSince(m.Id, at, most)
+	shown := s.served(m.Volume)
 	switch {
 	case m.Own != 0 && shown != nil && shown.source != nil && shown.source.fill.planned():
 		return since.or(shown.source.changedSince(m.Own, at, most))
@@ -120,7 +122,8 @@ func (s *source) writtenToView(id uint64, at, most int64) stretch {
 	region := at >> c.finest
 	changed := w.has(region)
 	for region<<c.finest < at+most && w.has(region) == changed {
-		if region++; !changed && w.words[region/64] == 0 {
+		region++
+		if !changed && w.words[region/64] == 0 {
 			region = (region/64 + 1) * 64
 		}
 	}
@@ -172,7 +175,8 @@ func (c *cache) eachOf(owner uint64, f func(key, ref) bool) error {
 	for from := keyOf(owner, 0, 0); c.loaded; {
 		done := c.reading()
 		n, err := c.scan(from)
-		if done(); err != nil || n.len() == 0 {
+		done()
+		if err != nil || n.len() == 0 {
 			return err
 		}
 		for i := range n.len() {

@@ -73,7 +73,8 @@ func (c *cache) tend() {
 		if (err == nil) != (c.trouble == nil) {
 			c.Changed(c.volume.id)
 		}
-		if c.trouble = err; err != nil {
+		c.trouble = err
+		if err != nil {
 			c.sleep(retry)
 		}
 	}
@@ -97,7 +98,10 @@ func (c *cache) load() error {
 	if err := cmp.Or(c.twins.write(body), c.loadSpace(sides)); err != nil {
 		return err
 	}
-	c.loaded, c.review, c.swept, c.kept = true, true, key{}, key{}
+	c.loaded = true
+	c.review = true
+	c.swept = key{}
+	c.kept = key{}
 	c.commits++
 	c.listWritten()
 	c.tellSources()
@@ -129,8 +133,10 @@ func (c *cache) measure() {
 
 // awaitRoom for a while.
 func (c *cache) awaitRoom() {
-	room, busy := c.room(), c.review || c.header.Sweeping
-	if c.cramped++; !busy {
+	room := c.room()
+	busy := c.review || c.header.Sweeping
+	c.cramped++
+	if !busy {
 		c.Changed(c.volume.id)
 	}
 	c.within(retry, func() bool { return c.room() > room || busy && !c.review && !c.header.Sweeping })
@@ -155,7 +161,8 @@ func (c *cache) rowOf(m *moment) (row, reason) {
 
 func (c *cache) register(rows []row) error {
 	return c.commit(func(t *commit) error {
-		if t.rows = append(t.rows, rows...); len(t.rows) > maxRows {
+		t.rows = append(t.rows, rows...)
+		if len(t.rows) > maxRows {
 			return fmt.Errorf("a cache has at most %d snapshots: delete one", maxRows)
 		}
 		slices.SortStableFunc(t.rows, func(a, b row) int { return cmp.Compare(a.Number, b.Number) })
@@ -178,7 +185,8 @@ func (c *cache) save(s *source, moments []*moment, items []item) error {
 		if newest.ID == 0 {
 			return nil
 		}
-		entries, lacking := make([]entry, len(items)), make([]item, 0, len(items))
+		entries := make([]entry, len(items))
+		lacking := make([]item, 0, len(items))
 		for i, it := range items {
 			entries[i].key = keyOf(newest.Family, it.block, newest.Number)
 		}
@@ -230,7 +238,9 @@ func (c *cache) dropUnwanted(t *commit) error {
 func (c *cache) sweep() error {
 	var swept, kept key
 	err := c.commit(func(t *commit) error {
-		swept, kept, t.spare = c.swept, c.kept, 0
+		swept = c.swept
+		kept = c.kept
+		t.spare = 0
 		n, err := c.scan(swept)
 		if err != nil {
 			return err

@@ -78,7 +78,8 @@ func (v *Volume) written(at, end int64, yield func(from, to int64) bool) error {
 		}
 		done := o.cache.reading()
 		n, err := o.cache.scan(from)
-		if done(); err != nil || n.len() == 0 {
+		done()
+		if err != nil || n.len() == 0 {
 			return err
 		}
 		for i := range n.len() {

@@ -26,7 +26,8 @@ func (s *Set) checked(from device, b []byte, at int64, sound func() bool) block.
 
 // confirm a range that was read as a part of a longer one, before a start relies on it.
 func confirm(c block.Checked, read *block.Choice) (sound bool, err error) {
-	if sound = c.Sound(); !read.Doubtful && (sound || read.Copies < 2) {
+	sound = c.Sound()
+	if !read.Doubtful && (sound || read.Copies < 2) {
 		return sound, nil
 	}
 	return c.Choose()
@@ -101,7 +102,8 @@ func (r *repairs) try(at int64, c block.Checked) {
 		return
 	}
 	var sound bool
-	if sound, r.err = c.Repair(); !sound {
+	sound, r.err = c.Repair()
+	if !sound {
 		r.lost = append(r.lost, at)
 	}
 }

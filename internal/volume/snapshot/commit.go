@@ -37,7 +37,8 @@ type item struct {
 func (c *cache) commit(edit func(*commit) error) error {
 	defer c.fibers.Lock(&c.committing)()
 	// Those who read the state before the last one may be at pages that are free now (S8).
-	if c.until(func() bool { return c.readers[(c.commits+1)%2] == 0 }); !c.loaded {
+	c.until(func() bool { return c.readers[(c.commits+1)%2] == 0 })
+	if !c.loaded {
 		return errUnloaded
 	}
 	t := &commit{cache: c, header: c.header, rows: slices.Clone(c.rows), spare: reserve, scratch: map[uint8]node{}}
@@ -68,8 +69,12 @@ func (c *cache) commit(edit func(*commit) error) error {
 func (t *commit) write() error {
 	c := t.cache
 	t.noteLoose()
-	if c.space.release(t.freed); len(t.rows) == 0 { // nothing is left to sweep for, or to be damaged
-		t.header, c.space, c.nodes.young, c.nodes.old = cacheHeader{}, space{}, nil, nil
+	c.space.release(t.freed)
+	if len(t.rows) == 0 { // nothing is left to sweep for, or to be damaged
+		t.header = cacheHeader{}
+		c.space = space{}
+		c.nodes.young = nil
+		c.nodes.old = nil
 	}
 	t.check()
 	var sides []byte
@@ -81,10 +86,13 @@ func (t *commit) write() error {
 				return err
 			}
 			copy(p, g.bits)
-			g.side, g.sum, g.dirty = g.side^1, sum(p), false
+			g.side = g.side ^ 1
+			g.sum = sum(p)
+			g.dirty = false
 			t.writes.write(p, g.offset(i), 0)
 		}
-		sides, t.header.Bitmaps = append(sides, g.side), t.header.Bitmaps*31+g.sum
+		sides = append(sides, g.side)
+		t.header.Bitmaps = t.header.Bitmaps*31 + g.sum
 	}
 	if err := c.run(c.volume.home, &t.writes); err != nil {
 		return err
@@ -145,7 +153,8 @@ func (t *commit) put(owner uint64, number uint32, items []item) (err error) {
 // ownerOf an entry: its view, or the newest moment that may read it. Rows of one family are in the order of their
 // numbers.
 func (t *commit) ownerOf(k key) *row {
-	if k = keyOf(k.owner(), 0, k.number()); k != t.counted {
+	k = keyOf(k.owner(), 0, k.number())
+	if k != t.counted {
 		t.counted, t.owner = k, nil
 		for i, r := range t.rows {
 			if k.number() == 0 && r.ID == k.owner() || r.Family == k.owner() && r.Number <= k.number() {
@@ -169,7 +178,9 @@ func (t *commit) account(k key, r ref, blocks int) {
 // drop a row. Its blocks are the next older moment's, until the sweep finds that it does not need them.
 func (t *commit) drop(i int) {
 	r := t.rows[i]
-	t.rows, t.counted, t.header.Sweeping = slices.Delete(t.rows, i, i+1), key{}, true
+	t.rows = slices.Delete(t.rows, i, i+1)
+	t.counted = key{}
+	t.header.Sweeping = true
 	if heir := t.ownerOf(keyOf(r.Family, 0, r.Number)); heir != nil {
 		heir.Saved += r.Saved
 	}

@@ -53,8 +53,11 @@ func (s *source) cover(length int64) error {
 // coarsen the change map of a volume that has outgrown it. While the header changes, the whole map says "changed",
 // which is true for regions of any size (S7).
 func (s *source) coarsen(length int64) error {
-	m, current, writes := &s.changes, s.header.Current, s.writes
-	old, oldShift := make([]uint32, len(m.values)), m.shift
+	m := &s.changes
+	current := s.header.Current
+	writes := s.writes
+	old := make([]uint32, len(m.values))
+	oldShift := m.shift
 	for r := range old {
 		old[r] = m.get(int64(r))
 	}

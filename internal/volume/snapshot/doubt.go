@@ -75,12 +75,14 @@ func (s *source) examine(m *moment) {
 	d, pause := &m.doubts, retry
 	over := func() bool { return s.over() || !m.readable() }
 	for len(d.ranges) > 0 && !over() {
-		at, length := d.ranges[0].Offset, min(d.ranges[0].Length, int64(min(longest, s.Memory/16))/page*page)
+		at := d.ranges[0].Offset
+		length := min(d.ranges[0].Length, int64(min(longest, s.Memory/16))/page*page)
 		err := s.probe(m, at, length)
 		if (err == nil) != (d.failure == nil) {
 			s.Changed(s.volume.id)
 		}
-		if d.failure = err; err != nil {
+		d.failure = err
+		if err != nil {
 			s.remember(m, m.Doubted || m.whole() && errors.Is(err, block.ErrIO))
 			s.within(pause, over)
 			pause = min(2*pause, longestPause)

@@ -74,7 +74,9 @@ func (f *fill) work() {
 		if wanted := s.wanted; next > s.Loop.Now() && wanted.Fill.GetRate() > 0 {
 			s.within(next-s.Loop.Now(), func() bool { return urgent() || wanted != s.wanted })
 		}
-		wanted, begun, left := s.wanted.Fill, s.Loop.Now(), f.left
+		wanted := s.wanted.Fill
+		begun := s.Loop.Now()
+		left := f.left
 		var err error
 		switch {
 		case s.over():
@@ -90,7 +92,8 @@ func (f *fill) work() {
 			err = f.copy(wanted.From, f.demanded())
 			f.release(n, err)
 		case !wanted.Paused:
-			if err = f.copy(wanted.From, f.upcoming(wanted.Rate)); wanted.Rate > 0 {
+			err = f.copy(wanted.From, f.upcoming(wanted.Rate))
+			if wanted.Rate > 0 {
 				next = begun + time.Duration(float64((left-f.left)<<f.plan.shift)/float64(wanted.Rate)*1e9)
 			}
 		}
@@ -99,7 +102,8 @@ func (f *fill) work() {
 			s.Changed(s.volume.id)
 		}
 		f.err, f.failed = err, wanted.GetId()
-		if s.admit(); err != nil {
+		s.admit()
+		if err != nil {
 			s.within(retry, func() bool { return s.over() || len(f.waiting) > 0 })
 		}
 	}
@@ -122,7 +126,9 @@ func (f *fill) makePlan(wanted *tablepb.Fill) error {
 	s, h := f.source, &f.source.header
 	s.awaitBypassed()
 	s.until(func() bool { return s.active == 0 })
-	f.id, f.left, f.cursor = 0, 0, 0
+	f.id = 0
+	f.left = 0
+	f.cursor = 0
 	for _, m := range s.moments {
 		m.Spared = false
 	}
@@ -154,7 +160,9 @@ func (f *fill) makePlan(wanted *tablepb.Fill) error {
 				return err
 			}
 		}
-		h.Fill, h.FillLength, h.FillShift = wanted.Id, length, f.plan.shift
+		h.Fill = wanted.Id
+		h.FillLength = length
+		h.FillShift = f.plan.shift
 		h.FillTotal = min(f.count()<<f.plan.shift, length)
 		s.edits++
 	}
@@ -254,7 +262,8 @@ func (f *fill) upcoming(rate int64) (regions []int64) {
 		if f.plan.values[f.cursor] != 0 {
 			regions = append(regions, f.cursor)
 		}
-		if f.cursor = (f.cursor + 1) % int64(len(f.plan.values)); int64(len(regions))<<f.plan.shift >= max(most, 1) {
+		f.cursor = (f.cursor + 1) % int64(len(f.plan.values))
+		if int64(len(regions))<<f.plan.shift >= max(most, 1) {
 			break
 		}
 	}

@@ -160,7 +160,8 @@ func decodeCache(body []byte) (h cacheHeader, rows []row, sides []byte, err erro
 	if body, err = unpack(body, &h); err != nil || h.Rows > maxRows {
 		return h, nil, nil, errDamaged
 	}
-	rows, sides = make([]row, h.Rows), make([]byte, h.Groups)
+	rows = make([]row, h.Rows)
+	sides = make([]byte, h.Groups)
 	_, err = unpack(body, rows, sides)
 	return h, rows, sides, err
 }

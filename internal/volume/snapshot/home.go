@@ -37,7 +37,8 @@ func (s *source) writeHome(n int, records []*record) error {
 func (l *log) compose(records []*record, b []byte) ([]arriving, error) {
 	s := l.source
 	data := func(r *record) []byte { return pageOf(b, max(r.at-l.start, 0)) }
-	all, needed := checkedTransfer(), checkedTransfer()
+	all := checkedTransfer()
+	needed := checkedTransfer()
 	for i := range pageCount(int64(len(b))) {
 		all.read(pageOf(b, i), l.offset(l.start+i))
 	}
@@ -58,7 +59,8 @@ func (l *log) compose(records []*record, b []byte) ([]arriving, error) {
 	blocks := make([]arriving, len(records))
 	for i, r := range records {
 		a := &blocks[i]
-		if a.block, a.kind = r.block, r.kind; r.kind&kindZero != 0 {
+		a.block, a.kind = r.block, r.kind
+		if r.kind&kindZero != 0 {
 			a.sectors = allSectors
 			continue
 		}
@@ -173,7 +175,8 @@ func (l *log) carry(blocks []arriving, n int) error {
 		b.encode(buffer[:page], l.salt)
 		length := (b.end - b.at) * page
 		err := s.do(s.toLog, part{block.Write, block.FUA, l.offset(b.at), length, buffer[:length]})
-		if l.doubtful = err != nil; err != nil {
+		l.doubtful = err != nil
+		if err != nil {
 			return err
 		}
 		l.enter(b)

@@ -79,7 +79,8 @@ type nodeName struct {
 func (c *nodeCache) get(name nodeName) node {
 	n := c.young[name]
 	if n == nil {
-		if n = c.old[name]; n != nil {
+		n = c.old[name]
+		if n != nil {
 			c.put(name, n)
 		}
 	}
@@ -103,7 +104,8 @@ func (c *cache) fetch(refs ...ref) ([]node, error) {
 	nodes := make([]node, len(refs))
 	var missing []int
 	for i, r := range refs {
-		if nodes[i] = c.nodes.get(nodeName{c, r}); nodes[i] == nil {
+		nodes[i] = c.nodes.get(nodeName{c, r})
+		if nodes[i] == nil {
 			missing = append(missing, i)
 		}
 	}
@@ -153,7 +155,9 @@ func (c *cache) descend(n node, entries []entry, f func(i int, child node, its [
 		for at < len(entries) && (i == n.len()-1 || bytes.Compare(entries[at].key[:], last[:]) <= 0) {
 			at++
 		}
-		places, ends, refs = append(places, i), append(ends, at), append(refs, n.ref(i))
+		places = append(places, i)
+		ends = append(ends, at)
+		refs = append(refs, n.ref(i))
 	}
 	children, err := c.fetch(refs...)
 	for j, at := 0, 0; err == nil && j < len(children); j, at = j+1, ends[j] {
@@ -250,7 +254,8 @@ func (t *commit) merge(out, n node, level uint8, entries []entry) (node, error) 
 	if level == 0 {
 		for _, e := range entries {
 			i := n.seek(e.key)
-			if out, done = append(out, n.slice(done, i)...), i; i < n.len() && n.key(i) == e.key {
+			out, done = append(out, n.slice(done, i)...), i
+			if i < n.len() && n.key(i) == e.key {
 				t.account(e.key, n.ref(i), -1)
 				if !e.present || e.ref != n.ref(i) {
 					t.free(n.ref(i))
@@ -271,7 +276,8 @@ func (t *commit) merge(out, n node, level uint8, entries []entry) (node, error) 
 			if out, err = t.split(out, run); err != nil {
 				return err
 			}
-			out, run = append(out, n.slice(done, i)...), run[:0]
+			out = append(out, n.slice(done, i)...)
+			run = run[:0]
 		}
 		done = i + 1
 		t.free(n.ref(i))
@@ -279,7 +285,8 @@ func (t *commit) merge(out, n node, level uint8, entries []entry) (node, error) 
 		run, err = t.merge(run, child, level-1, its)
 		return err
 	})
-	if t.scratch[level] = run; err == nil {
+	t.scratch[level] = run
+	if err == nil {
 		out, err = t.split(out, run)
 	}
 	return append(out, n.slice(done, n.len())...), err

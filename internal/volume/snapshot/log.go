@@ -99,7 +99,8 @@ func (l *log) has(r *block.Request) bool {
 
 // kick has the next batch begin at the end of the loop's turn, with all that has come until then.
 func (l *log) kick() {
-	if loop := l.source.Loop; len(l.waiting) > 0 && l.writing == nil && l.timer.Index == 0 {
+	loop := l.source.Loop
+	if len(l.waiting) > 0 && l.writing == nil && l.timer.Index == 0 {
 		loop.Set(&l.timer, loop.Now())
 	}
 }
@@ -128,7 +129,8 @@ func (l *log) append() {
 	if l.carrying {
 		return
 	}
-	s, room := l.source, min(l.room(l.spare()), l.pages/4)
+	s := l.source
+	room := min(l.room(l.spare()), l.pages/4)
 	if room <= 0 || l.records >= l.limit() || s.closed != nil {
 		if err := cmp.Or(s.closed, s.trouble); err != nil { // the source's own disks fail
 			l.fail(len(l.waiting), err)
@@ -146,7 +148,8 @@ func (l *log) append() {
 	blocks = min(blocks, maxRecords, room-1)
 	b := l.newBatch()
 	b.records = make([]record, 0, blocks)
-	l.writing, l.buffer = b, s.Loop.Alloc(int(1+blocks)*page)
+	l.buffer = s.Loop.Alloc(int(1+blocks) * page)
+	l.writing = b
 	for l.taken = 0; len(b.records) < int(blocks); l.taken++ {
 		for o := l.waiting[l.taken]; o.logged < o.user.End() && len(b.records) < int(blocks); {
 			b.add(o.nextRecord(pageOf(l.buffer, b.end-b.at)))
@@ -166,7 +169,8 @@ func (l *log) append() {
 // nextRecord of a write, with its data in p.
 func (o *op) nextRecord(p []byte) record {
 	u, r := o.user, record{block: o.logged / page}
-	from, to := o.logged%page, min(u.End()-r.block*page, page)
+	from := o.logged % page
+	to := min(u.End()-r.block*page, page)
 	r.sectors = uint8(uint(1)<<(to/sector) - uint(1)<<(from/sector))
 	if o.own {
 		r.kind = kindFilled
@@ -190,7 +194,9 @@ func (o *op) nextRecord(p []byte) record {
 func (l *log) Completed(r *block.Request) {
 	s, b := l.source, l.writing
 	s.Loop.Free(l.buffer)
-	l.writing, l.buffer, l.doubtful = nil, nil, r.Err != nil
+	l.writing = nil
+	l.buffer = nil
+	l.doubtful = r.Err != nil
 	defer l.kick()
 	if r.Err != nil {
 		l.fail(max(l.taken, 1), r.Err)
@@ -200,7 +206,8 @@ func (l *log) Completed(r *block.Request) {
 		l.flushed = b.end
 	}
 	due := l.due()
-	if l.enter(b); len(l.batches) == 1 || l.due() != due || l.carrying || l.stuck != nil {
+	l.enter(b)
+	if len(l.batches) == 1 || l.due() != due || l.carrying || l.stuck != nil {
 		s.wake()
 	}
 	var durable []*op
@@ -237,13 +244,16 @@ func (l *log) fail(n int, err error) {
 	for _, o := range l.waiting[:n] {
 		o.end(err)
 	}
-	l.waiting, l.full = slices.Delete(l.waiting, 0, n), false
+	l.waiting = slices.Delete(l.waiting, 0, n)
+	l.full = false
 	l.source.wake()
 }
 
 // enter a batch that the disks have.
 func (l *log) enter(b *batch) {
-	l.batches, l.head, l.previous = append(l.batches, b), b.end, b.sum
+	l.batches = append(l.batches, b)
+	l.head = b.end
+	l.previous = b.sum
 	l.records += len(b.records)
 	for i := range b.records {
 		r := &b.records[i]
@@ -259,16 +269,19 @@ func (l *log) retire(n int) {
 	for _, b := range l.batches[:n] {
 		for i := range b.records {
 			r := &b.records[i]
-			if r.home, r.older = true, nil; l.index[r.block] == r {
+			r.home, r.older = true, nil
+			if l.index[r.block] == r {
 				delete(l.index, r.block)
 			}
 		}
-		l.start, l.records = b.end, l.records-len(b.records)
+		l.start = b.end
+		l.records = l.records - len(b.records)
 	}
 	if l.start >= l.carried {
 		l.stuck = nil
 	}
-	l.batches, l.full = slices.Delete(l.batches, 0, n), false
+	l.batches = slices.Delete(l.batches, 0, n)
+	l.full = false
 	l.kick()
 }
 
@@ -280,7 +293,8 @@ func (l *log) flush() error {
 	}
 	s, head := l.source, l.head
 	if err := s.lapsed(s.flush(s.toLog)); err != nil {
-		if l.gap = l.head; l.writing != nil {
+		l.gap = l.head
+		if l.writing != nil {
 			l.gap++
 		}
 		return err
@@ -366,9 +380,16 @@ func (l *log) readThrough(b []byte, at int64) error {
 // replay finds the longest run of whole batches in which each names the one before.
 func (l *log) replay(salt uint32, first, length int64) error {
 	s, h := l.source, &l.source.header
-	l.salt, l.first, l.pages, l.window = salt, first, length, int(min(length, 4096))
-	l.start, l.head, l.previous = h.Start, h.Start, h.Previous
-	l.batches, l.records, l.index = nil, 0, map[int64]*record{}
+	l.salt = salt
+	l.first = first
+	l.pages = length
+	l.window = int(min(length, 4096))
+	l.start = h.Start
+	l.head = h.Start
+	l.previous = h.Previous
+	l.index = map[int64]*record{}
+	l.batches = nil
+	l.records = 0
 	buffer := s.Loop.Alloc(int(min(length, 2*maxRecords)) * page)
 	defer s.Loop.Free(buffer)
 	var ahead []byte // what was read from the head on
@@ -402,12 +423,14 @@ func (l *log) replay(salt uint32, first, length int64) error {
 			return err
 		}
 		b := decodeBatch(ahead, salt)
-		if need = b.end - b.at; int64(len(ahead)) < need*page {
+		need = b.end - b.at
+		if int64(len(ahead)) < need*page {
 			continue
 		}
 		for _, r := range b.records {
 			if r.kind&kindZero == 0 {
-				if sound, err := confirm(l.checked(&r, pageOf(ahead, r.at-b.at)), &choice); !sound {
+				sound, err := confirm(l.checked(&r, pageOf(ahead, r.at-b.at)), &choice)
+				if !sound {
 					return err
 				}
 			}

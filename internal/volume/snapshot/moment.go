@@ -88,7 +88,9 @@ func (s *source) breakAll(moments []*moment, why reason) {
 
 func (s *source) breakOne(m *moment, why reason) {
 	if m.whole() {
-		m.Broken, m.Spared, s.review = why, s.fill.active(), true
+		m.Spared = s.fill.active()
+		m.Broken = why
+		s.review = true
 		s.edits++
 	}
 }
@@ -96,7 +98,8 @@ func (s *source) breakOne(m *moment, why reason) {
 // tend keeps the moments in line with the table and the cache (S10).
 func (s *source) tend() {
 	for told := s.edits; ; told = s.edits {
-		if s.until(func() bool { return s.over() || s.review }); s.over() {
+		s.until(func() bool { return s.over() || s.review })
+		if s.over() {
 			return
 		}
 		s.review = false
@@ -141,7 +144,8 @@ func (s *source) reconcile() {
 			m.Saved, gone = false, true
 			m.own = false
 		}
-		if m.Spared = m.Spared && s.fill.active(); c != nil {
+		m.Spared = m.Spared && s.fill.active()
+		if c != nil {
 			if _, why := c.rowOf(m); why != 0 {
 				s.breakOne(m, why)
 			}
@@ -170,7 +174,8 @@ var errReleased = errors.New("the snapshot was given up")
 
 // BeginsFill reports whether a table gives a volume that has a log another fill.
 func (s *Set) BeginsFill(t *tablepb.Table) bool {
-	v, next := s.served(t.Volume), t.Snapshots.GetFill()
+	v := s.served(t.Volume)
+	next := t.Snapshots.GetFill()
 	return v != nil && v.source != nil && next.GetFrom() != nil && next.Id != v.source.wanted.Fill.GetId()
 }
 
@@ -179,7 +184,8 @@ func (s *Set) checkFill(t *tablepb.Table) error {
 	if !s.BeginsFill(t) {
 		return nil
 	}
-	v, from := s.served(t.Volume), t.Snapshots.Fill.From
+	v := s.served(t.Volume)
+	from := t.Snapshots.Fill.From
 	if err := cmp.Or(v.source.sendHome(), (&view{Point: from, volume: v}).intact(nil)); err != nil {
 		return fmt.Errorf("volume %s keeps its content: %w", t.Name, err)
 	}
@@ -229,7 +235,8 @@ func (t *Taking) find(tables []*tablepb.Table, ids []uint64) error {
 			anySaved(moments) && !bytes.Equal(v.source.wanted.Cache, next.Cache) {
 			return fmt.Errorf("volume %s is not served with its log and its cache yet", table.Name)
 		}
-		t.sources, t.moments = append(t.sources, v.source), append(t.moments, moments)
+		t.sources = append(t.sources, v.source)
+		t.moments = append(t.moments, moments)
 	}
 	return nil
 }
@@ -247,7 +254,8 @@ func (t *Taking) take() error {
 	if err := t.each(t.approach); err != nil {
 		return err
 	}
-	if t.holding = true; t.Held != nil {
+	t.holding = true
+	if t.Held != nil {
 		t.Held()
 	}
 	for _, s := range t.sources {
@@ -274,7 +282,8 @@ func (t *Taking) each(step func(*source, []*tablepb.Moment) error) error {
 
 func (t *Taking) wait(s *source, holds func() bool) error {
 	fault := func() error { return cmp.Or(s.trouble, s.log.stuck) }
-	if s.until(func() bool { return t.released || s.over() || fault() != nil || holds() }); t.released || s.over() {
+	s.until(func() bool { return t.released || s.over() || fault() != nil || holds() })
+	if t.released || s.over() {
 		return errReleased
 	}
 	return fault()
@@ -324,7 +333,9 @@ func (t *Taking) begin(s *source, moments []*tablepb.Moment) error {
 		if err != nil {
 			return err
 		}
-		m.taking, m.undecided, m.during = true, s.Loop.Now()+decision, s.wanted
+		m.taking = true
+		m.undecided = s.Loop.Now() + decision
+		m.during = s.wanted
 		defer func() { m.taking, s.review = false, true }()
 		if m.Saved {
 			rows = append(rows, row{ID: m.ID, Family: s.header.Family, Number: m.Number})
@@ -354,7 +365,8 @@ func (s *source) awaitCache(limit time.Duration) (*cache, error) {
 		}
 		return nil
 	}
-	if s.within(limit, func() bool { return s.closed != nil || s.cache() != nil || fault() != nil }); s.cache() == nil {
+	s.within(limit, func() bool { return s.closed != nil || s.cache() != nil || fault() != nil })
+	if s.cache() == nil {
 		return nil, fmt.Errorf("the snapshot cache is not ready: %w", cmp.Or(fault(), absent(s.wanted.Cache)))
 	}
 	return s.cache(), nil
@@ -375,7 +387,8 @@ func (s *source) add(id uint64, saved bool) (*moment, error) {
 		s.saving, s.saved = true, nil
 	}
 	h.Current++
-	h.Shift, h.Regions = s.changes.shift, uint32(len(s.changes.values))
+	h.Shift = s.changes.shift
+	h.Regions = uint32(len(s.changes.values))
 	m := &moment{noted: noted{ID: id, Length: s.volume.length(), Number: h.Current, Saved: saved}}
 	s.moments, s.tracking = append(s.moments, m), true
 	s.edits++

@@ -34,10 +34,12 @@ func (s *source) mover() {
 	l := &s.log
 	for {
 		s.until(func() bool { return s.over() || len(l.batches) > 0 })
-		if s.within(gather, func() bool { return s.over() || l.due() || !s.tracking }); s.over() {
+		s.within(gather, func() bool { return s.over() || l.due() || !s.tracking })
+		if s.over() {
 			return
 		}
-		if s.report(s.move()); s.idle() {
+		s.report(s.move())
+		if s.idle() {
 			s.Changed(s.volume.id)
 		}
 		if l.stuck != nil { // not again at once, if it is all that is left
@@ -51,7 +53,8 @@ func (s *source) sendHome() error {
 	l, head := &s.log, s.log.head
 	l.hurry++
 	s.until(func() bool { return l.start >= head || s.trouble != nil || s.over() })
-	if l.hurry--; l.start < head {
+	l.hurry--
+	if l.start < head {
 		return cmp.Or(s.trouble, block.ErrGone)
 	}
 	return nil
@@ -59,7 +62,9 @@ func (s *source) sendHome() error {
 
 // move the first batches home, and meanwhile save for those that follow. Each step can be repeated.
 func (s *source) move() error {
-	l, begun, most := &s.log, s.Loop.Now(), s.round()
+	l := &s.log
+	begun := s.Loop.Now()
+	most := s.round()
 	s.moving++
 	defer func() { s.moving-- }()
 	if l.ready == 0 {
@@ -77,7 +82,8 @@ func (s *source) move() error {
 	if len(l.batches) > n && l.enough(l.batches[n].at, l.records-int(moved)) {
 		next = l.pick(n, most)
 	}
-	now, later := lastRecords(l.batches[:n]), lastRecords(l.batches[n:n+next])
+	now := lastRecords(l.batches[:n])
+	later := lastRecords(l.batches[n : n+next])
 	err := s.all(func() error { return s.goHome(n, now) }, func() error {
 		if s.save(later) != nil {
 			next = 0 // the next round meets the error again
@@ -87,7 +93,8 @@ func (s *source) move() error {
 	if err != nil {
 		return err
 	}
-	if l.ready = next; moved >= maxRecords/2 {
+	l.ready = next
+	if moved >= maxRecords/2 {
 		rate := moved * int64(time.Second) / int64(s.Loop.Now()-begun+1)
 		l.window = int(min(max(rate, maxRecords), l.pages))
 	}
@@ -119,7 +126,8 @@ func (s *source) goHome(n int, records []*record) error {
 // pick returns how many batches from the given one on make a round.
 func (l *log) pick(from, most int) (n int) {
 	for _, b := range l.batches[from:] {
-		if most -= 1 + len(b.records); n > 0 && most < 0 {
+		most -= 1 + len(b.records)
+		if n > 0 && most < 0 {
 			break
 		}
 		n++
@@ -156,7 +164,8 @@ func (s *source) savedLength() (length int64) {
 
 // save what records will overwrite, or break the moments. Only the source's own disks make it fail.
 func (s *source) save(records []*record) error {
-	length, items := s.savedLength(), make([]item, 0, len(records))
+	length := s.savedLength()
+	items := make([]item, 0, len(records))
 	for _, r := range records {
 		if r.block*page < length && !s.saved.has(r.block) {
 			items = append(items, item{block: r.block})
@@ -179,13 +188,15 @@ func (s *source) save(records []*record) error {
 			stored = s.store(moments, items)
 		}
 	})
-	if l := &s.log; !s.within(slowCache, ended) {
+	l := &s.log
+	if !s.within(slowCache, ended) {
 		l.lenient, l.full = true, false
 		l.kick()
 		for !ended() {
 			relieved := func() bool { return ended() || !s.stalled() }
 			s.until(func() bool { return ended() || s.stalled() })
-			if s.urgent = !s.within(patience/2, relieved); !s.within(patience/2, relieved) {
+			s.urgent = !s.within(patience/2, relieved)
+			if !s.within(patience/2, relieved) {
 				s.breakAll(moments, cacheSilent)
 			}
 			s.urgent = false

@@ -58,7 +58,8 @@ func (v Verdict) Readable() bool {
 
 // Judge a snapshot. Whatever shows its state or depends on it asks here.
 func Judge(f *Facts) Verdict {
-	lost, away := f.Lost(), cmp.Or(f.Away(), f.Live.GetSnapshots().GetError())
+	lost := f.Lost()
+	away := cmp.Or(f.Away(), f.Live.GetSnapshots().GetError())
 	damage, doubt := f.damage()
 	switch {
 	case f.Phase == Restoring:
@@ -104,7 +105,8 @@ func (f *Facts) Lost() string {
 
 // Away says why a volume, or one that it reads through, is not served now; "": all are.
 func (f *Facts) Away() string {
-	log, cache := f.Live.GetSnapshots(), f.Live.GetCache()
+	log := f.Live.GetSnapshots()
+	cache := f.Live.GetCache()
 	switch {
 	case f.Absent != "":
 		return f.Absent

@@ -45,7 +45,8 @@ func (m *regions) reset(length int64) {
 
 // extend with zeroes, as far as there is room.
 func (m *regions) extend(length int64) {
-	from, to := int64(len(m.values)), min(m.count(length), m.capacity())
+	from := int64(len(m.values))
+	to := min(m.count(length), m.capacity())
 	m.values = append(m.values, make([]uint32, max(0, to-from))...)
 	for r := from; r < to; r = (r/perPage + 1) * perPage {
 		m.changes = append(m.changes, change{region: uint32(r)})
@@ -133,7 +134,8 @@ func (m *regions) sectorSum(s []byte, first int64) uint32 {
 
 // read n regions. Those that can't be read get the value doubtful, and the error says why.
 func (m *regions) read(n int64, doubtful uint32) error {
-	if m.values, m.changes = make([]uint32, n), nil; n == 0 {
+	m.values, m.changes = make([]uint32, n), nil
+	if n == 0 {
 		return nil
 	}
 	b := m.set.Loop.Alloc(int(n+perPage-1) / perPage * page)
@@ -147,7 +149,8 @@ func (m *regions) read(n int64, doubtful uint32) error {
 			err = errDamaged
 		}
 		for r := first; r < min(first+perSector, n); r++ {
-			if m.values[r] = order.Uint32(s[4+4*(r-first):]); !good {
+			m.values[r] = order.Uint32(s[4+4*(r-first):])
+			if !good {
 				m.put(r, doubtful)
 			}
 		}

@@ -31,7 +31,8 @@ func (c *cache) giveBack(*commit) error {
 	first := c.loose[0] * groupSlots
 	c.loose = c.loose[1:]
 	var t transfer
-	from, end := max(first+2, 2+2*cacheHeaderPages), min(first+groupSlots, c.slots())
+	from := max(first+2, 2+2*cacheHeaderPages)
+	end := min(first+groupSlots, c.slots())
 	for slot := from; slot <= end; slot++ {
 		if slot < end && !c.space.has(slot) {
 			continue

@@ -54,7 +54,10 @@ func (s *source) newOp(r *block.Request, own bool) *op {
 	if o == nil {
 		o = &op{source: s}
 	}
-	s.ops, o.user, o.own, o.awaited = o.next, r, own, false
+	s.ops = o.next
+	o.user = r
+	o.own = own
+	o.awaited = false
 	return o
 }
 
@@ -126,7 +129,9 @@ func (o *op) Completed(*block.Request) {
 	if o.Op == block.Flush {
 		_ = o.source.lapsed(o.Err)
 	}
-	o.user.Extents, o.Data, o.Extents = o.Extents, nil, nil
+	o.user.Extents = o.Extents
+	o.Data = nil
+	o.Extents = nil
 	o.end(o.Err)
 }
 
@@ -137,15 +142,19 @@ func (o *op) end(err error) {
 			s.doubtOwn(r)
 		}
 		if r.Op == block.Flush && s.lapse != nil {
-			if err, s.lapse = cmp.Or(err, s.lapse), nil; s.idle() {
+			err, s.lapse = cmp.Or(err, s.lapse), nil
+			if s.idle() {
 				s.Changed(s.volume.id)
 			}
 		}
-		if s.active--; s.active == 0 && (s.holds > 0 || !s.fill.planned()) {
+		s.active--
+		if s.active == 0 && (s.holds > 0 || !s.fill.planned()) {
 			s.wake()
 		}
 	}
-	o.user, o.next, s.ops = nil, s.ops, o
+	o.user = nil
+	o.next = s.ops
+	s.ops = o
 	s.Loop.Complete(r, err)
 }
 

@@ -34,7 +34,8 @@ type rewriter struct {
 }
 
 func (w *rewriter) state(wanted *tablepb.Fill) *iodpb.FillState {
-	if length := w.source.volume.length(); w.id != wanted.Id {
+	length := w.source.volume.length()
+	if w.id != wanted.Id {
 		return &iodpb.FillState{Id: wanted.Id, Left: length, Total: length}
 	}
 	return &iodpb.FillState{Id: w.id, Left: w.left, Total: w.total, Done: w.done, Error: text(w.err)}
@@ -45,7 +46,8 @@ func (w *rewriter) work() {
 	s := w.source
 	due := func() bool { return s.wanted.Rewrite != nil && (s.wanted.Rewrite.Id != w.id || !w.done) }
 	for {
-		if s.until(func() bool { return s.over() || due() }); s.over() {
+		s.until(func() bool { return s.over() || due() })
+		if s.over() {
 			return
 		}
 		wanted := s.wanted.Rewrite
@@ -54,7 +56,8 @@ func (w *rewriter) work() {
 		}
 		w.err = w.run(wanted)
 		w.done = w.err == nil
-		if s.Changed(s.volume.id); !w.done {
+		s.Changed(s.volume.id)
+		if !w.done {
 			s.within(time.Second, s.over)
 		}
 	}
@@ -94,7 +97,8 @@ func (w *rewriter) settle() (err error) {
 		err, settled = failure, true
 		s.wake()
 	})
-	if s.until(func() bool { return settled || s.over() }); !settled {
+	s.until(func() bool { return settled || s.over() })
+	if !settled {
 		return block.ErrGone
 	}
 	return err
@@ -135,7 +139,8 @@ func (w *rewriter) differences(wanted *tablepb.Fill, length int64) (ranges []Ran
 func (w *rewriter) copy(from *Volume, piece Range) error {
 	s, above := w.source, w.source.volume.Above.Submit
 	withdrawn := func() bool { return s.over() || s.wanted.Rewrite.GetId() != w.id }
-	if s.until(func() bool { return withdrawn() || !s.wanted.Rewrite.Paused }); withdrawn() {
+	s.until(func() bool { return withdrawn() || !s.wanted.Rewrite.Paused })
+	if withdrawn() {
 		return errWithdrawn
 	}
 	if rate := s.wanted.Rewrite.Rate; rate > 0 {

@@ -61,7 +61,8 @@ func (c *cache) victim() (victim row, found bool) {
 // counts only some.
 func (c *cache) unshared(family uint64) map[uint64]int64 {
 	rows := slices.DeleteFunc(slices.Clone(c.rows), func(r row) bool { return r.Family != family })
-	counts, limit := map[uint64]int64{}, c.Loop.Now()+countPatience
+	counts := map[uint64]int64{}
+	limit := c.Loop.Now() + countPatience
 	var before key
 	_ = c.eachOf(family, func(k key, saved ref) bool {
 		after := uint32(0) // moments up to this one read an earlier entry

@@ -47,7 +47,8 @@ func (s *source) checkLog(check *scrub, length int64) bool {
 		all[i] = int64(i) * page
 	}
 	lost, err := s.repair(all)
-	if check.bad = int64(len(lost)); err != nil {
+	check.bad = int64(len(lost))
+	if err != nil {
 		check.bad++
 	}
 	if check.bad > 0 && !s.over() {

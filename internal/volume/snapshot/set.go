@@ -55,7 +55,8 @@ func NewSet(c Config) *Set {
 	s.timer.Fire = func() {
 		s.woken = true // Run looks again by itself
 		next := s.fibers.Run()
-		if s.woken = false; next != fiber.Never {
+		s.woken = false
+		if next != fiber.Never {
 			s.Loop.Set(&s.timer, next)
 		}
 	}
@@ -123,7 +124,8 @@ func (s *Set) ready(id []byte) bool {
 // await another volume.
 func (v *Volume) await(id []byte) (other *Volume, err error) {
 	s := v.set
-	if s.within(arrival, func() bool { return v.closed != nil || s.ready(id) }); !s.ready(id) {
+	s.within(arrival, func() bool { return v.closed != nil || s.ready(id) })
+	if !s.ready(id) {
 		return nil, absent(id)
 	}
 	return s.served(id), nil

@@ -120,7 +120,8 @@ func (t *commit) trim() error {
 		return errGoal
 	}
 	if groups := (slots + groupSlots - 1) / groupSlots; groups < int64(len(s.groups)) {
-		s.groups, t.header.Groups = s.groups[:groups], uint16(groups)
+		t.header.Groups = uint16(groups)
+		s.groups = s.groups[:groups]
 	}
 	return nil
 }

@@ -55,7 +55,9 @@ type source struct {
 
 func newSource(v *Volume) *source {
 	s := &source{Set: v.set, volume: v}
-	s.log.source, s.ahead.source, s.fill.source = s, s, s
+	s.log.source = s
+	s.ahead.source = s
+	s.fill.source = s
 	s.rewrite.source = s
 	s.log.timer.Fire = s.log.append
 	s.sources = append(s.sources, s)
@@ -93,7 +95,8 @@ func (s *source) report(err error) {
 	}
 	s.trouble = err
 	s.admit()
-	if s.log.kick(); err != nil {
+	s.log.kick()
+	if err != nil {
 		s.within(retry, s.over)
 	}
 }
@@ -125,7 +128,8 @@ type passage struct {
 
 // Completed implements [block.Owner].
 func (p *passage) Completed(r *block.Request) {
-	if p.source.passing--; p.source.over() {
+	p.source.passing--
+	if p.source.over() {
 		p.source.wake()
 	}
 	r.Owner = p.owner
@@ -139,7 +143,8 @@ func (s *source) load() error {
 		return v != nil && (v.writer == nil || v.writer == s || v.writer.over() && v.writer.passing == 0)
 	}
 	err := absent(s.wanted.Log)
-	if s.within(arrival, func() bool { return s.over() || free() }); free() {
+	s.within(arrival, func() bool { return s.over() || free() })
+	if free() {
 		err = s.loadFrom(s.served(s.wanted.Log))
 	}
 	if err != nil {
@@ -158,7 +163,8 @@ func (s *source) load() error {
 func (s *source) loadFrom(v *Volume) error {
 	s.twins = twins{envelope{Magic: logMagic, Volume: v.id}, s.Set, s.toLog, 0, headerPages * page}
 	body, err := s.twins.read()
-	h, moments := logHeader{Pages: v.length() / page}, []noted(nil)
+	h := logHeader{Pages: v.length() / page}
+	moments := []noted(nil)
 	if body != nil {
 		h, moments, err = decodeLog(body)
 	}
@@ -213,7 +219,9 @@ func (s *source) note() error {
 		}
 		s.durable = edits
 	}
-	if s.saving, s.tracking = s.keeps(), len(s.moments) > 0; !s.saving {
+	s.saving = s.keeps()
+	s.tracking = len(s.moments) > 0
+	if !s.saving {
 		s.saved = nil
 	}
 	return nil

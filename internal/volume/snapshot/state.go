@@ -32,8 +32,11 @@ func (v *Volume) State() *iodpb.SnapshotsState {
 	}
 	if f, wanted := &s.fill, s.wanted.Fill; wanted != nil {
 		state.Fill = &iodpb.FillState{Id: wanted.Id, Left: v.length(), Total: v.length(), Error: text(f.failure())}
-		if total := s.header.FillTotal; f.planned() {
-			state.Fill.Left, state.Fill.Total, state.Fill.Done = min(f.left<<f.plan.shift, total), total, f.left == 0
+		total := s.header.FillTotal
+		if f.planned() {
+			state.Fill.Left = min(f.left<<f.plan.shift, total)
+			state.Fill.Total = total
+			state.Fill.Done = f.left == 0
 		}
 	}
 	if wanted := s.wanted.Rewrite; wanted != nil {
@@ -43,7 +46,8 @@ func (v *Volume) State() *iodpb.SnapshotsState {
 }
 
 func (s *source) momentState(wanted *tablepb.Moment) *iodpb.MomentState {
-	state, m := &iodpb.MomentState{Id: wanted.Id}, s.moment(wanted.Id)
+	state := &iodpb.MomentState{Id: wanted.Id}
+	m := s.moment(wanted.Id)
 	add := func(from, to int64) bool { state.Changed += to - from; return true }
 	_ = s.volume.changes(wanted.Id, Range{}, 0, s.volume.length(), add) // the map is in memory
 	parent, _ := errors.AsType[reason](s.volume.view.intact(nil))
@@ -59,7 +63,8 @@ func (s *source) momentState(wanted *tablepb.Moment) *iodpb.MomentState {
 		state.Broken = "the snapshot that it was taken of is broken: " + parent.Error()
 	case s.cache() != nil:
 		r, _ := s.cache().rowOf(m)
-		state.Saved, state.Written = int64(r.Saved)*page, int64(r.Written)*page
+		state.Saved = int64(r.Saved) * page
+		state.Written = int64(r.Written) * page
 	}
 	switch {
 	case m == nil || !m.readable() || len(m.doubts.ranges) == 0:
@@ -89,7 +94,9 @@ func (v *Volume) CacheState() *iodpb.CacheState {
 	}
 	state := &iodpb.CacheState{Ready: c.loaded, Error: text(c.trouble)}
 	if c.loaded {
-		state.Size, state.Used, state.Full = v.length(), c.usedBytes(), c.cramped > 0
+		state.Size = v.length()
+		state.Used = c.usedBytes()
+		state.Full = c.cramped > 0
 		state.Fits = c.fits
 	}
 	return state

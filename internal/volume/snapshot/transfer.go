@@ -46,7 +46,8 @@ func (t *transfer) add(p part) {
 		follows := last.op == p.op && last.flags == p.flags && last.offset+last.length == p.offset
 		adjoins := p.data == nil || cap(last.data) >= n+len(p.data) && &last.data[:n+1][n] == &p.data[0]
 		if follows && adjoins && last.length+p.length <= longest {
-			last.length, last.data = last.length+p.length, last.data[:n+len(p.data)]
+			last.length = last.length + p.length
+			last.data = last.data[:n+len(p.data)]
 			return
 		}
 	}
@@ -55,7 +56,9 @@ func (t *transfer) add(p part) {
 
 // run a transfer to its end, and return its first error.
 func (s *Set) run(to device, t *transfer) error {
-	t.set, t.to, t.left = s, to, len(t.parts)
+	t.set = s
+	t.to = to
+	t.left = len(t.parts)
 	requests := make([]block.Request, min(t.left, depth))
 	for i := range requests {
 		t.send(&requests[i])
@@ -75,7 +78,8 @@ func (t *transfer) send(r *block.Request) {
 // Completed implements [block.Owner].
 func (t *transfer) Completed(r *block.Request) {
 	t.err = cmp.Or(t.err, r.Err)
-	if t.left--; t.left == 0 {
+	t.left--
+	if t.left == 0 {
 		t.set.wake()
 	} else if t.sent < len(t.parts) {
 		t.send(r)
@@ -92,7 +96,8 @@ func (s *Set) flush(d device) error { return s.do(d, part{op: block.Flush}) }
 
 // readPages serves a read with a function that reads whole pages only.
 func (s *Set) readPages(r *block.Request, read func(b []byte, at int64) error) error {
-	from, to := r.Offset/page*page, pageCount(r.End())*page
+	from := r.Offset / page * page
+	to := pageCount(r.End()) * page
 	if to-from == r.Length {
 		return read(r.Data, from)
 	}

@@ -29,7 +29,8 @@ type checked struct {
 
 // Completed implements [block.Owner].
 func (c *checked) Completed(*block.Request) {
-	if c.user.Extents = c.Extents; c.Err == nil && c.Op != block.Flush {
+	c.user.Extents = c.Extents
+	if c.Err == nil && c.Op != block.Flush {
 		c.Err = c.view.intact(nil)
 	}
 	c.view.volume.set.Loop.Complete(c.user, c.Err)
@@ -62,7 +63,8 @@ func (w *view) origin() (o origin, err error) {
 	if err != nil {
 		return o, err
 	}
-	if o.source, o.moment = v.source, v.source.moment(w.Moment); o.moment == nil {
+	o.source, o.moment = v.source, v.source.moment(w.Moment)
+	if o.moment == nil {
 		return o, unknown.err()
 	}
 	if o.moment.needed() {
@@ -102,7 +104,8 @@ func (w *view) submit(r *block.Request) {
 	case r.Flags&block.Fast != 0:
 		w.end(r, block.ErrNotFast)
 	default:
-		if w.writes = append(w.writes, r); len(w.writes) == 1 {
+		w.writes = append(w.writes, r)
+		if len(w.writes) == 1 {
 			s.spawn(w.writer)
 		}
 	}
@@ -129,7 +132,9 @@ func (w *view) read(b []byte, at int64) error {
 }
 
 func (w *view) readAt(o origin, b []byte, at int64) (err error) {
-	c, first, blocks := o.cache, at/page, make([]int64, len(b)/page)
+	c := o.cache
+	first := at / page
+	blocks := make([]int64, len(b)/page)
 	for i := range blocks {
 		blocks[i] = first + int64(i)
 	}
@@ -183,16 +188,19 @@ func (w *view) collect(b []byte) (items []item, n int, err error) {
 		r := w.writes[n]
 		for w.written < r.Length && len(blocks) < len(b)/page {
 			at := r.Offset + w.written
-			length, p := min(page-at%page, r.End()-at), blocks[at/page]
+			length := min(page-at%page, r.End()-at)
+			p := blocks[at/page]
 			if p == nil {
 				p = pageOf(b, len(blocks))
-				if blocks[at/page] = p; length < page {
+				blocks[at/page] = p
+				if length < page {
 					if err := w.read(p, at/page*page); err != nil {
 						return nil, n + 1, err
 					}
 				}
 			}
-			if p = p[at%page:][:length]; r.Op == block.Zero {
+			p = p[at%page:][:length]
+			if r.Op == block.Zero {
 				clear(p)
 			} else {
 				copy(p, r.Data[w.written:])

@@ -80,7 +80,9 @@ func (v *Volume) Check(t *tablepb.Table) error {
 	if v.source == nil {
 		return nil
 	}
-	s, was, next := v.source, v.table.Snapshots, t.Snapshots
+	s := v.source
+	was := v.table.Snapshots
+	next := t.Snapshots
 	if !bytes.Equal(was.Log, next.GetLog()) && !s.idle() {
 		return errors.New("its log is still in use: try again")
 	}
@@ -99,7 +101,9 @@ func (v *Volume) Check(t *tablepb.Table) error {
 }
 
 func checkTable(t *tablepb.Table) error {
-	s, view, length := t.Snapshots, t.GetRoot().GetView(), t.GetRoot().GetLength()
+	s := t.Snapshots
+	view := t.GetRoot().GetView()
+	length := t.GetRoot().GetLength()
 	another := func(id []byte) bool { return len(id) == len(ID{}) && !bytes.Equal(id, t.Volume) }
 	switch {
 	case t.Cache != nil && (s != nil || view != nil):

@@ -22,8 +22,9 @@ type plan struct {
 	lapsed   bool  // a disk of what nobody stands in for is back, as another device
 }
 
-// disks that something uses. If a disk was away and has been opened anew, it may have forgotten what it had acknowledged. A plex that others
-// can stand in for keeps the old one, whose errors tell. All else goes on with the new one, and the next flush fails.
+// disks that something uses. If a disk was away and has been opened anew, it may have forgotten what it had
+// acknowledged. A plex that others can stand in for keeps the old one, whose errors tell. All else goes on with the new
+// one, and the next flush fails.
 type disks map[ID]block.Device
 
 // Uses says whether the volume may have requests for an open disk.
@@ -143,7 +144,10 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 	case e.Offset < 0 || e.Offset%b.blockSize != 0 || info.Size > have.Size || e.Offset > have.Size-info.Size:
 		return nil, fmt.Errorf("disk %s has no %d bytes from %d on", id, info.Size, e.Offset)
 	}
-	info.ReadOnly, info.Rotating, info.Ordered, info.FastZero = have.ReadOnly, have.Rotating, have.Ordered, have.FastZero
+	info.ReadOnly = have.ReadOnly
+	info.Rotating = have.Rotating
+	info.Ordered = have.Ordered
+	info.FastZero = have.FastZero
 	return &extent{id: id, disk: disk, offset: e.Offset, info: info}, nil
 }
 

@@ -136,7 +136,8 @@ func (m *mirror) review(pages []int64, done func(settled []int64, err error)) {
 	outer := make([]int64, len(pages))
 	for i, at := range pages {
 		var found bool
-		if outer[i], found = outerOffset(m.core.table.GetRoot(), m.id, at); !found {
+		outer[i], found = outerOffset(m.core.table.GetRoot(), m.id, at)
+		if !found {
 			done(nil, errors.New("the table has no such mirror"))
 			return
 		}
@@ -165,7 +166,8 @@ func outerOffset(t *tablepb.Target, mirror ID, at int64) (offset int64, found bo
 			start += part.Length
 		}
 	case *tablepb.Target_Stripe:
-		unit, columns := int64(kind.Stripe.Unit), int64(len(kind.Stripe.Columns))
+		unit := int64(kind.Stripe.Unit)
+		columns := int64(len(kind.Stripe.Columns))
 		for i, column := range kind.Stripe.Columns {
 			if inner, found := outerOffset(column, mirror, at); found {
 				return (inner/unit*columns+int64(i))*unit + inner%unit, true
@@ -228,15 +230,21 @@ func (j *copyJob) crosscheck() bool {
 		return false
 	}
 	x := &crosscheck{j: j, choice: block.Choice{Mode: block.Compare}}
-	x.Op, x.Owner, x.Choice = block.Read, x, &x.choice
-	x.Offset, x.Length, x.Data = j.from, j.to-j.from, j.source.Data
+	x.Choice = &x.choice
+	x.Op = block.Read
+	x.Owner = x
+	x.Offset = j.from
+	x.Length = j.to - j.from
+	x.Data = j.source.Data
 	m.readHeld(&x.Request)
 	return true
 }
 
 // Completed implements [block.Owner].
 func (x *crosscheck) Completed(*block.Request) {
-	j, c, m := x.j, x.j.c, x.j.c.m
+	m := x.j.c.m
+	c := x.j.c
+	j := x.j
 	defer m.core.release()
 	switch {
 	case x.Err != nil || m.suspended || j.round != c.round:
@@ -257,7 +265,10 @@ func (x *crosscheck) Completed(*block.Request) {
 
 // disputed has the layer review a piece of a relayout whose copies differ, and copies it again.
 func (j *windowJob) disputed() {
-	c, v, from, pages := j.c, j.c.r.volume, j.from, j.choice.Differing
+	v := j.c.r.volume
+	c := j.c
+	from := j.from
+	pages := j.choice.Differing
 	c.disputes.open++
 	c.setbacks++
 	c.next = min(c.next, from)
@@ -270,8 +281,12 @@ func (j *windowJob) disputed() {
 
 // fill makes r a write of data. Zeroes take no space on a device that can give it back.
 func fill(r *block.Request, flags block.Flags, data []byte, to block.Device) {
-	r.Op, r.Flags, r.Data = block.Write, flags, data
+	r.Op = block.Write
+	r.Flags = flags
+	r.Data = data
 	if to.Info().FastZero && data[0] == 0 && bytes.Equal(data[1:], data[:len(data)-1]) {
-		r.Op, r.Flags, r.Data = block.Zero, flags|block.Unmap, nil
+		r.Op = block.Zero
+		r.Flags = flags | block.Unmap
+		r.Data = nil
 	}
 }

@@ -105,7 +105,9 @@ func (c *copier) init(m *mirror) {
 func (c *copier) reset() {
 	c.region = none
 	c.round++
-	c.open, c.copied, c.failed = c.open[:0], c.copied[:0], c.failed[:0]
+	c.open = c.open[:0]
+	c.copied = c.copied[:0]
+	c.failed = c.failed[:0]
 	c.given = newBitmap(c.m.regions)
 	c.news = true
 	for _, p := range c.m.plexes {
@@ -194,7 +196,10 @@ func (c *copier) start() {
 				break
 			}
 			if c.rests {
-				c.rests, c.since, c.moved, c.lately = false, now, 0, 0
+				c.rests = false
+				c.since = now
+				c.moved = 0
+				c.lately = 0
 			}
 			c.region, c.at = r, r<<m.shift
 			c.given.set(r)
@@ -204,15 +209,20 @@ func (c *copier) start() {
 		j := &c.jobs[i]
 		end := min((c.region+1)<<m.shift, m.size)
 		j.round, j.began = c.round, now
-		j.region, j.from, j.to = c.region, c.at, min(c.at+copyPiece, end)
+		j.region = c.region
+		j.from = c.at
+		j.to = min(c.at+copyPiece, end)
 		o := &c.open[len(c.open)-1]
 		o.left++
-		if c.at = j.to; c.at == end {
+		c.at = j.to
+		if c.at == end {
 			o.all = true
 			c.region = none
 		}
 		c.busy++
-		j.busy, j.tried, j.err = true, 0, nil
+		j.busy = true
+		j.tried = 0
+		j.err = nil
 		if rate := m.conf.GetCopyRate(); rate > 0 {
 			c.next = max(c.next, now) + time.Duration(float64(j.to-j.from)/float64(rate)*float64(time.Second))
 		}
@@ -255,7 +265,8 @@ func (j *copyJob) locked() {
 			targets++
 		}
 	}
-	if j.plex = m.choose(j.from, j.to-j.from, j.tried); j.plex == nil || m.forgetful(j.plex, j.from, j.to) {
+	j.plex = m.choose(j.from, j.to-j.from, j.tried)
+	if j.plex == nil || m.forgetful(j.plex, j.from, j.to) {
 		j.end(false)
 		return
 	}
@@ -274,11 +285,17 @@ func (j *copyJob) locked() {
 	}
 	j.plex.reading++
 	j.lapses = j.plex.lapses
-	if j.until = 0; m.choose(j.from, j.to-j.from, j.tried|1<<j.plex.number) != nil {
+	j.until = 0
+	if m.choose(j.from, j.to-j.from, j.tried|1<<j.plex.number) != nil {
 		j.until = m.due()
 	}
 	s := &j.source
-	s.Op, s.Offset, s.Length, s.Data, s.Owner, s.Until = block.Read, j.from, j.to-j.from, j.buffer[:j.to-j.from], j, &j.until
+	s.Op = block.Read
+	s.Offset = j.from
+	s.Length = j.to - j.from
+	s.Data = j.buffer[:j.to-j.from]
+	s.Owner = j
+	s.Until = &j.until
 	m.core.busy++
 	j.plex.data.Submit(s)
 }
@@ -333,13 +350,20 @@ func (j *copyJob) send() {
 	if cap(j.backs) < len(m.plexes) {
 		j.backs = make([]copyLeg, len(m.plexes))
 	}
-	j.backs, j.reached, j.missed, j.until = j.backs[:0], 1<<j.plex.number|m.having(j.from, j.to), 0, m.due()
+	j.backs = j.backs[:0]
+	j.reached = 1<<j.plex.number | m.having(j.from, j.to)
+	j.missed = 0
+	j.until = m.due()
 	for _, p := range m.plexes {
 		if p != j.plex && j.wants(p) || j.rotten&(1<<p.number) != 0 && p.inService() {
 			j.backs = j.backs[:len(j.backs)+1]
 			l := &j.backs[len(j.backs)-1]
-			l.j, l.plex, l.Owner = j, p, l
-			l.Offset, l.Length, l.Until = j.from, j.to-j.from, &j.until
+			l.j = j
+			l.plex = p
+			l.Owner = l
+			l.Offset = j.from
+			l.Length = j.to - j.from
+			l.Until = &j.until
 			fill(&l.Request, 0, j.source.Data, p.data)
 		}
 	}
@@ -404,7 +428,8 @@ func (j *copyJob) end(ok bool) {
 		c.next = max(c.next, c.m.core.rested(j.began))
 	}
 	c.m.lock.release(j)
-	if i := slices.IndexFunc(c.open, func(o openRegion) bool { return o.region == j.region }); i >= 0 && j.round == c.round {
+	i := slices.IndexFunc(c.open, func(o openRegion) bool { return o.region == j.region })
+	if i >= 0 && j.round == c.round {
 		o := &c.open[i]
 		o.left--
 		o.failed = o.failed || !ok
@@ -426,7 +451,9 @@ func (j *copyJob) end(ok bool) {
 // settle what was copied: a flush first.
 func (c *copier) settle() {
 	if len(c.copied) > 0 && !c.flush && !c.m.suspended {
-		c.flush, c.bytes, c.flushed = true, 0, c.m.core.Loop.Now()
+		c.flush = true
+		c.bytes = 0
+		c.flushed = c.m.core.Loop.Now()
 		c.m.flushPlexes(c)
 		return
 	}
@@ -467,7 +494,8 @@ func (m *mirror) uncompared() bool {
 func (c *copier) flushEnded(err error) {
 	c.flush = false
 	if err == nil {
-		if c.durable(); c.news {
+		c.durable()
+		if c.news {
 			c.m.maps.due = true
 			c.m.maps.kick()
 		}
@@ -494,7 +522,8 @@ func (c *copier) durable() {
 		m.recovery.clear(r.region)
 		for _, p := range m.plexes {
 			if lack := m.missing[p.number]; p.inService() && lack != nil {
-				if lack.clear(r.region); p.active() && lack.empty() {
+				lack.clear(r.region)
+				if p.active() && lack.empty() {
 					m.missing[p.number] = nil
 				}
 			}
@@ -543,7 +572,8 @@ func (c *copier) again(region int64) {
 		return
 	}
 	c.copied = slices.DeleteFunc(c.copied, func(r copiedRegion) bool { return r.region == region })
-	if i := slices.IndexFunc(c.open, func(o openRegion) bool { return o.region == region }); i >= 0 {
+	i := slices.IndexFunc(c.open, func(o openRegion) bool { return o.region == region })
+	if i >= 0 {
 		c.open[i].failed = true // it is done again after its end
 		return
 	}

@@ -178,7 +178,8 @@ func decodeDamage(b []byte) damage {
 func (v *Volume) EachDamaged(f func(offset int64)) {
 	for _, m := range v.mirrors {
 		for _, b := range m.damage.blocks() {
-			if offset, found := outerOffset(v.table.GetRoot(), m.id, b*page); found {
+			offset, found := outerOffset(v.table.GetRoot(), m.id, b*page)
+			if found {
 				f(offset)
 			}
 		}

@@ -136,7 +136,8 @@ func (d *dirty) put(first, last int64) {
 		s.writes--
 		s.stamp = d.epoch
 	}
-	d.lastWrite, d.lastStamp = d.m.core.Loop.Now(), d.epoch
+	d.lastWrite = d.m.core.Loop.Now()
+	d.lastStamp = d.epoch
 	if d.timer.Index == 0 {
 		d.m.core.Loop.Set(&d.timer, d.lastWrite+idle)
 	}
@@ -292,7 +293,8 @@ func (d *dirty) resize(regions int64) {
 	}
 	slotOf := make([]int32, regions)
 	copy(slotOf, d.slotOf)
-	d.slotOf, d.zones = slotOf, newBitmap(regions/d.zone()+1)
+	d.zones = newBitmap(regions/d.zone() + 1)
+	d.slotOf = slotOf
 	d.grow()
 }
 

@@ -9,7 +9,8 @@
 // durable that this table counts, and not before.
 //
 //	V1  A held request is slow; it never fails because a table changes.
-//	V2  Between the done of Prepare and Resume no disk has a request of the volume, but for those that it has given back (B7).
+//	V2  Between the done of Prepare and Resume no disk has a request of the volume, but for those that it has given back
+//	    (B7).
 //	V3  A table that is refused has changed nothing.
 //
 // A mirror keeps copies of one range, its plexes, and on each of them a map of the
@@ -23,11 +24,11 @@
 //	M5  A region is forgotten only after a flush of all plexes that began after its last write. After a crash those that
 //	    were dirty are in recovery before the first read, by one write that does both.
 //	M6  The last whole plex is never given up. What fails on all is an error for its range, which is then made alike.
-//	M7  Before a table is decided, the maps of all its ACTIVE plexes say what it needs. A map that can't be read may be the
-//	    one that knows most: then everything may differ.
-//	M8  What a plex that returns lacks: all that was dirty or in recovery when it left, all that was written since, and what
-//	    its own map says.
-//	M9  A checksum on the disks may be older than its block only while the block's region is dirty or in recovery. There a
-//	    mismatch is no error: the plex that matches is preferred, else any. Elsewhere wrong data is never returned.
+//	M7  Before a table is decided, the maps of all its ACTIVE plexes say what it needs. A map that can't be read may be
+//	    the one that knows most: then everything may differ.
+//	M8  What a plex that returns lacks: all that was dirty or in recovery when it left, all that was written since, and
+//	    what its own map says.
+//	M9  A checksum on the disks may be older than its block only while the block's region is dirty or in recovery. There
+//	    a mismatch is no error: the plex that matches is preferred, else any. Elsewhere wrong data is never returned.
 //	M10 Where its checksums can't tell, a layer with its own chooses the copy. A scrub overwrites no copy on a guess.
 package target

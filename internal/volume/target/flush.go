@@ -45,7 +45,10 @@ func (m *mirror) newFlush() *flush {
 	} else {
 		m.flushes = f.next
 	}
-	f.next, f.user, f.own, f.done = nil, nil, nil, false
+	f.next = nil
+	f.user = nil
+	f.own = nil
+	f.done = false
 	return f
 }
 
@@ -85,7 +88,10 @@ func (f *flush) abandon(err error) { f.end(err) }
 func (f *flush) send() {
 	m := f.m
 	m.dirty.epoch++
-	f.epoch, f.reached, f.missed, f.err = m.dirty.epoch, 0, 0, nil
+	f.epoch = m.dirty.epoch
+	f.reached = 0
+	f.missed = 0
+	f.err = nil
 	if cap(f.legs) < len(m.plexes) {
 		f.legs = make([]flushLeg, len(m.plexes))
 	}
@@ -94,7 +100,12 @@ func (f *flush) send() {
 		if p.inService() {
 			f.legs = f.legs[:len(f.legs)+1]
 			l := &f.legs[len(f.legs)-1]
-			l.f, l.plex, l.lapses, l.Owner, l.Op, l.Until = f, p, p.lapses, l, block.Flush, &f.until
+			l.plex = p
+			l.lapses = p.lapses
+			l.Owner = l
+			l.Op = block.Flush
+			l.Until = &f.until
+			l.f = f
 		}
 	}
 	f.left = len(f.legs)
@@ -133,7 +144,8 @@ func (f *flush) settle() {
 		switch l := &f.legs[i]; {
 		case l.Err != nil:
 			l.plex.lapsed--
-		case l.plex.lapses != l.lapses: // another flush has failed there meanwhile: the disk may have forgotten what this one was to keep
+		case l.plex.lapses != l.lapses:
+			// another flush has failed there meanwhile: the disk may have forgotten what this one was to keep
 			f.reached &^= 1 << l.plex.number
 			f.missed |= 1 << l.plex.number
 			if f.err == nil {
@@ -180,8 +192,12 @@ func (f *flush) persisted(err error) {
 }
 
 func (f *flush) end(err error) {
-	m, r, own := f.m, f.user, f.own
-	f.user, f.own, f.err = nil, nil, nil
+	m := f.m
+	r := f.user
+	own := f.own
+	f.user = nil
+	f.own = nil
+	f.err = nil
 	f.next = m.flushes
 	m.flushes = f
 	if own != nil {

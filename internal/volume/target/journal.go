@@ -93,8 +93,8 @@ func (j *journal) run() {
 			return
 		}
 		// The pages have all that the journal had, and more: it must not be believed any longer.
-		// Its number was never used: behind the end there may be pages of any earlier one. Each start has another sequence
-		// number of the maps.
+		// Its number was never used: behind the end there may be pages of any earlier one. Each start has another
+		// sequence number of the maps.
 		j.epoch = max(j.epoch+1, s.m.maps.seq<<16)
 		j.room()
 		encodeJournal(j.buffer, s.m.id, j.epoch, 0, nil)
@@ -106,7 +106,9 @@ func (j *journal) run() {
 						s.m.summed |= 1 << p.number
 					}
 				}
-				s.unsure, s.compared, s.unread = s.unsure && s.m.degraded(), true, 0
+				s.unsure = s.unsure && s.m.degraded()
+				s.compared = true
+				s.unread = 0
 				s.m.copy.news = true
 				s.m.copy.kick()
 			}
@@ -238,7 +240,8 @@ func (j *journal) mark() {
 func (j *journal) unpin(durable bool) {
 	for _, n := range j.sent {
 		p := j.s.pages[n]
-		if p.pins--; durable && p.sent {
+		p.pins--
+		if durable && p.sent {
 			p.settled()
 		}
 	}
@@ -285,7 +288,11 @@ func (t *turn) abandon(err error) { t.fail(err) }
 func (j *journal) leg(p *plex, at int64, data []byte) {
 	j.legs = append(j.legs, journalLeg{j: j, plex: p})
 	l := &j.legs[len(j.legs)-1]
-	l.Op, l.Offset, l.Length, l.Data, l.Until = block.Write, at, int64(len(data)), data, &j.until
+	l.Op = block.Write
+	l.Offset = at
+	l.Length = int64(len(data))
+	l.Data = data
+	l.Until = &j.until
 }
 
 // send what each adds for a plex to all plexes in service, and go on with then.
@@ -299,7 +306,11 @@ func (j *journal) send(fua bool, each func(p *plex), then func(error)) {
 		then(m.refusal)
 		return
 	}
-	j.legs, j.reached, j.missed, j.err, j.until = j.legs[:0], 0, 0, nil, 0
+	j.legs = j.legs[:0]
+	j.reached = 0
+	j.missed = 0
+	j.err = nil
+	j.until = 0
 	for _, p := range m.plexes {
 		if p.inService() && p.sums != nil {
 			each(p)
@@ -329,7 +340,8 @@ func (j *journal) send(fua bool, each func(p *plex), then func(error)) {
 		}
 		then(err)
 	}
-	if j.left = len(j.legs); j.left == 0 {
+	j.left = len(j.legs)
+	if j.left == 0 {
 		if j.reached == 0 {
 			then(errNoPlex)
 		} else {
@@ -359,7 +371,8 @@ func (l *journalLeg) Completed(*block.Request) {
 			l.plex.lapsed++
 		}
 	}
-	if j.left--; j.left == 0 {
+	j.left--
+	if j.left == 0 {
 		j.then()
 	}
 	j.s.m.core.release()

@@ -11,7 +11,10 @@ type Layer interface {
 // SetLayer for the requests that begin from now on; nil: none.
 func (v *Volume) SetLayer(l Layer) {
 	if l != v.layer {
-		v.layer, v.layers, v.former, v.layered = l, v.layers+1, v.former+v.layered, 0
+		v.layer = l
+		v.layers = v.layers + 1
+		v.former = v.former + v.layered
+		v.layered = 0
 	}
 }
 

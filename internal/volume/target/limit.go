@@ -30,7 +30,8 @@ func (l *limits) set(t *tablepb.Limits) {
 	if l.iops.rate != t.GetIops() || l.bandwidth.rate != t.GetBandwidth() {
 		l.iops, l.bandwidth = bucket{rate: t.GetIops()}, bucket{rate: t.GetBandwidth()}
 	}
-	if l.burst = time.Duration(t.GetBurst()) * time.Millisecond; l.burst == 0 {
+	l.burst = time.Duration(t.GetBurst()) * time.Millisecond
+	if l.burst == 0 {
 		l.burst = usualBurst
 	}
 }

@@ -53,7 +53,8 @@ func (l *lock) release(holder locker) {
 		if e.blockers == 0 || e.from >= to || from >= e.to {
 			continue
 		}
-		if e.blockers--; e.blockers == 0 {
+		e.blockers--
+		if e.blockers == 0 {
 			l.waiting--
 			granted = append(granted, e.holder)
 			if e.shared {

@@ -60,7 +60,8 @@ type image struct {
 	summed uint32
 	// copying has, for each plex that was copied to, a sum of where it is: another one begins again.
 	copying [maxPlexes]uint32
-	// had is the sequence number of the last image that each plex has for sure: a disk with an older one was put back from a copy.
+	// had is the sequence number of the last image that each plex has for sure: a disk with an older one was put back
+	// from a copy.
 	had [maxPlexes]uint64
 	// Older programs leave the next ones 0. written has a bit for each plex that gets this image, checked one for each
 	// of summed that was compared with the others, and begun is 1 more than the table said of each plex: another number
@@ -87,8 +88,9 @@ func (im *image) length() int64 {
 	return (n + page - 1) &^ (page - 1)
 }
 
-// leap over the numbers of images that could not be read: the time of day is higher than all of them, as no disk takes an image
-// each 16 µs for long. The lowest bit stays, so that the last image that is known stays until the next one is whole.
+// leap over the numbers of images that could not be read: the time of day is higher than all of them, as no disk takes
+// an image each 16 µs for long. The lowest bit stays, so that the last image that is known stays until the next one is
+// whole.
 func (w *mapWriter) leap() {
 	w.seq = max(w.seq+2, uint64(w.m.core.Epoch+w.m.core.Loop.Now())>>14&^1|w.seq&1)
 }
@@ -154,7 +156,9 @@ func (im *image) head(b []byte, mirror ID, slot uint64) (length int64, err error
 	im.mirror, im.seq = mirror, le.Uint64(b[32:])
 	im.region, im.regions = le.Uint32(b[12:]), int64(le.Uint64(b[40:]))
 	im.inService, im.known = le.Uint32(b[48:]), le.Uint32(b[52:])
-	im.summed, im.written, im.checked = le.Uint32(b[68:]), le.Uint32(b[72:]), le.Uint32(b[76:])
+	im.summed = le.Uint32(b[68:])
+	im.written = le.Uint32(b[72:])
+	im.checked = le.Uint32(b[76:])
 	for i := range im.copying {
 		im.copying[i] = le.Uint32(b[128+4*i:])
 	}
@@ -229,7 +233,10 @@ func (l *logged) decode(b []byte, mirror ID, place int) error {
 	if le.Uint32(b[logHeader-4:]) != sum || le.Uint16(b[8:]) != mapVersion || int(le.Uint16(b[10:])) != place || n > logEntries {
 		return errDamaged
 	}
-	l.mirror, l.place, l.seq, l.number = mirror, place, le.Uint64(b[32:]), le.Uint64(b[40:])
+	l.mirror = mirror
+	l.place = place
+	l.seq = le.Uint64(b[32:])
+	l.number = le.Uint64(b[40:])
 	l.regions = l.regions[:0]
 	for i := range int(n) {
 		l.regions = append(l.regions, le.Uint32(b[logHeader+4*i:]))

@@ -44,7 +44,8 @@ func mapUsed(all []byte, mirror ID) (end int) {
 	for slot := range uint64(2) {
 		im := &image{seq: slot}
 		head := int(im.place(0))
-		if end = max(end, head+page); head+page > len(all) {
+		end = max(end, head+page)
+		if head+page > len(all) {
 			continue
 		}
 		if n, err := im.head(all[head:head+page], mirror, slot); err == nil {
@@ -79,7 +80,10 @@ func (a *areaReader) next() {
 	left := a.left()
 	a.all = slices.Grow(a.all, left)
 	n := min(left, imageChunk)
-	a.Op, a.Offset, a.Length, a.Owner = block.Read, int64(len(a.all)), int64(n), a
+	a.Op = block.Read
+	a.Offset = int64(len(a.all))
+	a.Length = int64(n)
+	a.Owner = a
 	a.Data = a.Data[:n]
 	m.core.busy++
 	a.from.Submit(&a.Request)
@@ -185,7 +189,9 @@ func (m *mirror) readJournals(of []*plex, done func()) {
 			return
 		}
 		var entries []sumEntry
-		epoch, place, more := uint64(0), 0, true
+		epoch := uint64(0)
+		place := 0
+		more := true
 		decode := func(all []byte) (used int) {
 			for ; more && place < len(all)/page; place++ {
 				entries, more = decodeJournal(all[place*page:], m.id, &epoch, place, entries)

@@ -10,9 +10,10 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// mapWriter keeps the maps of a mirror on its plexes. An image is written alone. What becomes dirty is logged by several
-// writes at a time, each to a segment of its own: on a disk with a cache each takes a flush, and whoever had to wait for the
-// end of the last one before his own begins would wait for two. A write serves everybody who waited when it began.
+// mapWriter keeps the maps of a mirror on its plexes. An image is written alone. What becomes dirty is logged by
+// several writes at a time, each to a segment of its own: on a disk with a cache each takes a flush, and whoever had to
+// wait for the end of the last one before his own begins would wait for two. A write serves everybody who waited when
+// it began.
 type mapWriter struct {
 	m        *mirror
 	seq      uint64 // of the last image
@@ -38,8 +39,8 @@ type mapWriter struct {
 	repairs struct{ made, sent, noted uint64 }
 }
 
-// logBatch is how many regions must be pending for each log write that is on its way before another one begins: each is work
-// for the disks, and those who wait for a flush anyhow can share one.
+// logBatch is how many regions must be pending for each log write that is on its way before another one begins: each is
+// work for the disks, and those who wait for a flush anyhow can share one.
 const logBatch = 4
 
 // segment of the log.
@@ -122,7 +123,8 @@ func (w *mapWriter) start() {
 func (w *mapWriter) logging() (busy, awaited int) {
 	for i := range w.segments {
 		if s := &w.segments[i]; s.busy > 0 {
-			if busy++; s.flight > 0 {
+			busy++
+			if s.flight > 0 {
 				awaited++
 			}
 		}
@@ -160,7 +162,8 @@ func (o *mapWrite) free() {
 	}
 }
 
-// writeImage begins the log again. What it has on its way counts for nothing: whoever waits for that is in the next one.
+// writeImage begins the log again. What it has on its way counts for nothing: whoever waits for that is in the next
+// one.
 func (w *mapWriter) writeImage() {
 	w.due, w.sealed = false, false
 	w.repairs.sent = w.repairs.made
@@ -233,7 +236,13 @@ func (o *mapWrite) leg(p *plex, at int64, data []byte) {
 	}
 	o.legs = append(o.legs, mapLeg{of: o, plex: p})
 	l := &o.legs[len(o.legs)-1]
-	l.Op, l.Flags, l.Offset, l.Length, l.Data, l.Owner, l.Until = block.Write, block.FUA, at, int64(len(data)), data, l, &o.until
+	l.Op = block.Write
+	l.Flags = block.FUA
+	l.Offset = at
+	l.Length = int64(len(data))
+	l.Data = data
+	l.Owner = l
+	l.Until = &o.until
 }
 
 // send what each adds for a plex to all maps that are in force. Plexes that are copied to get images, which say how old
@@ -283,7 +292,8 @@ func (s *segment) logged() {
 	if s.failed != 0 && !w.lost(&s.mapWrite) {
 		return
 	}
-	for _, r := range s.regions[len(s.regions)-s.flight:] { // none, if an image has begun since, and with it another log
+	for _, r := range s.regions[len(s.regions)-s.flight:] {
+		// none, if an image has begun since, and with it another log
 		if i := w.m.dirty.slotOf[r] - 1; i >= 0 {
 			w.m.dirty.slots[i].logged = true
 		}
@@ -378,7 +388,8 @@ func (w *mapWriter) refuses(failed uint32) bool {
 	lost, kept := false, false
 	for _, p := range w.m.plexes {
 		got := failed&(1<<p.number) == 0
-		lost, kept = lost || !got && p.active(), kept || got && p.whole() && p.maps != nil
+		lost = lost || !got && p.active()
+		kept = kept || got && p.whole() && p.maps != nil
 	}
 	return lost && !(w.first && kept && !final(w.image.why))
 }

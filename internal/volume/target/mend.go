@@ -72,7 +72,10 @@ func (h *mend) next() {
 	if h.Data == nil {
 		h.Data = m.core.Loop.Alloc(len(h.data))
 	}
-	h.Op, h.Offset, h.Length, h.Owner = block.Read, h.from, int64(len(h.data)), h
+	h.Op = block.Read
+	h.Offset = h.from
+	h.Length = int64(len(h.data))
+	h.Owner = h
 	h.until, h.Until = m.due(), &h.until
 	m.core.busy++
 	h.plex.data.Submit(&h.Request)
@@ -82,7 +85,8 @@ func (h *mend) Completed(*block.Request) {
 	s := h.m.sums
 	switch {
 	case h.Err != nil:
-		if h.m.gone(h.plex, h.Err); !h.salvage {
+		h.m.gone(h.plex, h.Err)
+		if !h.salvage {
 			h.unread = h.Err
 		}
 	case h.tolerant && h.plex.lapses != h.lapses:

@@ -30,7 +30,8 @@ type mirror struct {
 
 	// recovery: plexes may differ there. unwritten: nobody has written there yet, a part of recovery.
 	recovery, unwritten bitmap
-	// missing regions of each plex that has not all; nil: none. Those of an ACTIVE plex are nil as soon as they are none.
+	// missing regions of each plex that has not all; nil: none. Those of an ACTIVE plex are nil as soon as they are
+	// none.
 	missing [maxPlexes]bitmap
 
 	// sums is nil without checksums. summed has a bit for each plex whose disks have all of them.
@@ -378,8 +379,8 @@ func (m *mirror) choose(offset, length int64, not uint32) *plex {
 	return best
 }
 
-// forgetful: while a failed flush is not settled, a plex may lack what another one has. That one may have a read error there;
-// what is read here must not be taken for its data, let alone heal it.
+// forgetful: while a failed flush is not settled, a plex may lack what another one has. That one may have a read error
+// there; what is read here must not be taken for its data, let alone heal it.
 func (m *mirror) forgetful(p *plex, from, to int64) bool {
 	return p.lapsed > 0 && slices.ContainsFunc(m.plexes, func(q *plex) bool { return q.active() && q.lapsed == 0 && !m.lacking(q, from, to) })
 }

@@ -19,7 +19,9 @@ func (v *Volume) Offer(r *block.Request) {
 
 // takeOffer writes the request's data to all plexes if the checksums prove it. After a crash they prove nothing: M9.
 func (r *read) takeOffer() bool {
-	m, from, to := r.m, r.user.Offset, r.user.End()
+	m := r.m
+	from := r.user.Offset
+	to := r.user.End()
 	if r.stage != alone || m.sums == nil || m.sums.unsure || m.doubtful(from, to) || (from|to)%page != 0 {
 		return false
 	}

@@ -87,7 +87,8 @@ func (m *mirror) probe() {
 		return
 	}
 	first := m.probeNext == 0
-	if m.probed, m.probeNext = now, now+probeEvery; first {
+	m.probed, m.probeNext = now, now+probeEvery
+	if first {
 		return
 	}
 	at := m.turns * 7919 % max(m.size/page, 1) * page // what no cache has
@@ -96,7 +97,11 @@ func (m *mirror) probe() {
 			continue
 		}
 		r := &paceRead{m: m, plex: p, until: m.due()}
-		r.Op, r.Offset, r.Length, r.Owner, r.Until = block.Read, at, min(page, m.size-at), r, &r.until
+		r.Op = block.Read
+		r.Offset = at
+		r.Length = min(page, m.size-at)
+		r.Owner = r
+		r.Until = &r.until
 		r.Data = m.core.Loop.Alloc(page)[:r.Length]
 		m.probing++
 		m.core.busy++
@@ -116,7 +121,8 @@ func (r *paceRead) Completed(*block.Request) {
 	m, p := r.m, r.plex
 	m.probing--
 	m.core.Loop.Free(r.Data[:page])
-	if m.gone(p, r.Err); r.Err == nil {
+	m.gone(p, r.Err)
+	if r.Err == nil {
 		took := m.core.Loop.Now() - m.probed
 		smooth(&p.pace.read, took)
 		if p.pace.slow { // probes are rare: at the usual weight, one stall would count for over a minute

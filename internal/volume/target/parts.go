@@ -6,8 +6,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// A checksum is one of a whole block of 4 KiB. Who reads or writes a part of a block, as file systems with smaller blocks
-// do, needs the rest of it, too: to know whether it is right, and what its next checksum is.
+// A checksum is one of a whole block of 4 KiB. Who reads or writes a part of a block, as file systems with smaller
+// blocks do, needs the rest of it, too: to know whether it is right, and what its next checksum is.
 
 // partial: the range has a part of a block that has a checksum.
 func (m *mirror) partial(from, to int64) bool {
@@ -16,7 +16,8 @@ func (m *mirror) partial(from, to int64) bool {
 
 // readParts of blocks at the ends of a read, and the whole ones between.
 func (m *mirror) readParts(r *block.Request) {
-	first, last := (r.Offset+page-1)&^(page-1), r.End()
+	first := (r.Offset + page - 1) &^ (page - 1)
+	last := r.End()
 	if last != m.size {
 		last &^= page - 1
 	}
@@ -51,7 +52,10 @@ func (m *mirror) readPart(user *block.Request) {
 		m.parts = p.next
 	}
 	p.next, p.user = nil, user
-	p.Op, p.Flags, p.Until, p.Owner = block.Read, user.Flags, user.Until, p
+	p.Op = block.Read
+	p.Flags = user.Flags
+	p.Until = user.Until
+	p.Owner = p
 	p.Offset = user.Offset &^ (page - 1)
 	p.Length = min(page, m.size-p.Offset)
 	p.Data = m.core.Loop.Alloc(page)[:p.Length]
@@ -60,12 +64,16 @@ func (m *mirror) readPart(user *block.Request) {
 
 // Completed implements [block.Owner].
 func (p *part) Completed(*block.Request) {
-	m, user, err := p.m, p.user, p.Err
+	m := p.m
+	user := p.user
+	err := p.Err
 	if err == nil {
 		copy(user.Data, p.Data[user.Offset-p.Offset:])
 	}
 	m.core.Loop.Free(p.Data[:page])
-	p.Data, p.user, p.Err = nil, nil, nil
+	p.Data = nil
+	p.user = nil
+	p.Err = nil
 	p.next = m.parts
 	m.parts = p
 	m.core.Loop.Complete(user, err)
@@ -92,7 +100,12 @@ func (w *write) rests() bool {
 				continue
 			}
 			e := &w.ends[i]
-			e.w, e.busy, e.Owner, e.Op, e.Offset, e.Length = w, true, e, block.Read, at, page
+			e.w = w
+			e.busy = true
+			e.Owner = e
+			e.Op = block.Read
+			e.Offset = at
+			e.Length = page
 			e.Data = m.core.Loop.Alloc(page)
 		}
 		for i := range w.ends {
@@ -124,8 +137,10 @@ func (w *write) sumEnds(data []byte) {
 		if !e.known {
 			continue
 		}
-		from, to := max(e.Offset, w.from), min(e.Offset+page, w.to)
-		if now := e.Data[from-e.Offset : to-e.Offset]; data != nil {
+		from := max(e.Offset, w.from)
+		to := min(e.Offset+page, w.to)
+		now := e.Data[from-e.Offset : to-e.Offset]
+		if data != nil {
 			copy(now, data[from-w.from:])
 		} else {
 			clear(now)

@@ -96,7 +96,9 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 		default:
 			return fmt.Errorf("plex %d is %s", p.number, p.state)
 		}
-		b.had, b.uses, b.lapsed = nil, p.disks, &plan.lapsed
+		b.had = nil
+		b.uses = p.disks
+		b.lapsed = &plan.lapsed
 		if old := plan.mirror.plex(p.number); old != nil {
 			b.had, b.keep = old.disks, !old.whole() || plan.mirror.wholes() > 1
 		}
@@ -261,7 +263,10 @@ func (p *mirrorPlan) apply(found []foundMap) error {
 			whole |= 1 << q.number
 		}
 	}
-	m.conf, m.size, m.regions, m.plexes = p.conf, p.size, p.regions, p.plexes
+	m.conf = p.conf
+	m.size = p.size
+	m.regions = p.regions
+	m.plexes = p.plexes
 	for _, q := range p.plexes {
 		i := slices.IndexFunc(old, func(o *plex) bool { return o.number == q.number })
 		if i < 0 {
@@ -394,7 +399,10 @@ func (m *mirror) forget() {
 // begin with what the maps say: a mirror that nobody has served since this process began.
 func (p *mirrorPlan) begin(found []foundMap) error {
 	m := p.mirror
-	m.conf, m.size, m.regions, m.plexes = p.conf, p.size, p.regions, p.plexes
+	m.conf = p.conf
+	m.size = p.size
+	m.regions = p.regions
+	m.plexes = p.plexes
 	m.dirty.init(m, m.core.DirtyRegions)
 	m.maps.init(m)
 	m.copy.init(m)
@@ -404,7 +412,8 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 	}
 	truth := p.truth(found)
 	m.maps.seq, m.maps.had = truth.seq, truth.had
-	m.recovery, m.unwritten = truth.planes[planeRecovery], truth.planes[planeUnwritten]
+	m.recovery = truth.planes[planeRecovery]
+	m.unwritten = truth.planes[planeUnwritten]
 	if m.recovery.count() > m.unwritten.count() {
 		m.core.changes++ // the last process may have acknowledged writes that are still in a cache
 	}
@@ -423,7 +432,8 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 			m.lacksAll(n)
 		case truth.known&bit != 0:
 			m.missing[n] = newBitmap(m.regions)
-			if m.missing[n].or(truth.planes[n]); q.state == tablepb.PlexState_PLEX_STATE_ACTIVE && m.missing[n].empty() {
+			m.missing[n].or(truth.planes[n])
+			if q.state == tablepb.PlexState_PLEX_STATE_ACTIVE && m.missing[n].empty() {
 				m.missing[n] = nil
 			}
 		case truth.inService&bit != 0 || q.state == tablepb.PlexState_PLEX_STATE_ACTIVE:
@@ -482,7 +492,9 @@ func (m *mirror) says(f foundMap) {
 // active moved to those that need recovery (M5).
 func (p *mirrorPlan) truth(found []foundMap) *image {
 	t := &image{regions: p.regions}
-	damaged, foreign, active := 0, uint32(0), uint32(0)
+	damaged := 0
+	foreign := uint32(0)
+	active := uint32(0)
 	for _, q := range p.plexes {
 		if q.state == tablepb.PlexState_PLEX_STATE_ACTIVE {
 			active |= 1 << q.number
@@ -515,7 +527,8 @@ func (p *mirrorPlan) truth(found []foundMap) *image {
 	for i := range t.planes {
 		t.planes[i] = t.planes[i].resized(p.regions)
 	}
-	recovery, unwritten := t.planes[planeRecovery], t.planes[planeUnwritten]
+	recovery := t.planes[planeRecovery]
+	unwritten := t.planes[planeUnwritten]
 	recovery.or(t.planes[planeActive])
 	unwritten.andNot(t.planes[planeActive])
 	switch {
@@ -530,7 +543,8 @@ func (p *mirrorPlan) truth(found []foundMap) *image {
 		t.summed, t.checked = active, active // nothing is known, and that is right
 		switch {
 		case bits.OnesCount32(active) == 1:
-			// A volume that had no mirror until now, perhaps: what this plex has counts, whoever wrote it, and others lack it.
+			// A volume that had no mirror until now, perhaps: what this plex has counts, whoever wrote it, and others
+			// lack it.
 		case bits.OnesCount32(active) == len(p.plexes): // a new mirror
 			for r := range p.filled >> p.mirror.shift {
 				all.clear(r)
@@ -571,8 +585,14 @@ func (p *plan) drop() {
 		if m.regions != past.regions {
 			m.dirty.resize(past.regions)
 		}
-		m.conf, m.size, m.regions, m.plexes = past.conf, past.size, past.regions, past.plexes
-		m.recovery, m.unwritten, m.missing, m.summed = past.recovery, past.unwritten, past.missing, past.summed
+		m.conf = past.conf
+		m.size = past.size
+		m.regions = past.regions
+		m.plexes = past.plexes
+		m.recovery = past.recovery
+		m.unwritten = past.unwritten
+		m.missing = past.missing
+		m.summed = past.summed
 		m.maps.had = past.had
 		m.maps.change()
 		m.maps.due = true

@@ -60,7 +60,13 @@ func (m *mirror) newRead(user *block.Request) *read {
 	} else {
 		m.reads = r.next
 	}
-	r.next, r.user, r.stage, r.tried, r.err, r.marked, r.held = nil, user, plain, 0, nil, false, false
+	r.next = nil
+	r.user = user
+	r.stage = plain
+	r.tried = 0
+	r.err = nil
+	r.marked = false
+	r.held = false
 	r.noteChoice()
 	return r
 }
@@ -148,12 +154,17 @@ func (r *read) resume() {
 	r.lapses = r.plex.lapses
 	r.plex.reading++
 	r.plex.nearEnd = r.user.End()
-	if r.until = 0; len(m.plexes) > 1 && m.choose(r.user.Offset, r.user.Length, r.tried|1<<r.plex.number) != nil {
+	r.until = 0
+	if len(m.plexes) > 1 && m.choose(r.user.Offset, r.user.Length, r.tried|1<<r.plex.number) != nil {
 		r.until = m.due()
 	}
 	l := &r.leg
-	l.Op, l.Offset, l.Length = block.Read, r.user.Offset, r.user.Length
-	l.Data, l.Owner, l.Until = r.destination(), r, &r.until
+	l.Op = block.Read
+	l.Offset = r.user.Offset
+	l.Length = r.user.Length
+	l.Data = r.destination()
+	l.Owner = r
+	l.Until = &r.until
 	m.core.busy++
 	r.plex.data.Submit(l)
 	m.probe()
@@ -164,7 +175,8 @@ func (r *read) resume() {
 // it had been written.
 func (r *read) claim() bool {
 	m := r.m
-	first, last := r.user.Offset>>m.shift, (r.user.End()-1)>>m.shift
+	first := r.user.Offset >> m.shift
+	last := (r.user.End() - 1) >> m.shift
 	if !r.marked {
 		if !r.unclaimed() {
 			r.stage = alone
@@ -294,8 +306,12 @@ func (r *read) writeBack() {
 		}
 		r.backs = r.backs[:len(r.backs)+1]
 		l := &r.backs[len(r.backs)-1]
-		l.r, l.plex, l.Owner = r, p, l
-		l.Offset, l.Length, l.Until = r.user.Offset, r.user.Length, &r.until
+		l.r = r
+		l.plex = p
+		l.Owner = l
+		l.Offset = r.user.Offset
+		l.Length = r.user.Length
+		l.Until = &r.until
 		fill(&l.Request, block.FUA, r.user.Data, p.data)
 	}
 	r.stage, r.until = back, m.due() // what was read is on a plex
@@ -374,7 +390,11 @@ func (r *read) done(err error) {
 		m.sound(user.Offset, user.End())
 	}
 	r.endComparison()
-	r.user, r.err, r.leg.Data, r.plex, r.wrong = nil, nil, nil, nil, nil
+	r.leg.Data = nil
+	r.user = nil
+	r.err = nil
+	r.plex = nil
+	r.wrong = nil
 	r.next = m.reads
 	m.reads = r
 	m.finish(user, err)

@@ -95,7 +95,8 @@ func (b *builder) relayout(conf *tablepb.Relayout, info block.Info, depth int) (
 		if err != nil {
 			return nil, err
 		}
-		if plan.trees[i] = built[0]; i == newTree {
+		plan.trees[i] = built[0]
+		if i == newTree {
 			for _, m := range b.plan.mirrors[first:] {
 				m.filled = filled(t)
 			}
@@ -132,7 +133,9 @@ func (p *relayoutPlan) adopt() *relayout {
 		return nil
 	}
 	r, old := p.r, p.r.conf
-	r.conf, r.trees, r.info = p.conf, p.trees, p.info
+	r.info = p.info
+	r.conf = p.conf
+	r.trees = p.trees
 	if old.GetCopyRate() != p.conf.CopyRate {
 		r.copy.notBefore = 0
 	}
@@ -207,14 +210,16 @@ func (r *relayout) ready() bool {
 
 // enter counts a request or a copy. leave takes what it has returned.
 func (r *relayout) enter() (twoSided bool) {
-	if r.inside++; !r.finished() {
+	r.inside++
+	if !r.finished() {
 		r.twoSided++
 	}
 	return !r.finished()
 }
 
 func (r *relayout) leave(twoSided bool) {
-	if r.inside--; twoSided {
+	r.inside--
+	if twoSided {
 		r.twoSided--
 	}
 	r.tellEnd()

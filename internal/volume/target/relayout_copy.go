@@ -49,7 +49,9 @@ type windowJob struct {
 }
 
 func (c *windowCopier) init(r *relayout) {
-	c.r, c.timer.Fire, c.since = r, c.start, r.volume.Loop.Now()
+	c.timer.Fire = c.start
+	c.since = r.volume.Loop.Now()
+	c.r = r
 }
 
 // begin a new window.
@@ -60,14 +62,19 @@ func (c *windowCopier) begin() {
 	c.window++
 	c.disputes.forget()
 	c.next, _ = c.r.window()
-	c.lapses, c.complete, c.proven, c.err = c.r.volume.lapses, false, false, nil
+	c.lapses = c.r.volume.lapses
+	c.complete = false
+	c.proven = false
+	c.err = nil
 }
 
 // again: a range may differ between the trees. The copy goes back there after a pause.
 func (c *windowCopier) again(from, to int64, why error) {
 	if first, end := c.r.window(); from < end && first < to {
 		c.setbacks++
-		c.next, c.complete, c.err = min(c.next, max(from, first)), false, why
+		c.next = min(c.next, max(from, first))
+		c.complete = false
+		c.err = why
 		c.notBefore = c.r.volume.Loop.Now() + copyRetry
 		c.kick()
 	}
@@ -83,7 +90,8 @@ func (c *windowCopier) start() {
 	if v.held || v.refusal != nil || r.finished() || r.conf.CopyPaused || c.complete || c.disputes.open > 0 {
 		return
 	}
-	if c.ordered = c.ordered || !slices.ContainsFunc(v.mirrors, (*mirror).writesInPieces); !c.ordered {
+	c.ordered = c.ordered || !slices.ContainsFunc(v.mirrors, (*mirror).writesInPieces)
+	if !c.ordered {
 		v.Loop.Set(&c.timer, now+lookAgain)
 		return
 	}
@@ -98,7 +106,8 @@ func (c *windowCopier) start() {
 			return
 		case c.next < end:
 			from, to := c.next, min(c.next+copyPiece, end)
-			if c.next = to; r.conf.CopyRate > 0 {
+			c.next = to
+			if r.conf.CopyRate > 0 {
 				c.notBefore = now + time.Duration(to-from)*time.Second/time.Duration(r.conf.CopyRate)
 			}
 			c.launch(block.Read, from, to)
@@ -124,10 +133,14 @@ func (c *windowCopier) launch(op block.Op, from, to int64) {
 	first, _ := r.window()
 	j := &c.jobs[slices.IndexFunc(c.jobs[:], func(j windowJob) bool { return !j.busy })]
 	*j = windowJob{c: c, busy: true, window: c.window, setbacks: c.setbacks, from: from, to: to}
-	j.Op, j.Owner, j.source, j.began = op, j, r.treeAt(first), r.volume.Loop.Now()
+	j.source = r.treeAt(first)
+	j.Op = op
+	j.Owner = j
+	j.began = r.volume.Loop.Now()
 	c.busy++
 	r.volume.serving++
-	if r.enter(); r.lock.acquire(from, to, j, false) {
+	r.enter()
+	if r.lock.acquire(from, to, j, false) {
 		j.resume()
 	}
 }
@@ -146,13 +159,17 @@ func (j *windowJob) resume() {
 		if j.buffer == nil {
 			j.buffer = r.volume.Loop.Alloc(copyPiece)
 		}
-		j.Offset, j.Length, j.Data = j.from, j.to-j.from, j.buffer[:j.to-j.from]
+		j.Offset = j.from
+		j.Length = j.to - j.from
+		j.Data = j.buffer[:j.to-j.from]
 		if j.c.disputes.doubts(&r.volume.core, j.from) {
 			j.Choice = &j.choice
 		}
 		r.send(j.source, &j.Request)
 	default:
-		j.Offset, j.Length, j.Choice = j.from, j.to-j.from, nil
+		j.Offset = j.from
+		j.Length = j.to - j.from
+		j.Choice = nil
 		fill(&j.Request, 0, j.buffer[:j.to-j.from], r.trees[1-j.source])
 		r.send(1-j.source, &j.Request)
 	}
@@ -183,7 +200,9 @@ func (j *windowJob) Completed(*block.Request) {
 func (j *windowJob) abandon(err error) { j.end(err) }
 
 func (j *windowJob) end(err error) {
-	c, r, v := j.c, j.c.r, j.c.r.volume
+	v := j.c.r.volume
+	r := j.c.r
+	c := j.c
 	switch {
 	case j.window != c.window:
 	case j.Op == block.Flush:
@@ -198,7 +217,9 @@ func (j *windowJob) end(err error) {
 		v.Loop.Free(j.buffer)
 	}
 	r.lock.release(j)
-	j.busy, j.Data, j.buffer = false, nil, nil
+	j.busy = false
+	j.Data = nil
+	j.buffer = nil
 	c.busy--
 	c.kick()
 	r.leave(true)
@@ -212,11 +233,14 @@ func (c *windowCopier) flushed(setbacks int, err error) {
 	if err == nil && c.lapses != v.lapses {
 		err = errForgotten
 	}
-	switch c.lapses = v.lapses; {
+	c.lapses = v.lapses
+	switch {
 	case err != nil:
 		c.again(0, c.r.info.Size, err)
 	case setbacks == c.setbacks:
-		c.complete, c.proven, c.err = true, true, nil
+		c.complete = true
+		c.proven = true
+		c.err = nil
 		v.Event(RelayoutReady{})
 	}
 }

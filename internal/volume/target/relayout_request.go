@@ -49,10 +49,12 @@ func (r *relayout) submit(q *block.Request) {
 	}
 	r.spare = o.next
 	*o = relaid{r: r, user: q, twoSided: r.enter(), to: q.Offset}
-	from, to := q.Offset&^(page-1), (q.End()+page-1)&^(page-1)
+	from := q.Offset &^ (page - 1)
+	to := (q.End() + page - 1) &^ (page - 1)
 	if q.Op == block.Flush { // a byte of its own behind the end, for which only the copier's flush competes
 		r.flushes++
-		from, to = r.info.Size+r.flushes, r.info.Size+r.flushes+1
+		from = r.info.Size + r.flushes
+		to = r.info.Size + r.flushes + 1
 	}
 	if r.lock.acquire(from, to, o, q.Op == block.Read) {
 		o.resume()
@@ -87,7 +89,9 @@ func (o *relaid) resume() {
 
 func (o *relaid) sendPiece() {
 	u := o.user
-	o.from, o.to, o.tree = o.to, u.End(), o.r.treeAt(o.to)
+	o.from = o.to
+	o.tree = o.r.treeAt(o.from)
+	o.to = u.End()
 	first, end := o.r.window()
 	both := false
 	switch {
@@ -97,7 +101,8 @@ func (o *relaid) sendPiece() {
 	case u.Op == block.Read:
 		o.to = min(o.to, end)
 	case o.from%page != 0 || o.to-o.from < page:
-		o.to, o.stage = min(o.to, o.from&^(page-1)+page), readsPage
+		o.to = min(o.to, o.from&^(page-1)+page)
+		o.stage = readsPage
 	default:
 		o.to, both = min(o.to&^(page-1), end), true // L2
 	}
@@ -127,7 +132,8 @@ func (o *relaid) Completed(leg *block.Request) {
 	if leg.Err != nil && o.err == nil {
 		o.err, o.user.Disk = leg.Err, leg.Disk
 	}
-	switch o.left--; {
+	o.left--
+	switch {
 	case o.left > 0:
 	case o.err == nil && o.user.Op != block.Flush && (o.stage != sendsPiece || o.to < o.user.End()):
 		o.resume()

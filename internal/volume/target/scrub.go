@@ -70,7 +70,9 @@ func (v *Volume) Scrub(stop bool, from int64) error {
 		if s.state.Running && !s.stopped && s.to < m.size {
 			continue // it is in the middle
 		}
-		s.m, s.asked, s.next = m, true, min(max(from, 0), m.size)&^(page-1)
+		s.asked = true
+		s.next = min(max(from, 0), m.size) &^ (page - 1)
+		s.m = m
 		s.state = ScrubState{Running: true, Done: s.next, Total: m.size}
 		s.timer.Fire = s.start
 		s.kick(0)
@@ -80,7 +82,9 @@ func (v *Volume) Scrub(stop bool, from int64) error {
 
 // begin the one that was asked for.
 func (s *scrub) begin() {
-	s.asked, s.stopped, s.to = false, false, s.next
+	s.asked = false
+	s.stopped = false
+	s.to = s.next
 	s.reviewed, s.settled = false, nil
 	s.since, s.mark = s.m.core.Loop.Now(), s.to
 	s.state = ScrubState{Running: true}
@@ -153,15 +157,26 @@ func (s *scrub) resume() {
 		s.legs[n].plex, s.legs[n].lapses = p, p.lapses-p.lapsed
 		n++
 	}
-	if s.left = n; n == 0 {
+	s.left = n
+	if n == 0 {
 		s.end()
 		return
 	}
-	s.bad, s.spared, s.good, s.until, s.wrong = 0, 0, nil, 0, nil
+	s.bad = 0
+	s.spared = 0
+	s.good = nil
+	s.until = 0
+	s.wrong = nil
 	m.core.busy += n
 	for i := range s.legs[:n] {
 		l := &s.legs[i]
-		l.Op, l.Flags, l.Offset, l.Length, l.Data, l.Owner, l.Until = block.Read, 0, s.from, s.to-s.from, l.buffer[:s.to-s.from], l, &s.until
+		l.Op = block.Read
+		l.Flags = 0
+		l.Offset = s.from
+		l.Length = s.to - s.from
+		l.Data = l.buffer[:s.to-s.from]
+		l.Owner = l
+		l.Until = &s.until
 		l.plex.data.Submit(&l.Request)
 	}
 	for i := n; i < len(s.legs); i++ {
@@ -176,7 +191,8 @@ func (s *scrub) abandon(error) { s.end() }
 func (l *scrubLeg) Completed(*block.Request) {
 	s := l.s
 	s.m.answered(&s.until, l.plex, l.Err)
-	if s.left--; s.left == 0 {
+	s.left--
+	if s.left == 0 {
 		if l.Op == block.Read {
 			s.compare()
 		} else {
@@ -218,7 +234,8 @@ func (s *scrub) compare() {
 	for at := s.from; at < s.to; at += page {
 		s.compareBlock(at, min(at+page, s.to))
 	}
-	if s.bad &^= s.spared; s.bad == 0 {
+	s.bad &^= s.spared
+	if s.bad == 0 {
 		s.end()
 		return
 	}
@@ -228,7 +245,9 @@ func (s *scrub) compare() {
 			if l.Err != nil {
 				copy(l.buffer, s.good.buffer)
 			}
-			l.Op, l.Flags, l.Data = block.Write, block.FUA, l.buffer[:s.to-s.from]
+			l.Op = block.Write
+			l.Flags = block.FUA
+			l.Data = l.buffer[:s.to-s.from]
 		} else {
 			l.Op = 0
 		}
@@ -338,7 +357,9 @@ func (s *scrub) review(pages []int64) {
 	s.again()
 	s.reviewing = true
 	s.m.review(pages, func(settled []int64, _ error) {
-		s.reviewing, s.reviewed, s.settled = false, true, settled
+		s.reviewing = false
+		s.reviewed = true
+		s.settled = settled
 		s.kick(0)
 	})
 }
@@ -396,7 +417,9 @@ func (s *scrub) differs(p *plex, at int64) {
 
 func (s *scrub) written() {
 	m := s.m
-	reached, missed, err := uint32(0), uint32(0), error(nil)
+	reached := uint32(0)
+	missed := uint32(0)
+	err := error(nil)
 	for i := range s.legs {
 		l := &s.legs[i]
 		switch {
@@ -427,7 +450,9 @@ func (s *scrub) end() {
 		s.pinned = false
 		m.sums.release(s.from, s.to)
 	}
-	s.busy, s.reviewed, s.settled = false, false, nil
+	s.busy = false
+	s.reviewed = false
+	s.settled = nil
 	m.lock.release(s)
 	pause := time.Duration(0)
 	if m.inside > 0 {

@@ -26,10 +26,16 @@ func (c *core) split(r *block.Request, n int) *split {
 	s.parts = s.parts[:n]
 	for i := range s.parts {
 		p := &s.parts[i]
-		p.Op, p.Flags, p.Until, p.Owner = r.Op, r.Flags, r.Until, s
+		p.Op = r.Op
+		p.Flags = r.Flags
+		p.Until = r.Until
+		p.Owner = s
 		p.Choice = r.Choice
 	}
-	s.whole, s.left, s.err, s.next = r, n, nil, nil
+	s.whole = r
+	s.left = n
+	s.err = nil
+	s.next = nil
 	c.busy += n - 1
 	return s
 }
@@ -48,7 +54,9 @@ func (s *split) Completed(r *block.Request) {
 	if r.Err != nil && s.err == nil {
 		s.err, s.whole.Disk = r.Err, r.Disk
 	}
-	r.Data, r.Err, r.Disk = nil, nil, nil
+	r.Data = nil
+	r.Err = nil
+	r.Disk = nil
 	s.left--
 	if s.left > 0 {
 		s.core.release()

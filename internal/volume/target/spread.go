@@ -84,7 +84,8 @@ func (d *dirty) forgettable() (before uint64, keep int) {
 		return d.flushed, 0
 	case d.sweepDue():
 		before = min(d.swept, d.flushed)
-		d.swept, d.sweepAt = d.epoch, d.m.core.Loop.Now()+d.m.core.sweep
+		d.swept = d.epoch
+		d.sweepAt = d.m.core.Loop.Now() + d.m.core.sweep
 		return before, 0
 	case d.wide:
 		return 0, d.used

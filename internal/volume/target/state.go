@@ -82,8 +82,8 @@ type PlexFailed struct {
 	Err  error
 }
 
-// MapFailed: the map of the last plex can't be written. Writes that need it are held until it can, or until a table names no
-// map for this plex: then every crash means a copy of everything. Writes to the log of a replica fail instead.
+// MapFailed: the map of the last plex can't be written. Writes that need it are held until it can, or until a table
+// names no map for this plex: then every crash means a copy of everything. Writes to the log of a replica fail instead.
 type MapFailed struct {
 	Mirror ID
 	Plex   uint32

@@ -24,7 +24,8 @@ func (s *stripe) Submit(r *block.Request) {
 		s.core.flush(r, s.columns)
 		return
 	}
-	first, last := r.Offset>>s.shift, (r.End()-1)>>s.shift
+	first := r.Offset >> s.shift
+	last := (r.End() - 1) >> s.shift
 	if first != last && r.Op == block.Status {
 		// Unit by unit it would take for ever. That it is data is always true.
 		r.Extents = append(r.Extents, block.Extent{Length: r.Length})
@@ -50,7 +51,8 @@ func (s *stripe) Submit(r *block.Request) {
 	}
 	for i := range p.parts {
 		s.columns[column].Submit(&p.parts[i])
-		if column++; column == len(s.columns) {
+		column++
+		if column == len(s.columns) {
 			column = 0
 		}
 	}
@@ -71,7 +73,8 @@ func (s *stripe) zero(r *block.Request, first, last int64) {
 	column, _ := deal(r.Offset, len(s.columns), s.shift)
 	for i := range p.parts {
 		s.columns[column].Submit(&p.parts[i])
-		if column++; column == len(s.columns) {
+		column++
+		if column == len(s.columns) {
 			column = 0
 		}
 	}

@@ -52,15 +52,21 @@ func (l *sumLoad) source() (other *plex) {
 
 func (l *sumLoad) next() {
 	m := l.s.m
-	if l.plex = l.source(); l.plex != nil {
+	l.plex = l.source()
+	if l.plex != nil {
 		l.tried |= 1 << l.plex.number
 		if l.Data == nil {
 			l.Data = m.core.Loop.Alloc(page)
 		}
-		if l.until = 0; l.found || l.source() != nil {
+		l.until = 0
+		if l.found || l.source() != nil {
 			l.until = m.due()
 		}
-		l.Op, l.Offset, l.Length, l.Owner, l.Until = block.Read, sumsJournal+l.p.number*page, page, l, &l.until
+		l.Op = block.Read
+		l.Offset = sumsJournal + l.p.number*page
+		l.Length = page
+		l.Owner = l
+		l.Until = &l.until
 		m.core.busy++
 		l.plex.sums.Submit(&l.Request)
 		return
@@ -80,7 +86,9 @@ func (l *sumLoad) next() {
 
 // Completed implements [block.Owner].
 func (l *sumLoad) Completed(*block.Request) {
-	m, bit, into := l.s.m, uint32(1)<<l.plex.number, l.p
+	m := l.s.m
+	bit := uint32(1) << l.plex.number
+	into := l.p
 	defer m.core.release()
 	if l.found {
 		into = &sumPage{number: l.p.number, sums: new(sumSaid)}
@@ -167,12 +175,18 @@ func (j *sumJudge) next() {
 	m := j.l.s.m
 	for len(j.open) > 0 {
 		if at := j.at(); at+page <= m.size {
-			if j.plex = m.choose(at, page, j.tried); j.plex != nil {
+			j.plex = m.choose(at, page, j.tried)
+			if j.plex != nil {
 				j.tried |= 1 << j.plex.number
-				if j.until = 0; m.wholes() > 1 {
+				j.until = 0
+				if m.wholes() > 1 {
 					j.until = m.due()
 				}
-				j.Op, j.Offset, j.Length, j.Owner, j.Until = block.Read, at, page, j, &j.until
+				j.Op = block.Read
+				j.Offset = at
+				j.Length = page
+				j.Owner = j
+				j.Until = &j.until
 				m.core.busy++
 				j.plex.data.Submit(&j.Request)
 				return
@@ -192,7 +206,9 @@ func (j *sumJudge) decide(sum uint32) {
 	if i := j.open[0]; !bitmap(j.l.written[:]).has(i) {
 		j.l.p.sums[i] = sum
 	}
-	j.open, j.tried, j.unread = j.open[1:], 0, false
+	j.open = j.open[1:]
+	j.tried = 0
+	j.unread = false
 }
 
 // Completed implements [block.Owner].

@@ -86,7 +86,8 @@ func (s *sums) init(m *mirror) {
 			s.journal.persist(func(error) {})
 		}
 	}
-	s.pages, s.overlay = map[int64]*sumPage{}, map[int64][]sumEntry{}
+	s.pages = map[int64]*sumPage{}
+	s.overlay = map[int64][]sumEntry{}
 	s.zero = sumOf(make([]byte, page))
 	s.journal.init(s)
 }
@@ -96,7 +97,8 @@ func sumOf(b []byte) uint32 { return max(crc32.Checksum(b, castagnoli), 1) }
 // ensure that the pages of a range are in memory, and stay there until release: what is compared
 // with them may come late. False: step is resumed when more of them are.
 func (s *sums) ensure(from, to int64, who step) bool {
-	first, last := from/page/sumsPerPage, (to-1)/page/sumsPerPage
+	first := from / page / sumsPerPage
+	last := (to - 1) / page / sumsPerPage
 	for n := first; n <= last; n++ {
 		p := s.pages[n]
 		if p == nil || p.unchecked {
@@ -237,10 +239,15 @@ func (s *sums) fetch(n int64) *sumPage {
 	c := s.cache
 	c.room()
 	p := c.spare
-	if c.spare = nil; p == nil {
+	c.spare = nil
+	if p == nil {
 		p = &sumPage{sums: new([sumsPerPage]uint32)}
 	}
-	p.of, p.number, p.unchecked, p.stale, p.pins = s, n, false, false, 0
+	p.of = s
+	p.number = n
+	p.unchecked = false
+	p.stale = false
+	p.pins = 0
 	p.unread = false
 	s.pages[n] = p
 	c.used++
@@ -255,7 +262,8 @@ func (s *sums) write(from, to int64, data []byte) {
 	for at := from &^ (page - 1); at < to; at += page {
 		sum := uint32(0) // a part of a block was written: nothing is known of it
 		if at >= from && at+page <= to {
-			if sum = s.zero; data != nil {
+			sum = s.zero
+			if data != nil {
 				sum = sumOf(data[at-from : at-from+page])
 			}
 		}
@@ -285,7 +293,8 @@ func (s *sums) set(b int64, sum uint32) {
 func (s *sums) wrong(at, from int64, data []byte) int64 {
 	to := from + int64(len(data))
 	for at = (at + page - 1) &^ (page - 1); at+page <= to; at += page {
-		if sum := s.pages[at/page/sumsPerPage].sums[at/page%sumsPerPage]; sum != 0 && sum != sumOf(data[at-from:at-from+page]) {
+		sum := s.pages[at/page/sumsPerPage].sums[at/page%sumsPerPage]
+		if sum != 0 && sum != sumOf(data[at-from:at-from+page]) {
 			return at
 		}
 	}

@@ -40,7 +40,8 @@ type Config struct {
 	Patience time.Duration
 	// Sums is shared by the volumes of a loop; nil: this one has 24 MiB of its own.
 	Sums *SumCache
-	// Epoch is the time of day, since 1970, when the loop's clock was 0. Maps that can't be read are older than it says.
+	// Epoch is the time of day, since 1970, when the loop's clock was 0. Maps that can't be read are older than it
+	// says.
 	Epoch time.Duration
 	// DirtyRegions is how many regions of one mirror may be dirty at a time: what a crash costs. 0: 4,096.
 	DirtyRegions int
@@ -58,8 +59,8 @@ type core struct {
 	idle   func() // called once when busy is zero
 	splits *split
 	sweep  time.Duration // see spread
-	// changes that were acknowledged so far, and how many of them users have asked to be durable. lapse is what the next one who
-	// asks is told.
+	// changes that were acknowledged so far, and how many of them users have asked to be durable. lapse is what the
+	// next one who asks is told.
 	changes, flushed uint64
 	lapse            error
 	lapses           uint64        // how often a disk may have forgotten something
@@ -151,7 +152,8 @@ func (q *line) push(o *op) {
 
 func (q *line) pop() *op {
 	o := q.first
-	if q.first = o.next; q.first == nil {
+	q.first = o.next
+	if q.first == nil {
 		q.last = nil
 	}
 	o.next = nil
@@ -161,7 +163,8 @@ func (q *line) pop() *op {
 // New volume without a table: it holds what it is asked until it has one.
 func New(config Config) *Volume {
 	if config.DirtyRegions == 0 {
-		config.DirtyRegions, config.SpreadRegions = 4096, cmp.Or(config.SpreadRegions, 65536)
+		config.DirtyRegions = 4096
+		config.SpreadRegions = cmp.Or(config.SpreadRegions, 65536)
 	}
 	if config.Sums == nil {
 		config.Sums = NewSumCache(24 << 20)
@@ -191,9 +194,17 @@ func (v *Volume) submit(r *block.Request, below bool) {
 	}
 	o.next = nil
 	o.user, o.begun = r, v.Loop.Now()
-	o.Op, o.Flags, o.Offset, o.Length, o.Data, o.Extents = r.Op, r.Flags, r.Offset, r.Length, r.Data, r.Extents
+	o.Op = r.Op
+	o.Flags = r.Flags
+	o.Offset = r.Offset
+	o.Length = r.Length
+	o.Data = r.Data
+	o.Extents = r.Extents
 	o.Choice = r.Choice
-	if o.above, o.below, o.uncounted = false, below, below && v.layer != nil; !o.uncounted {
+	o.above = false
+	o.uncounted = below && v.layer != nil
+	o.below = below
+	if !o.uncounted {
 		v.counters.InFlight++
 	}
 	if limited(o.Op) && !below {
@@ -245,7 +256,8 @@ func (v *Volume) start(o *op) {
 	}
 	v.busy++
 	v.serving++
-	if o.covers = v.changes; !o.below {
+	o.covers = v.changes
+	if !o.below {
 		v.bypassing++
 	}
 	if err != nil {
@@ -257,7 +269,9 @@ func (v *Volume) start(o *op) {
 
 // Completed implements [block.Owner].
 func (o *op) Completed(*block.Request) {
-	v, r, err := o.volume, o.user, o.Err
+	v := o.volume
+	r := o.user
+	err := o.Err
 	if o.above {
 		if o.layer == v.layers {
 			v.layered--
@@ -271,7 +285,8 @@ func (o *op) Completed(*block.Request) {
 		v.bypassing--
 	}
 	if r.Op == block.Flush {
-		if v.flushed = max(v.flushed, o.covers); err == nil {
+		v.flushed = max(v.flushed, o.covers)
+		if err == nil {
 			err, v.lapse = v.lapse, nil
 		} else if v.refusal == nil {
 			v.lapsed(err) // others have written since this flush began
@@ -298,7 +313,11 @@ func (o *op) answer(err error) {
 		v.trace.add(Record{At: o.begun, Took: took, Op: r.Op, Offset: r.Offset, Length: r.Length, Err: err})
 	}
 	r.Extents = o.Extents
-	o.user, o.Data, o.Extents, o.Err, o.Disk = nil, nil, nil, nil, nil
+	o.user = nil
+	o.Data = nil
+	o.Extents = nil
+	o.Err = nil
+	o.Disk = nil
 	o.next = v.ops
 	v.ops = o
 	v.Loop.Complete(r, err)
@@ -385,7 +404,11 @@ func (v *Volume) Resume(abort bool) {
 		v.idle = nil
 		next.drop()
 	} else {
-		v.id, v.table, v.root, v.info, v.disks = next.id, next.table, next.root, next.info, next.disks
+		v.info = next.info
+		v.id = next.id
+		v.table = next.table
+		v.root = next.root
+		v.disks = next.disks
 		v.limits.set(next.table.GetLimits())
 		clear(v.told)
 		v.mirrors = next.adopt(v.mirrors)

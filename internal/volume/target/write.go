@@ -76,7 +76,9 @@ func (w *write) piece(from int64) {
 	w.from, w.first = from, from>>m.shift
 	w.to = min(w.user.End(), (w.first+m.most())<<m.shift)
 	w.last = (w.to - 1) >> m.shift
-	w.reached, w.missed, w.err = 0, 0, nil
+	w.reached = 0
+	w.missed = 0
+	w.err = nil
 	from, to := w.from, w.to
 	if m.sums != nil { // whole blocks have a checksum
 		from, to = from&^(page-1), (to+page-1)&^(page-1)
@@ -187,15 +189,23 @@ func (w *write) send() {
 	if cap(w.legs) < len(m.plexes) {
 		w.legs = make([]writeLeg, len(m.plexes))
 	}
-	w.legs, w.until, w.sent = w.legs[:0], 0, m.core.Loop.Now()
+	w.legs = w.legs[:0]
+	w.until = 0
+	w.sent = m.core.Loop.Now()
 	for _, p := range m.plexes {
 		if !p.inService() {
 			continue
 		}
 		w.legs = w.legs[:len(w.legs)+1]
 		l := &w.legs[len(w.legs)-1]
-		l.w, l.plex, l.Owner, l.Until = w, p, l, &w.until
-		l.Op, l.Flags, l.Offset, l.Length = w.user.Op, flags, w.from, w.to-w.from
+		l.plex = p
+		l.Owner = l
+		l.Until = &w.until
+		l.w = w
+		l.Op = w.user.Op
+		l.Flags = flags
+		l.Offset = w.from
+		l.Length = w.to - w.from
 		if w.user.Data != nil {
 			l.Data = w.user.Data[w.from-w.user.Offset : w.to-w.user.Offset : w.to-w.user.Offset]
 		}
@@ -253,7 +263,8 @@ func (w *write) settle() {
 	if w.missed == 0 {
 		m.copy.covered(w.from, w.to)
 	}
-	w.stage, w.repairs = wantsDetach, m.maps.repairs.made
+	w.stage = wantsDetach
+	w.repairs = m.maps.repairs.made
 	w.resume()
 }
 
