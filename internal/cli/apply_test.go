@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -205,7 +205,7 @@ func TestManualExamples(t *testing.T) {
 		if i == 0 {
 			on, base = nil, b[1]
 		}
-		for _, f := range docs.Check(on, agents.Types(), false, agents.Check) {
+		for _, f := range docs.Check(on, catalog.Types(), false, catalog.Check) {
 			t.Error(f)
 		}
 	}

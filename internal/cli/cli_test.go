@@ -27,7 +27,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -87,7 +87,7 @@ func siteOf(t *testing.T, file string, types []*v1.ResourceType) *site {
 		t.Fatal(err)
 	}
 	docs := config.Parse(config.File{Name: file, Text: text})
-	if f := docs.Check(nil, agents.Types(), false, agents.Check); len(f) > 0 {
+	if f := docs.Check(nil, catalog.Types(), false, catalog.Check); len(f) > 0 {
 		t.Fatal(f)
 	}
 	cfg := config.Complete(docs.Configuration(), types)

@@ -29,7 +29,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -43,7 +43,7 @@ type compatSite struct {
 }
 
 func newCompatSite(t *testing.T) *compatSite {
-	types := append(someTypes(), kit.ByName(agents.Types(), "PackageService"), kit.ByName(agents.Types(), "Subnet"))
+	types := append(someTypes(), kit.ByName(catalog.Types(), "PackageService"), kit.ByName(catalog.Types(), "Subnet"))
 	s := &compatSite{site: siteOf(t, "testdata/compat/cluster.yaml", types)}
 	s.Change(func(st *statepb.State, _ *api.Local) {
 		apifake.Runs(st, "web", "n1")

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 func TestInsideNeedsItsContainer(t *testing.T) {
@@ -18,7 +18,7 @@ func TestInsideNeedsItsContainer(t *testing.T) {
 		docs := Parse(File{Name: "group", Text: []byte(`{kind: Group, name: boxed, systemList: [n1], resources: [
 			{name: box, type: Container, attributes: {Image: small}},
 			{name: job, type: Process, attributes: {PathName: /bin/job` + rest + "}]}")})
-		faults := docs.Check(base, agents.Types(), false, agents.Check)
+		faults := docs.Check(base, catalog.Types(), false, catalog.Check)
 		if !strings.Contains(lines(faults), want) || (want == "") != (len(faults) == 0) {
 			t.Errorf("%s: %s", rest, lines(faults))
 		}

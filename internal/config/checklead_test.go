@@ -6,7 +6,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 func TestLeaderGroupsAndChecks(t *testing.T) {
@@ -51,7 +51,7 @@ func TestLeaderGroupsAndChecks(t *testing.T) {
 		spoil(db, lead)
 		cfg := &v1.Configuration{Nodes: []*v1.Node{{Name: "n1"}, {Name: "n2"}}, Groups: []group{db, lead}}
 		said := ""
-		for _, f := range config.Check(cfg, agents.Types(), agents.Check) {
+		for _, f := range config.Check(cfg, catalog.Types(), catalog.Check) {
 			if strings.Contains(f.Path, "resource") {
 				said += f.Problem + "; " + f.Fix + "\n"
 			}
@@ -82,11 +82,11 @@ func TestOwnTypeWithABundledName(t *testing.T) {
 		Agent: &v1.ResourceType_Script{Script: &v1.ScriptAgent{Directory: "/opt/agents/Apache"}}}
 	web := &v1.Resource{Name: "web", Type: "Apache", Attributes: map[string]string{"httpdDir": "/opt/web"}}
 	cfg := config.Complete(&v1.Configuration{Nodes: []*v1.Node{{Name: "n1"}}, Types: []*v1.ResourceType{own},
-		Groups: []*v1.Group{{Name: "g", SystemList: []string{"n1"}, Resources: []*v1.Resource{web}}}}, agents.Types())
-	if len(cfg.Types) != len(agents.Types()) {
+		Groups: []*v1.Group{{Name: "g", SystemList: []string{"n1"}, Resources: []*v1.Resource{web}}}}, catalog.Types())
+	if len(cfg.Types) != len(catalog.Types()) {
 		t.Errorf("%d types", len(cfg.Types))
 	}
-	for _, f := range config.Check(cfg, agents.Types(), agents.Check) {
+	for _, f := range config.Check(cfg, catalog.Types(), catalog.Check) {
 		if strings.Contains(f.Path, "Apache") || strings.Contains(f.Path, "resource") {
 			t.Errorf("%+v", f)
 		}

@@ -16,7 +16,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/group/packages"
 )
 
@@ -53,7 +54,7 @@ func TestScripts(t *testing.T) {
 		types, judges, together := someTypes(), []Judge(nil), []Judge(nil)
 		if name := filepath.Base(path); name == "packages" || name == "together" {
 			// Packages are made of what is bundled.
-			types, judges, together = agents.Types(), []Judge{agents.Check}, []Judge{agents.Together}
+			types, judges, together = catalog.Types(), []Judge{catalog.Check}, []Judge{storage.Together}
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			docs := Parse(File{Name: "cluster.yaml", Text: []byte(d.Input + "\n")})

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 var sample = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```")
@@ -19,7 +19,7 @@ func TestSamplesOfTheDocumentation(t *testing.T) {
 		t.Fatal(pages, err)
 	}
 	base := Parse(File{Name: "testdata/documented.yaml", Text: read(t, "testdata/documented.yaml")})
-	if f := base.Check(nil, agents.Types(), false, agents.Check); len(f) > 0 {
+	if f := base.Check(nil, catalog.Types(), false, catalog.Check); len(f) > 0 {
 		t.Fatal(lines(f))
 	}
 	found := 0
@@ -30,7 +30,7 @@ func TestSamplesOfTheDocumentation(t *testing.T) {
 			// Blank lines before it keep the numbers of the page's lines.
 			docs := Parse(File{Name: page,
 				Text: []byte(strings.Repeat("\n", strings.Count(text[:at[2]], "\n")) + text[at[2]:at[3]])})
-			if f := docs.Check(base.Configuration(), agents.Types(), false, agents.Check); len(f) > 0 {
+			if f := docs.Check(base.Configuration(), catalog.Types(), false, catalog.Check); len(f) > 0 {
 				t.Errorf("%s", lines(f))
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/base/schema"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // goodPackages are right in themselves and beside each other.
@@ -86,10 +86,10 @@ var goodPackages = rapid.Custom(func(t *rapid.T) *v1.Configuration {
 // faults makes a group without faults. And F5: it can be written down, read
 // back and completed again without becoming another one.
 func TestGoodPackagesAreGoodGroups(t *testing.T) {
-	types := agents.Types()
+	types := catalog.Types()
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := Complete(goodPackages.Draw(t, "packages"), types)
-		if faults := Check(cfg, types, agents.Check); len(faults) > 0 {
+		if faults := Check(cfg, types, catalog.Check); len(faults) > 0 {
 			t.Fatalf("%s\n%s", lines(faults), Export(cfg))
 		}
 		docs := Parse(File{Name: "x.yaml", Text: Export(cfg)})
@@ -134,12 +134,12 @@ func TestPackageExamples(t *testing.T) {
 	}
 	for i, b := range blocks {
 		docs := Parse(File{Name: fmt.Sprintf("example %d", i+1), Text: b[1]})
-		for _, f := range docs.Check(cfg, agents.Types(), false, agents.Check) {
+		for _, f := range docs.Check(cfg, catalog.Types(), false, catalog.Check) {
 			t.Error(f)
 		}
 		cfg, _ = Merge(cfg, docs.Configuration(), false)
 	}
-	for _, note := range Lint(Complete(cfg, agents.Types()), agents.Types()) {
+	for _, note := range Lint(Complete(cfg, catalog.Types()), catalog.Types()) {
 		t.Error(note)
 	}
 	// Every parameter of a package is in the table.

@@ -12,7 +12,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // A Draft is a configuration in the making.
@@ -41,7 +42,7 @@ func NewDraft(files []source.File, o Options) *Draft {
 	if len(files) > 0 {
 		d.first.File = files[0].Name
 	}
-	for _, t := range agents.Types() {
+	for _, t := range catalog.Types() {
 		d.Bundled[t.GetName()] = t
 	}
 	return d
@@ -96,7 +97,7 @@ func Links(addresses []string) (links []*v1.Link) {
 func (d *Draft) Finish() *Result {
 	d.join()
 	d.freeze()
-	types := agents.Types()
+	types := catalog.Types()
 	merged, faults := d.check(types)
 	for d.retract(faults) {
 		d.freeze()
@@ -125,7 +126,7 @@ func (d *Draft) check(types []*v1.ResourceType) (*v1.Configuration, []config.Fau
 		return nil, faults
 	}
 	merged, faults := config.Merge(d.Base, d.Config, false)
-	return merged, append(faults, config.Check(merged, types, agents.Check)...)
+	return merged, append(faults, config.Check(merged, types, catalog.Check)...)
 }
 
 func (d *Draft) retract(faults []config.Fault) (again bool) {
@@ -292,7 +293,7 @@ func (d *Draft) lint(merged *v1.Configuration, types []*v1.ResourceType) {
 	if d.Base == nil && len(merged.GetNodes()) == 2 {
 		d.Report.Add(d.first, "cluster", "", twoNodes)
 	}
-	for _, f := range config.Lint(merged, types, agents.Together) {
+	for _, f := range config.Lint(merged, types, storage.Together) {
 		object, rest, _ := strings.Cut(f.Path, ", ")
 		if _, imported := d.origins[object]; !imported {
 			continue

@@ -9,7 +9,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/source"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/external"
 )
 
 // Machine returns options that look at this machine's files and OCF agents. The absolute paths of the old cluster are
@@ -33,7 +33,7 @@ func Machine(ctx context.Context, root string) Options {
 			return names, err
 		},
 		OCF: func(provider, agent string) (*v1.ResourceType, error) {
-			t, _, err := agents.ImportOCF(ctx, provider+":"+agent, true)
+			t, _, err := external.ImportOCF(ctx, provider+":"+agent, true)
 			return t, err
 		},
 	}

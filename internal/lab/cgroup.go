@@ -14,22 +14,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
 // cgroupMount finds where control groups of version 2 are mounted:
 // /sys/fs/cgroup, or /sys/fs/cgroup/unified beside version 1.
 func cgroupMount() (string, error) {
-	b, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return "", err
-	}
-	for line := range strings.Lines(string(b)) {
-		// 36 35 98:0 /root /mount/point options … - type source superoptions
-		head, tail, ok := strings.Cut(line, " - ")
-		f := strings.Fields(head)
-		if ok && len(f) > 4 && strings.HasPrefix(tail, "cgroup2 ") {
-			return f[4], nil
-		}
+	if m := mounts.Cgroup2(); m.Point != "" {
+		return m.Point, nil
 	}
 	return "", errors.New("no cgroup2 is mounted: mount -t cgroup2 none /sys/fs/cgroup, or run the lab without root")
 }

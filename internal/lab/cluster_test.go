@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // Whatever the tuning, the cluster that a lab makes has no fault.
@@ -19,7 +19,7 @@ func TestDefaultClusterIsValid(t *testing.T) {
 				t.Fatal(err)
 			}
 			docs := config.Parse(config.File{Name: "cluster.yaml", Text: []byte(c.yaml[""])})
-			if faults := docs.Check(nil, agents.Types(), false); len(faults) > 0 {
+			if faults := docs.Check(nil, catalog.Types(), false); len(faults) > 0 {
 				t.Errorf("%s %+v: %v\n%s", mode, tune, faults, c.yaml[""])
 			}
 			// lab up -f with it gives the same nodes.

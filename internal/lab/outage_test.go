@@ -128,20 +128,6 @@ func TestSteady(t *testing.T) {
 	}
 }
 
-func TestParseStat(t *testing.T) {
-	const line = "812 (a) S (b) S 7 812 812 0 -1 4194560 5 0 0 0 150 25 0 0 20 0 1 0 99887 0 0"
-	st, err := parseStat([]byte(line))
-	want := procStat{comm: "a) S (b", state: 'S', ppid: 7, start: 99887, cpu: 1750 * ms}
-	if err != nil || st != want {
-		t.Errorf("%+v, not %+v (%v)", st, want, err)
-	}
-	for _, bad := range []string{"", "812 (a", "812 (a) S 7", strings.Replace(line, "99887", "x", 1)} {
-		if _, err := parseStat([]byte(bad)); err == nil {
-			t.Errorf("%q was accepted", bad)
-		}
-	}
-}
-
 func TestPlan(t *testing.T) {
 	addr := netip.MustParseAddr
 	p, err := newPlan("a", "/d", Namespaces, 0, defaultAddresses(Namespaces, 0, 3), "/cg")

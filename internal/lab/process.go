@@ -1,9 +1,6 @@
 package lab
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/proc"
 )
 
 // A process is identified by its number and start time, since numbers are reused.
@@ -48,35 +47,12 @@ type procStat struct {
 	cpu time.Duration
 }
 
-// clockTick is the unit of times in /proc: USER_HZ is 100 on every port of Linux that Go has.
-const clockTick = 10 * time.Millisecond
-
 func readStat(pid int) (procStat, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	s, err := proc.ReadStat(pid)
 	if err != nil {
 		return procStat{}, err
 	}
-	return parseStat(b)
-}
-
-func parseStat(b []byte) (procStat, error) {
-	open, end := bytes.IndexByte(b, '('), bytes.LastIndexByte(b, ')') // the name may hold anything
-	if open < 0 || end < open {
-		return procStat{}, errors.New("malformed stat")
-	}
-	f := strings.Fields(string(b[end+1:]))
-	if len(f) < 20 {
-		return procStat{}, errors.New("malformed stat")
-	}
-	st := procStat{comm: string(b[open+1 : end]), state: f[0][0]}
-	var errs [4]error
-	var user, system uint64
-	st.ppid, errs[0] = strconv.Atoi(f[1])
-	user, errs[1] = strconv.ParseUint(f[11], 10, 64)
-	system, errs[2] = strconv.ParseUint(f[12], 10, 64)
-	st.start, errs[3] = strconv.ParseUint(f[19], 10, 64)
-	st.cpu = time.Duration(user+system) * clockTick
-	return st, errors.Join(errs[:]...)
+	return procStat{comm: s.Comm, state: s.State[0], ppid: s.PPID, start: s.Starttime, cpu: proc.CPU(s)}, nil
 }
 
 // allProcesses of this machine with their facts.

@@ -14,7 +14,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // read parses the files.
@@ -70,7 +71,7 @@ func checkReading(ctx context.Context, c *kit.Client, docs *config.Documents, pr
 				types = append(types, t)
 			}
 		}
-		return kit.BadConfig(docs.Check(m.GetConfiguration(), types, prune, agents.Check))
+		return kit.BadConfig(docs.Check(m.GetConfiguration(), types, prune, catalog.Check))
 	}
 	f := kit.BadConfig(docs.Faults())
 	f.Next = "the cluster does not answer, so checks that need its configuration were skipped"
@@ -220,12 +221,12 @@ func NewCluster(a *kit.App, files []string) (*v1.Configuration, error) {
 	if err != nil {
 		return nil, err
 	}
-	types := agents.Types()
-	if faults := docs.Check(nil, types, false, agents.Check); len(faults) > 0 {
+	types := catalog.Types()
+	if faults := docs.Check(nil, types, false, catalog.Check); len(faults) > 0 {
 		return nil, kit.BadConfig(faults)
 	}
 	cfg := docs.Configuration()
-	for _, f := range docs.Locate(append(config.LintQuorum(cfg, 0), config.Lint(cfg, types, agents.Together)...)) {
+	for _, f := range docs.Locate(append(config.LintQuorum(cfg, 0), config.Lint(cfg, types, storage.Together)...)) {
 		fmt.Fprintln(a.Err, f)
 	}
 	return config.Complete(proto.CloneOf(cfg), types), nil

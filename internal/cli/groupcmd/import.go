@@ -25,7 +25,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/foreign/pacemaker"
 	"github.com/holdfast-ha/holdfast/internal/foreign/serviceguard"
 	"github.com/holdfast-ha/holdfast/internal/foreign/vcs"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // reportFlags steer the report of a translation, in either direction.
@@ -191,10 +191,10 @@ func importOptions(ctx context.Context, a *kit.App, f *importFlags) (o foreign.O
 		if err != nil {
 			return o, err
 		}
-		if faults := docs.Check(nil, agents.Types(), false); len(faults) > 0 {
+		if faults := docs.Check(nil, catalog.Types(), false); len(faults) > 0 {
 			return o, kit.BadConfig(faults)
 		}
-		o.Base = config.Complete(docs.Configuration(), agents.Types())
+		o.Base = config.Complete(docs.Configuration(), catalog.Types())
 	}
 	return o, nil
 }

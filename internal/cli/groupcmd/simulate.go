@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -255,8 +255,8 @@ func (s *simulation) state(a *kit.App) (*statepb.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	types := agents.Types()
-	if faults := docs.Check(nil, types, false, agents.Check); len(faults) > 0 {
+	types := catalog.Types()
+	if faults := docs.Check(nil, types, false, catalog.Check); len(faults) > 0 {
 		return nil, kit.BadConfig(faults)
 	}
 	st, err := api.Started(proto.CloneOf(docs.Configuration()))

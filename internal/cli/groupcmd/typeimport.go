@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/external"
 )
 
 func typeImportOCFCommand(a *kit.App) *cobra.Command {
@@ -22,10 +22,10 @@ func typeImportOCFCommand(a *kit.App) *cobra.Command {
 			"document for apply -f. It changes nothing. docs/reference/agents.md says how agents are called.",
 		Example: "  holdfast type import-ocf heartbeat:IPaddr2 >ipaddr2.yaml\n  holdfast apply -f ipaddr2.yaml",
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-			return agents.OCFAgents(), cobra.ShellCompDirectiveNoFileComp
+			return external.OCFAgents(), cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, notes, err := agents.ImportOCF(cmd.Context(), args[0], plain)
+			t, notes, err := external.ImportOCF(cmd.Context(), args[0], plain)
 			return printType(a, t, notes, err)
 		},
 	}
@@ -34,7 +34,7 @@ func typeImportOCFCommand(a *kit.App) *cobra.Command {
 }
 
 func typeImportScriptCommand(a *kit.App) *cobra.Command {
-	var in agents.ScriptImport
+	var in external.ScriptImport
 	c := &cobra.Command{
 		Use:   "import-script DIR [--types FILE | --attributes NAME,NAME]",
 		Short: "Print a type for a directory of script entry points, to be applied", Args: kit.Args(1, 1),
@@ -48,7 +48,7 @@ func typeImportScriptCommand(a *kit.App) *cobra.Command {
 				return kit.Usage("--types and --attributes both say what attributes there are: give one")
 			}
 			in.Dir = args[0]
-			t, notes, err := agents.ImportScripts(in)
+			t, notes, err := external.ImportScripts(in)
 			return printType(a, t, notes, err)
 		},
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/guest"
 )
 
 func Command(a *kit.App) *cobra.Command {
@@ -150,7 +150,7 @@ func (g *newGuest) checkHere(ctx context.Context, group *v1.Group) error {
 	if err != nil || !slices.Contains(group.SystemList, m.Node) {
 		return err
 	}
-	for _, lack := range agents.MachineLacks(ctx, group.Resources[0]) {
+	for _, lack := range guest.MachineLacks(ctx, group.Resources[0]) {
 		text := fmt.Sprintf("the guest could not start on %s: %v", m.Node, lack)
 		if g.start {
 			return &kit.Failure{Code: errcode.Conflict, Message: text,

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/linux/systemctl"
 	"github.com/holdfast-ha/holdfast/internal/node/setup"
 )
@@ -57,7 +57,7 @@ func (s *setupRun) makeCluster(dir string) error {
 	if s.GetTokensInto() != "" {
 		cfg.Nodes = []*v1.Node{s.Self()}
 	}
-	plan, err := identity.Init(identity.Spec{Configuration: config.Complete(cfg, agents.Types())})
+	plan, err := identity.Init(identity.Spec{Configuration: config.Complete(cfg, catalog.Types())})
 	if err != nil {
 		return &kit.Failure{Code: errcode.BadConfig, Message: err.Error()}
 	}

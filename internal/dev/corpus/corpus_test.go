@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/foreign/pacemaker"
 	"github.com/holdfast-ha/holdfast/internal/foreign/serviceguard"
 	"github.com/holdfast-ha/holdfast/internal/foreign/vcs"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 var importers = map[string]foreign.Importer{"vcs": vcs.Import, "serviceguard": serviceguard.Import,
@@ -75,7 +75,7 @@ func mustApply(t testing.TB, r *foreign.Result) *foreign.Result {
 	docs := config.Parse(config.File{Name: "result", Text: r.YAML()})
 	faults := docs.Faults()
 	if len(r.Config.GetNodes()) > 0 {
-		faults = docs.Check(nil, agents.Types(), false, agents.Check)
+		faults = docs.Check(nil, catalog.Types(), false, catalog.Check)
 	}
 	if len(faults) > 0 && len(r.YAML()) > 0 {
 		t.Fatalf("apply refuses the result: %v\n%s", faults, r.YAML())
@@ -83,13 +83,13 @@ func mustApply(t testing.TB, r *foreign.Result) *foreign.Result {
 	return r
 }
 
-func complete(r *foreign.Result) *v1.Configuration { return config.Complete(r.Config, agents.Types()) }
+func complete(r *foreign.Result) *v1.Configuration { return config.Complete(r.Config, catalog.Types()) }
 
 // sameConfig compares what configurations mean: defaults count, and the order of groups and resources does not.
 func sameConfig(t *testing.T, what string, a, b *foreign.Result) {
 	t.Helper()
 	normal := func(r *foreign.Result) *v1.Configuration {
-		cfg := config.WithDefaults(complete(r), agents.Types())
+		cfg := config.WithDefaults(complete(r), catalog.Types())
 		for _, g := range cfg.GetGroups() {
 			slices.SortFunc(g.Resources, func(a, b *v1.Resource) int { return cmp.Compare(a.Name, b.Name) })
 			slices.SortFunc(g.DependsOn, func(a, b *v1.GroupDependency) int { return cmp.Compare(a.Group, b.Group) })

@@ -79,7 +79,8 @@ var plain = map[string]string{
 }
 
 // longest packages begin first: they mostly wait, and in the end there would be nothing left to run beside them.
-var longest = []string{"./internal/node/vold", "./internal/node/clusterd", "./internal/group/agents"}
+var longest = []string{"./internal/node/vold", "./internal/node/clusterd", "./internal/group/agents/postgres",
+	"./internal/group/agents/guest", "./internal/group/agents/external"}
 
 var machine stalls
 

@@ -12,6 +12,8 @@ import (
 	"text/tabwriter"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/proc"
 )
 
 // A server of one group: the first of a group is Holdfast's.
@@ -225,13 +227,6 @@ func fio(ctx context.Context, arguments string, placement ...string) ([]byte, er
 
 // cpuOf a process so far, in microseconds.
 func cpuOf(pid int) float64 {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0
-	}
-	fields := strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:]))
-	var user, system float64
-	_, _ = fmt.Sscan(fields[11], &user)
-	_, _ = fmt.Sscan(fields[12], &system)
-	return (user + system) * 1e4 // ticks of 10 ms
+	s, _ := proc.ReadStat(pid)
+	return float64(proc.CPU(s).Microseconds())
 }

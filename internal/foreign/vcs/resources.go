@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/cf"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/external"
 )
 
 // resource translates a resource. One that is not kept stands in its group until the dependencies are known.
@@ -168,7 +168,7 @@ func (im *importer) ownType(def *cf.Type) *v1.ResourceType {
 	}
 	own := *def
 	own.Decls = slices.DeleteFunc(slices.Clone(def.Decls), func(d cf.Decl) bool { return d.Name == "AgentDirectory" })
-	t, notes, err := agents.ScriptType(&own, dir)
+	t, notes, err := external.ScriptType(&own, dir)
 	if err != nil {
 		im.Errors.Add(def.At, fmt.Sprintf("type %s: %v", def.Name, err), "")
 		return nil

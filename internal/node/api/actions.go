@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 func (s *resourceServer) Action(ctx context.Context, req *connect.Request[v1.ResourceActionRequest]) (*connect.Response[v1.ResourceActionResponse], error) {
@@ -58,7 +58,7 @@ func (l *look) gainsAction(r *v1.Resource, action string) bool {
 	if !stored.GetBundled() || slices.Contains(stored.GetSupportedActions(), action) {
 		return false
 	}
-	return slices.ContainsFunc(agents.Types(), func(t *v1.ResourceType) bool {
+	return slices.ContainsFunc(catalog.Types(), func(t *v1.ResourceType) bool {
 		return t.GetName() == r.GetType() && slices.Contains(t.GetSupportedActions(), action)
 	})
 }
@@ -69,7 +69,7 @@ func (s *server) renewTypes(ctx context.Context, l *look) error {
 		return fail(CodeConflict, "upgrade all nodes; holdfast cluster security shows who runs what",
 			"the action is new, and the members run different versions")
 	}
-	cfg := config.Complete(state.Configuration(l.State), agents.Types())
+	cfg := config.Complete(state.Configuration(l.State), catalog.Types())
 	return s.submit(ctx, &statepb.Command{Change: &statepb.Command_Configure{
 		Configure: &statepb.Configure{BaseRevision: l.GetConfigRevision(), Configuration: cfg}}})
 }

@@ -21,14 +21,14 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 func testConfig() *v1.Configuration {
 	cfg := &v1.Configuration{
 		Cluster: &v1.Cluster{Name: "shop"},
-		Types:   agents.Types(),
+		Types:   catalog.Types(),
 		Groups: []*v1.Group{{Name: "web", SystemList: []string{"n1", "n2"}, AutoStartList: []string{"n1"}, Resources: []*v1.Resource{
 			{Name: "nic", Type: "NIC", Attributes: map[string]string{"Device": "eth0"}},
 			{Name: "app", Type: "FileOnOff", Attributes: map[string]string{"PathName": "/run/app"}, Requires: []string{"nic"}},

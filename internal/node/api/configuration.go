@@ -15,7 +15,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // attempts of a change that names no base revision, when others change the
@@ -48,9 +49,9 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 			l.hideFromUsers(ctx)
 		}
 		cfg, faults := make(l)
-		old, types := state.Configuration(l.State), agents.Types()
+		old, types := state.Configuration(l.State), catalog.Types()
 		cfg = config.Complete(cfg, types)
-		faults = append(faults, config.CheckContext(ctx, cfg, types, agents.Check)...)
+		faults = append(faults, config.CheckContext(ctx, cfg, types, catalog.Check)...)
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -66,7 +67,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 			}
 		}
 		notes := append(config.LintQuorum(cfg, len(l.GetWitness().GetPoints())),
-			config.Lint(cfg, types, agents.Together)...)
+			config.Lint(cfg, types, storage.Together)...)
 		notes = append(notes, unsupportedAgents(cfg)...)
 		resp := &v1.ApplyResponse{
 			Changes: config.DiffHidden(old, cfg), Notes: wireFaults(notes), ConfigRevision: l.GetConfigRevision(),

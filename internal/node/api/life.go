@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // Bounds of a token's life.
@@ -112,8 +112,8 @@ func (l *look) invited(n *v1.Node) (*v1.Node, error) {
 
 // CheckNode says what is wrong with a configuration that a node is added to.
 func CheckNode(s *statepb.State, n *v1.Node) error {
-	types := agents.Types()
-	if faults := config.Check(config.Complete(withNode(s, n), types), types, agents.Check); len(faults) > 0 {
+	types := catalog.Types()
+	if faults := config.Check(config.Complete(withNode(s, n), types), types, catalog.Check); len(faults) > 0 {
 		return badConfig(faults)
 	}
 	return nil
@@ -167,8 +167,8 @@ func (s *nodeServer) Remove(ctx context.Context, req *connect.Request[v1.RemoveN
 	if r := state.Apply(trial, c).Refused; r != nil {
 		return nil, Answered(&Refusal{Code: r.Code, Message: r.Message})
 	}
-	types := agents.Types()
-	if faults := config.Check(config.Complete(state.Configuration(trial), types), types, agents.Check); len(faults) > 0 {
+	types := catalog.Types()
+	if faults := config.Check(config.Complete(state.Configuration(trial), types), types, catalog.Check); len(faults) > 0 {
 		return nil, badConfig(faults)
 	}
 	if err := s.submit(ctx, c); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 )
 
@@ -80,9 +80,9 @@ func merged(ctx context.Context, have, documents *v1.Configuration, prune bool) 
 		return nil, badConfig(faults)
 	}
 	cfg, faults := config.Merge(have, documents, prune)
-	types := agents.Types()
+	types := catalog.Types()
 	cfg = config.Complete(cfg, types)
-	faults = append(faults, config.CheckContext(ctx, cfg, types, agents.Check)...)
+	faults = append(faults, config.CheckContext(ctx, cfg, types, catalog.Check)...)
 	if len(faults) > 0 {
 		return nil, badConfig(faults)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // snapshotSchema is the first key of a snapshot (docs/formats/snapshot.md).
@@ -99,8 +99,8 @@ func readSnapshot(name string, raw []byte) (*statepb.State, error) {
 // checkSnapshot: somebody may have changed it, so it is looked at as closely as
 // a configuration.
 func checkSnapshot(name string, s *statepb.State) error {
-	types := agents.Types()
-	if faults := config.Check(config.Complete(state.Configuration(s), types), types, agents.Check); len(faults) > 0 {
+	types := catalog.Types()
+	if faults := config.Check(config.Complete(state.Configuration(s), types), types, catalog.Check); len(faults) > 0 {
 		return fmt.Errorf("the configuration in %s has faults: %s", name, faults[0])
 	}
 	if len(s.GetView().GetMembers()) == 0 {

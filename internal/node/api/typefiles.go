@@ -6,7 +6,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/external"
 )
 
 // typeFiles finds what is missing of the programs of types that a change defines or changes, as far as this node has
@@ -28,7 +28,7 @@ func typeFiles(old, cfg *v1.Configuration) (out []config.Fault) {
 		} else {
 			at = at.Field("supportedActions")
 		}
-		for _, err := range agents.CheckType(t) {
+		for _, err := range external.CheckType(t) {
 			out = append(out, config.Fault{Path: at.String(), Problem: err.Error(), Fix: fix})
 		}
 	}
@@ -38,7 +38,7 @@ func typeFiles(old, cfg *v1.Configuration) (out []config.Fault) {
 // unsupportedAgents are notes and no faults: a configuration that a release has accepted must keep applying.
 func unsupportedAgents(cfg *v1.Configuration) (out []config.Fault) {
 	for _, t := range cfg.GetTypes() {
-		if why := agents.UnsupportedOCF(t); why != "" {
+		if why := external.UnsupportedOCF(t); why != "" {
 			out = append(out, config.Fault{Path: protoyaml.Object("type", t.GetName()).Field("ocf").String(),
 				Note: true, Problem: why, Fix: "use another agent, or a bundled type"})
 		}

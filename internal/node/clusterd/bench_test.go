@@ -24,7 +24,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/clusterstate"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 )
 
@@ -194,22 +195,22 @@ func (h fakeHost) Protect(g *v1.Group, _ map[string]*v1.ResourceType) (*guardpb.
 }
 func (h fakeHost) Idle(p *guardpb.Protect) bool { return p.GetGroup() == "idle" }
 func (h fakeHost) ClonesChanged(*statepb.State) {}
-func (h fakeHost) StatesChanged(look func(agents.Target) v1.ResourceState) {
-	if s := look(agents.Target{Group: "web", Resource: "app", Node: "n2"}); s != 0 {
+func (h fakeHost) StatesChanged(look func(host.Target) v1.ResourceState) {
+	if s := look(host.Target{Group: "web", Resource: "app", Node: "n2"}); s != 0 {
 		h.b.say("web/app on n2 is %s", s)
 	}
 }
 func (h fakeHost) Release(group string)         { h.b.say("release %s", group) }
 func (h fakeHost) Notices() <-chan agent.Notice { return nil }
-func (h fakeHost) RunProgram(ctx context.Context, p agents.Program) agents.ProgramResult {
+func (h fakeHost) RunProgram(ctx context.Context, p host.Program) host.ProgramResult {
 	h.b.say("program %s", strings.Join(p.Argv, " "))
 	if strings.HasSuffix(p.Argv[0], "hangs") {
 		<-ctx.Done()
-		return agents.ProgramResult{Status: -1, Message: "it was ended early"}
+		return host.ProgramResult{Status: -1, Message: "it was ended early"}
 	}
-	return agents.ProgramResult{}
+	return host.ProgramResult{}
 }
-func (h fakeHost) SetSignals(s map[string]agents.Signal) {
+func (h fakeHost) SetSignals(s map[string]clusterstate.Signal) {
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		h.b.say("signal %s is %d", name, s[name].Value)
 	}

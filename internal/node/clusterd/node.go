@@ -18,7 +18,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/clusterstate"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/console"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
@@ -57,11 +58,11 @@ type (
 		Idle(*guardpb.Protect) bool
 		TakeDown(ctx context.Context, group string) error
 		Release(group string)
-		StatesChanged(look func(agents.Target) v1.ResourceState)
+		StatesChanged(look func(host.Target) v1.ResourceState)
 		ClonesChanged(*statepb.State)
-		SetSignals(map[string]agents.Signal)
+		SetSignals(map[string]clusterstate.Signal)
 		Notices() <-chan agent.Notice
-		RunProgram(ctx context.Context, p agents.Program) agents.ProgramResult
+		RunProgram(ctx context.Context, p host.Program) host.ProgramResult
 		Close()
 	}
 )

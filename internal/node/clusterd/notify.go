@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/notify/deliver"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/eventlog"
@@ -230,7 +230,7 @@ func (n *node) message(e *v1.Event) *deliver.Message {
 
 // runNotifier implements deliver.RunProgram.
 func (n *node) runNotifier(ctx context.Context, notifier string, argv []string, input []byte, timeout time.Duration) (int, string) {
-	r := n.host.RunProgram(ctx, agents.Program{Name: "notifier-" + notifier + "-" + rand.Text(), Argv: argv, Input: input, Timeout: timeout,
+	r := n.host.RunProgram(ctx, host.Program{Name: "notifier-" + notifier + "-" + rand.Text(), Argv: argv, Input: input, Timeout: timeout,
 		Env: []string{"HOLDFAST_NOTIFIER=" + notifier}})
 	return r.Status, r.Message
 }

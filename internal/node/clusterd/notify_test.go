@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/notify"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/eventlog"
@@ -68,7 +68,7 @@ type tellerHost struct {
 	w *teller
 }
 
-func (h tellerHost) RunProgram(ctx context.Context, p agents.Program) agents.ProgramResult {
+func (h tellerHost) RunProgram(ctx context.Context, p host.Program) host.ProgramResult {
 	var got struct {
 		Number uint64
 		Code   string
@@ -85,13 +85,13 @@ func (h tellerHost) RunProgram(ctx context.Context, p agents.Program) agents.Pro
 		case <-gate:
 		case <-ctx.Done():
 			h.w.say("cancelled")
-			return agents.ProgramResult{Status: -1, Message: "it was ended early"}
+			return host.ProgramResult{Status: -1, Message: "it was ended early"}
 		}
 	}
 	if fault != "" {
-		return agents.ProgramResult{Status: 1, Message: fault}
+		return host.ProgramResult{Status: 1, Message: fault}
 	}
-	return agents.ProgramResult{}
+	return host.ProgramResult{}
 }
 
 func newTeller(t *testing.T, leader string) *teller {

@@ -9,7 +9,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 )
 
@@ -27,7 +27,7 @@ func TestAgentsSeeOtherResources(t *testing.T) {
 		b.input()
 		b.input()
 		b.want("FromPeer n2; web/app on n2 is RESOURCE_STATE_ONLINE; FromPeer n2")
-		for target, want := range map[agents.Target]v1.ResourceState{
+		for target, want := range map[host.Target]v1.ResourceState{
 			{Group: "web", Resource: "app", Node: "n2"}: online, {Group: "web", Resource: "app", Node: "n1"}: 0,
 			{Group: "web", Resource: "db", Node: "n2"}: 0, {Group: "mail", Resource: "app", Node: "n2"}: 0,
 		} {
@@ -38,7 +38,7 @@ func TestAgentsSeeOtherResources(t *testing.T) {
 		ended, cancel := context.WithCancel(context.Background())
 		cancel()
 		b.quit()
-		if _, err := b.look(ended, agents.Target{}); err == nil {
+		if _, err := b.look(ended, host.Target{}); err == nil {
 			t.Error("an answer after the end")
 		}
 	})

@@ -24,7 +24,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/logstore"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/eventlog"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
@@ -170,14 +171,14 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 		}
 	}
 	var transport *peer.Transport // made before the first call
-	host, err := agents.NewHost(agents.Options{
+	agents, err := catalog.NewHost(host.Options{
 		Node: n.id.Node, RunDir: n.o.RunDir, LogDir: filepath.Join(n.o.StateDir, identity.DirServiceLogs), Log: n.log,
 		Changed: func(group string) { n.post(func() { n.protect(group, false) }) },
 		Look:    n.look, MayStart: n.mayStart, Guard: n.protectNow, Cluster: forAgents{&backend{n}},
 		OpenStream: func(ctx context.Context, node string) (net.Conn, error) { return transport.OpenStream(ctx, node) },
 		ToolDir:    filepath.Join(n.o.StateDir, "ocf"), APISocket: filepath.Join(n.o.RunDir, APISocket),
 		AttachedDir: filepath.Join(n.o.StateDir, identity.DirAttached),
-		Vold: agents.VolumeDaemon{
+		Vold: host.VolumeDaemon{
 			Process: func() int { return keeper.Vold(n.o.RunDir) },
 			Keeper:  func() int { return keeper.Process(n.o.RunDir) },
 			Orphans: func() bool { return keeper.Orphans(n.o.RunDir) },
@@ -187,15 +188,15 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	if err != nil {
 		return stop, err
 	}
-	n.host = host
-	stops = append(stops, host.Close)
+	n.host = agents
+	stops = append(stops, agents.Close)
 	n.notifying.log = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirEvents), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	n.notifying.decisions = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirDecisions), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	stops = append(stops, n.notifying.log.Close, n.notifying.decisions.Close)
 	handler, port := n.handlers()
 	transport = peer.New(peer.Options{
 		Identity: n.id, Handler: fromPeers{n}, API: port, Browsers: n.browsers.Load, Enroll: (&backend{n}).enroll,
-		Stream: host.Admit, Log: n.log,
+		Stream: agents.Admit, Log: n.log,
 	})
 	n.peers = transport
 	stops = append(stops, transport.Close)

@@ -7,7 +7,8 @@ import (
 	"strconv"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/clusterstate"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 )
 
@@ -16,7 +17,7 @@ func (n *node) runTrigger(t engine.TriggerCall) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.triggers[t.Number] = cancel
 	n.log.Info("trigger "+t.Trigger+" begins", "trigger", t.Number, "group", t.Group, "resource", t.Resource, "program", t.Program)
-	p := agents.Program{
+	p := host.Program{
 		Name: "trigger-" + strconv.FormatUint(t.Number, 10), Argv: append([]string{t.Program}, t.Arguments...), Input: t.Input, Timeout: t.Timeout,
 		Env: []string{"HOLDFAST_TRIGGER=" + t.Trigger, "HOLDFAST_GROUP=" + t.Group, "HOLDFAST_RESOURCE=" + t.Resource},
 	}
@@ -46,9 +47,9 @@ func (n *node) cancelTrigger(number uint64) {
 
 // setSignals tells agents of the signals of this node.
 func (n *node) setSignals(signals map[string]*statepb.SignalValue) {
-	out := make(map[string]agents.Signal, len(signals))
+	out := make(map[string]clusterstate.Signal, len(signals))
 	for name, v := range signals {
-		out[name] = agents.Signal{State: v.GetState(), Value: v.GetValue(), SetMs: v.GetSetMs(), TimeToLive: v.GetTimeToLive().AsDuration()}
+		out[name] = clusterstate.Signal{State: v.GetState(), Value: v.GetValue(), SetMs: v.GetSetMs(), TimeToLive: v.GetTimeToLive().AsDuration()}
 	}
 	n.host.SetSignals(out)
 }

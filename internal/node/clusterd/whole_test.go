@@ -27,7 +27,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
 	"github.com/holdfast-ha/holdfast/internal/node/guardd"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
@@ -148,7 +148,7 @@ func cluster(t *testing.T, groups []*v1.Group, names ...string) map[string]*mach
 	nextNet.n++
 	third := nextNet.n % 250
 	nextNet.Unlock()
-	cfg := &v1.Configuration{Types: agents.Types(), Cluster: &v1.Cluster{Name: "test", Timers: &v1.Timers{Peerinact: durationpb.New(2 * time.Second)}}, Groups: groups}
+	cfg := &v1.Configuration{Types: catalog.Types(), Cluster: &v1.Cluster{Name: "test", Timers: &v1.Timers{Peerinact: durationpb.New(2 * time.Second)}}, Groups: groups}
 	// Control groups are named after nodes, and other tests have nodes too.
 	full := func(n string) string { return fmt.Sprintf("%s-%d-%d", n, os.Getpid(), third) }
 	for _, g := range groups {

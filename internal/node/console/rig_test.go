@@ -36,7 +36,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -60,7 +60,7 @@ type port struct {
 }
 
 func newRig(t *testing.T, nodes int, groups ...string) *rig {
-	cfg := &v1.Configuration{Cluster: &v1.Cluster{Name: "shop"}, Types: agents.Types()}
+	cfg := &v1.Configuration{Cluster: &v1.Cluster{Name: "shop"}, Types: catalog.Types()}
 	var names []string
 	for i := 1; i <= nodes; i++ {
 		names = append(names, fmt.Sprintf("n%d", i))

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/setup/setuppb"
 )
 
@@ -76,7 +76,7 @@ func withoutCluster(cfg *v1.Configuration) *v1.Configuration {
 func (f *File) nodes() *v1.Configuration {
 	r := f.Response
 	cfg := &v1.Configuration{Cluster: &v1.Cluster{Name: r.GetCluster()}, Nodes: r.GetNodes()}
-	for _, fault := range config.Check(cfg, agents.Types()) {
+	for _, fault := range config.Check(cfg, catalog.Types()) {
 		switch {
 		case len(r.GetNodes()) == 0 && fault.Path == "": // said below, where they are needed
 		case strings.HasPrefix(fault.Path, "cluster") && r.GetCluster() == "" && (r.GetInit() || r.GetJoin() == nil):
@@ -219,9 +219,9 @@ func (f *File) configuration(p *Plan, base *v1.Configuration) []config.Fault {
 	}
 	docs := config.Parse(config.File{Name: name, Text: text})
 	p.Documents = docs
-	types := agents.Types()
-	inherited := config.Check(base, types, agents.Check)
-	faults := slices.DeleteFunc(docs.Check(base, types, false, agents.Check), func(fault config.Fault) bool {
+	types := catalog.Types()
+	inherited := config.Check(base, types, catalog.Check)
+	faults := slices.DeleteFunc(docs.Check(base, types, false, catalog.Check), func(fault config.Fault) bool {
 		return fault.Line == 0 && slices.ContainsFunc(inherited, func(i config.Fault) bool { return i.Path == fault.Path })
 	})
 	for _, n := range docs.Configuration().GetNodes() {

@@ -26,7 +26,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/setup/setuppb"
 )
 
@@ -199,7 +199,7 @@ func words(answer string) []string {
 // firstFault judges answers by the rules of every configuration, at the paths that were asked about.
 func firstFault(cluster string, nodes []*v1.Node, asked func(path string) bool) error {
 	cfg := &v1.Configuration{Cluster: &v1.Cluster{Name: cluster}, Nodes: nodes}
-	for _, f := range config.Check(cfg, agents.Types()) {
+	for _, f := range config.Check(cfg, catalog.Types()) {
 		if asked(f.Path) {
 			return errors.New(f.String())
 		}

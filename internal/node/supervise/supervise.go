@@ -6,7 +6,6 @@
 package supervise
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -21,6 +20,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
 const (
@@ -320,17 +321,6 @@ func cgroup(name string) (*os.File, error) {
 // CgroupMount is where the unified hierarchy is mounted, and from which of its
 // directories on; empty: nowhere.
 func CgroupMount() (root, mount string) {
-	f, err := os.Open("/proc/self/mountinfo")
-	if err != nil {
-		return "", ""
-	}
-	defer f.Close()
-	for sc := bufio.NewScanner(f); sc.Scan(); {
-		before, after, ok := strings.Cut(sc.Text(), " - ")
-		fields := strings.Fields(before)
-		if ok && strings.HasPrefix(after, "cgroup2 ") && len(fields) > 4 {
-			return fields[3], fields[4]
-		}
-	}
-	return "", ""
+	m := mounts.Cgroup2()
+	return m.Root, m.Point
 }

@@ -3,7 +3,6 @@
 package blockdev
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
 // UseError says who uses a device that was to go.
@@ -51,13 +52,11 @@ func Holders(device string) []string {
 		return nil
 	}
 	name := fmt.Sprintf("%d:%d", unix.Major(rdev), unix.Minor(rdev))
-	if f, err := os.Open("/proc/self/mountinfo"); err == nil {
-		for lines := bufio.NewScanner(f); lines.Scan(); {
-			if fields := strings.Fields(lines.Text()); len(fields) > 4 && fields[2] == name {
-				users = append(users, "mounted on "+Unescape(fields[4]))
-			}
+	all, _ := mounts.Read(mounts.Own)
+	for _, m := range all {
+		if m.Device() == rdev {
+			users = append(users, "mounted on "+m.Point)
 		}
-		f.Close()
 	}
 	holders, _ := filepath.Glob("/sys/dev/block/" + name + "/holders/*")
 	for _, h := range holders {
@@ -148,9 +147,4 @@ func openers(counts func(link string) bool) map[uint64][]string {
 		}
 	}
 	return users
-}
-
-// Unescape a path of mountinfo: space, tab, newline and backslash are octal there.
-func Unescape(s string) string {
-	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }

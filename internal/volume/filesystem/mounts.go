@@ -3,12 +3,12 @@ package filesystem
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
 )
 
@@ -27,27 +27,21 @@ func deviceSize(number uint64) (int64, error) {
 
 // mountOf a device, a writable one if there is any; "": none.
 func mountOf(number uint64) (point string, readOnly bool, err error) {
-	text, err := os.ReadFile("/proc/self/mountinfo")
-	for line := range strings.Lines(string(text)) {
-		fields := strings.Split(line, " ")
-		dash := slices.Index(fields, "-")
-		if dash < 6 || len(fields) < dash+4 {
-			continue
-		}
-		id, at, options := fields[0], blockdev.Unescape(fields[4]), fields[5]
-		kind, source := fields[dash+1], blockdev.Unescape(fields[dash+2])
+	all, err := mounts.Read(mounts.Own)
+	for _, m := range all {
 		// btrfs reports a device number of its own.
-		ours := fields[2] == majorMinor(number) || kind == "btrfs" && blockdev.Number(source) == number
-		if ours && (point == "" || readOnly) && leadsTo(at, id) {
-			point, readOnly = at, strings.HasPrefix(options, "ro") || strings.HasPrefix(fields[dash+3], "ro")
+		ours := m.Device() == number || m.FSType == "btrfs" && blockdev.Number(m.Source) == number
+		if ours && (point == "" || readOnly) && leadsTo(m.Point, m.ID) {
+			point = m.Point
+			readOnly = strings.HasPrefix(m.Options, "ro") || strings.HasPrefix(m.Super, "ro")
 		}
 	}
 	return point, readOnly, err
 }
 
 // leadsTo reports whether a directory still leads to a mount. The tools would resize whatever was mounted over it.
-func leadsTo(dir, mount string) bool {
+func leadsTo(dir string, mount int) bool {
 	var x unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_DONT_SYNC, unix.STATX_MNT_ID|unix.STATX_TYPE, &x)
-	return err == nil && x.Mode&unix.S_IFMT == unix.S_IFDIR && fmt.Sprint(x.Mnt_id) == mount
+	return err == nil && x.Mode&unix.S_IFMT == unix.S_IFDIR && x.Mnt_id == uint64(mount)
 }

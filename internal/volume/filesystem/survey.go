@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
 )
 
@@ -34,7 +35,7 @@ func newSurvey() survey {
 
 // allMounts of all mount namespaces that have a process.
 func allMounts() map[uint64][]place {
-	mounts := map[uint64][]place{}
+	byDevice := map[uint64][]place{}
 	seen := map[string]bool{}
 	processes, _ := filepath.Glob("/proc/[0-9]*")
 	for _, process := range processes {
@@ -43,24 +44,14 @@ func allMounts() map[uint64][]place {
 		if err != nil || seen[namespace+root] {
 			continue
 		}
-		text, err := os.ReadFile(process + "/mountinfo")
+		table, err := mounts.Read(process + "/mountinfo")
 		seen[namespace+root] = err == nil
-		for line := range strings.Lines(string(text)) {
-			fields := strings.Split(line, " ")
-			dash := slices.Index(fields, "-")
-			if dash < 6 || len(fields) < dash+4 {
-				continue
-			}
-			var major, minor uint32
-			if _, err := fmt.Sscanf(fields[2], "%d:%d", &major, &minor); err != nil {
-				continue
-			}
-			number := unix.Mkdev(major, minor)
-			at := place{process, blockdev.Unescape(fields[4]), strings.HasPrefix(fields[dash+3], "ro")}
-			mounts[number] = append(mounts[number], at)
+		for _, m := range table {
+			at := place{process, m.Point, strings.HasPrefix(m.Super, "ro")}
+			byDevice[m.Device()] = append(byDevice[m.Device()], at)
 		}
 	}
-	return mounts
+	return byDevice
 }
 
 // numberOf a device with a name in the kernel; 0: there is none.

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterbench/testcluster"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterd"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
+	"github.com/holdfast-ha/holdfast/internal/linux/proc"
 )
 
 // Options of a run.
@@ -369,14 +370,8 @@ func (b *bench) answered() uint64 {
 
 // cpu that the arbiter's process has used.
 func (b *bench) cpu() time.Duration {
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", b.pid))
-	if err != nil {
-		return 0
-	}
-	f := strings.Fields(string(raw[strings.LastIndexByte(string(raw), ')')+1:]))
-	user, _ := strconv.ParseInt(f[11], 10, 64)
-	system, _ := strconv.ParseInt(f[12], 10, 64)
-	return time.Duration(user+system) * 10 * time.Millisecond // 100 ticks per second on every Linux
+	s, _ := proc.ReadStat(b.pid)
+	return proc.CPU(s)
 }
 
 // load of the machine: what else ran.

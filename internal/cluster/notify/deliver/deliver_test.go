@@ -25,7 +25,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
-	"github.com/holdfast-ha/holdfast/internal/group/agents"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
 const uuid = "00112233445566778899aabbccddeeff"
@@ -41,12 +41,12 @@ func message() *Message {
 func send(t *testing.T, ctx context.Context, n *v1.Notifier, m *Message) error {
 	t.Helper()
 	run := func(ctx context.Context, _ string, argv []string, input []byte, timeout time.Duration) (int, string) {
-		host, err := agents.NewHost(agents.Options{Node: "n1", RunDir: t.TempDir()})
+		h, err := host.New(host.Options{Node: "n1", RunDir: t.TempDir()})
 		if err != nil {
 			return -1, err.Error()
 		}
-		defer host.Close()
-		r := host.RunProgram(ctx, agents.Program{Name: "test", Argv: argv, Input: input, Timeout: timeout})
+		defer h.Close()
+		r := h.RunProgram(ctx, host.Program{Name: "test", Argv: argv, Input: input, Timeout: timeout})
 		return r.Status, r.Message
 	}
 	return Send(ctx, n, m, run)

@@ -1,0 +1,18 @@
+package clusterstate
+
+import (
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+// Family lists the agents of this package.
+var Family = host.Family{
+	Kinds: []host.Kind{
+		leaderKind,
+		proxyKind,
+		remoteGroupKind(),
+		genericResourceKind,
+		persistentGenericResourceKind,
+		coordPointSetting.Kind(),
+		notifierSetting.Kind(),
+	},
+}

@@ -1,0 +1,2 @@
+// Package dnsquery asks name servers, for the agents DNS and Named.
+package dnsquery

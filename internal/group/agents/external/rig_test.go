@@ -1,0 +1,22 @@
+package external
+
+import (
+	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/clusterstate"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/process"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+// families are the agents that these tests use.
+var families = []host.Family{Family, process.Family, clusterstate.Family}
+
+func newRig(t *testing.T, mode string) *agenttest.Rig {
+	t.Helper()
+	return agenttest.NewRig(t, mode, families...)
+}
+
+func inBothModes(t *testing.T, test func(*testing.T, *agenttest.Rig)) {
+	agenttest.InBothModes(t, test, families...)
+}

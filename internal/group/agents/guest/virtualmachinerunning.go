@@ -1,0 +1,129 @@
+package guest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/group/attr"
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+)
+
+// A guest keeps its hardware until it is switched off, on whichever node it runs by then. The configuration may have
+// changed since it booted, so a file beside its sockets says what it has.
+
+// hardware is that file.
+type hardware struct {
+	// Kept are the attributes that it has brought from another node, in place of the configured ones.
+	Kept map[string]string `json:"kept,omitempty"`
+	// ISO is the image that was last put into its drive.
+	ISO     string `json:"iso,omitempty"`
+	CDDrive bool   `json:"cdDrive,omitempty"`
+	KVM     bool   `json:"kvm,omitempty"`
+}
+
+func (m machine) hardwareFile() string { return filepath.Join(m.dir(), "hardware.json") }
+
+func (m machine) saveHardware(has hardware) error {
+	text, err := json.Marshal(has)
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteVolatile(m.hardwareFile(), text, 0o600)
+}
+
+// hardware of the guest that is here. An older release has written no file, and gave it a drive only for an ISO.
+func (m machine) hardware() (has hardware, found bool) {
+	text, err := os.ReadFile(m.hardwareFile())
+	if err != nil || json.Unmarshal(text, &has) != nil {
+		return hardware{ISO: m.config.ISO, CDDrive: m.config.ISO != "", KVM: m.usesKVM()}, false
+	}
+	return has, true
+}
+
+// asItRuns is the machine with the hardware of the guest that is here.
+func (m machine) asItRuns() machine {
+	has, _ := m.hardware()
+	return m.with(has)
+}
+
+func (m machine) with(has hardware) machine {
+	a := maps.Clone(m.a)
+	maps.Copy(a, has.Kept)
+	m = machineOf(m.Host, m.Key(), a)
+	m.kept, m.config.ISO, m.config.CDDrive = has.Kept, has.ISO, has.CDDrive
+	return m
+}
+
+// asOffered is the machine with the hardware of a guest that arrives. Paths and bridges may differ between nodes, so it
+// takes only the attributes by which the guest would see a difference.
+func (m machine) asOffered(offer *peerpb.GuestOffer) (machine, error) {
+	theirs, attributes := offer.GetHardware(), offer.GetAttributes()
+	has := hardware{Kept: map[string]string{}, ISO: m.config.ISO, CDDrive: theirs["ISO"] == "set"}
+	// It must find a CD if it has one, and none if not. The next monitor applies the configuration.
+	if iso := attributes["ISO"]; !has.CDDrive || len(attributes) > 0 && (iso == "" || has.ISO == "") {
+		has.ISO = iso
+	}
+	for name, own := range m.config.Hardware() {
+		if name != "ISO" && own != theirs[name] && len(attributes) > 0 {
+			has.Kept[name] = attributes[name]
+		}
+	}
+	m = m.with(has)
+	own := m.config.Hardware()
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		if theirs[name] != own[name] {
+			return m, attr.FaultOf(name, "the guest runs with %q, and would get %q here: "+
+				"restart it to apply the change, or use holdfast group switch", theirs[name], own[name])
+		}
+	}
+	return m, nil
+}
+
+// tendHardware applies a change of the ISO to a guest that runs, and returns what people should know of its hardware.
+func (m machine) tendHardware(ctx context.Context, call agent.Call) (warning string) {
+	has, found := m.hardware()
+	if !found {
+		_ = m.saveHardware(has) // the next monitor tries again
+	}
+	var warnings []string
+	if iso := call.Attributes["ISO"]; iso != has.ISO && call.MayRepair {
+		if err := m.changeCD(ctx, has, iso); err != nil {
+			warnings = append(warnings, "ISO: "+err.Error())
+		}
+	}
+	if !has.KVM && call.Attributes["Accelerator"] != "tcg" {
+		warnings = append(warnings, "the guest is emulated, which is many times slower than KVM: enable "+
+			"virtualisation on this node and restart the guest, or accept that with Accelerator: tcg")
+	}
+	for _, name := range slices.Sorted(maps.Keys(has.Kept)) {
+		if has.Kept[name] != call.Attributes[name] {
+			warnings = append(warnings, fmt.Sprintf("%s is %q until the guest is started again", name, has.Kept[name]))
+		}
+	}
+	return strings.Join(warnings, "; ")
+}
+
+func (m machine) changeCD(ctx context.Context, has hardware, iso string) error {
+	c, err := m.qmp(ctx)
+	if err != nil {
+		return err
+	}
+	if !has.CDDrive {
+		return qemu.ErrNoDrive
+	}
+	if err := qemu.ChangeCD(ctx, c, iso); err != nil && (iso != "" || !errors.Is(err, qemu.ErrNoDrive)) {
+		return err
+	}
+	has.ISO = iso
+	return m.saveHardware(has)
+}

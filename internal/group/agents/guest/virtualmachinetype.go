@@ -1,0 +1,187 @@
+package guest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
+	"github.com/holdfast-ha/holdfast/internal/group/attr"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+)
+
+const machineType = "VirtualMachine"
+
+var machineKind = host.Kind{
+	Type: &v1.ResourceType{
+		Name: machineType, Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
+		Description:      "An x86-64 guest on QEMU, without libvirt. Its end or panic is noticed at once.",
+		SupportedActions: []string{"logs"},
+		Migrate:          true, HandOver: true, IntentionalOffline: true,
+		// Volumes refuse the writes of an evicted node by themselves.
+		SharedData: true, PrivateIf: []string{"Disks="},
+		Attributes: append([]*v1.Attribute{
+			{Name: "Memory", Kind: attr.Text, Required: true, Description: "Its memory: `512M`, `4G`."},
+			{Name: "CPUs", Kind: attr.Integer, Default: "1", Description: "Its processors, at most 255."},
+			{Name: "Volumes", Kind: attr.List,
+				Description: "Volumes of shared disk groups, as GROUP/VOLUME. Only the guest's node can write them."},
+			{Name: "Disks", Kind: attr.List,
+				Description: "Further disks: a file, a block device, " +
+					"`nbd://HOST/NAME` or `nbd+unix:///NAME?socket=PATH`, " +
+					"each with optional `,format=qcow2` and `,readonly`. The first volume or disk boots. " +
+					"At most 16 in all."},
+			{Name: "DiskBus", Kind: attr.Text, Default: "virtio", Words: []string{"virtio", "sata"},
+				Description: "How the guest sees its disks. Use sata, for at most 5, if it lacks virtio drivers."},
+			{Name: "ISO", Kind: attr.Path, Looks: true,
+				Description: "Image in its CD drive. It boots if the first disk does not. A change applies at once."},
+			{Name: "Networks", Kind: attr.List,
+				Description: "Up to 8 cards: `bridge=br0` or `tap=NAME`, each with optional `,mac=ADDRESS`, " +
+					"`,queues=4` and `,model=e1000`. The default address follows from the resource's name."},
+			{Name: "Machine", Kind: attr.Text, Default: "q35",
+				Description: "QEMU's machine type. Name a version, such as `pc-q35-7.2`, to keep it across upgrades."},
+			{Name: "CPUModel", Kind: attr.Text, Default: "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt",
+				Description: "The processor that it sees. " +
+					"The default is x86-64-v2; name the best that all nodes have."},
+			{Name: "Accelerator", Kind: attr.Text, Default: "auto", Words: []string{"auto", "kvm", "tcg"},
+				Description: "KVM, software emulation (tcg), or KVM where the node has it."},
+			{Name: "Firmware", Kind: attr.Text,
+				Description: "`uefi` for the UEFI of each node's distribution, or the path of one; else BIOS."},
+			{Name: "FirmwareVariables", Kind: attr.Path,
+				Description: "The guest's own copy of the UEFI's variables, on shared storage. " +
+					"Without it, the guest forgets its boot entries when it is switched off."},
+			{Name: "Kernel", Kind: attr.Path,
+				Description: "A Linux kernel on the node, to boot without a boot loader."},
+			{Name: "Initrd", Kind: attr.Path, Description: "The initramfs of that kernel."},
+			{Name: "KernelArguments", Kind: attr.Text, Description: "The command line of that kernel."},
+			{Name: "Arguments", Kind: attr.List, Description: "Further arguments of QEMU."},
+			{Name: "Emulator", Kind: attr.Path, Description: "QEMU's program; else qemu-system-x86_64 or qemu-kvm."},
+		}, append(guestAttributes(), moveAttributes...)...),
+		Limits: guestLimits(),
+	},
+	Notes: "See [Run virtual machines](../tasks/virtual-machines.md).",
+	Check: func(a map[string]string) []error {
+		_, errs := qemu.Parse("", a, shellwords.Split)
+		_, more := moveLimits(a)
+		return slices.Concat(errs, checkGuest(a), more)
+	},
+	Run:   runMachine,
+	Drill: drillMachine,
+}
+
+func guestLimits() *v1.Limits {
+	return &v1.Limits{
+		MonitorInterval: attr.Seconds(10), OfflineMonitorInterval: attr.Seconds(60), OnlineTimeout: attr.Seconds(600),
+		OfflineTimeout: attr.Seconds(300), MonitorTimeout: attr.Seconds(60), CleanTimeout: attr.Seconds(60),
+		OnlineWaitLimit: proto.Uint32(0), RestartLimit: proto.Uint32(1),
+	}
+}
+
+func (m machine) emulator() (string, error) {
+	if path := m.a["Emulator"]; path != "" {
+		return path, host.Executable(path)
+	}
+	return qemu.FindEmulator()
+}
+
+func (m machine) usesKVM() bool { return m.a["Accelerator"] != "tcg" && qemu.HasKVM() }
+
+// check returns what this node lacks to run the guest. It starts and changes nothing.
+func (m machine) check(ctx context.Context) []error {
+	return append(m.checkVolumes(ctx), m.checkNode(ctx, container{Place: m.Place}.output)...)
+}
+
+// MachineLacks returns what this node lacks to run a resource of type VirtualMachine, its volumes aside.
+func MachineLacks(ctx context.Context, r *v1.Resource) []error {
+	m := machine{a: map[string]string{}}
+	for _, a := range machineKind.Type.GetAttributes() {
+		m.a[a.Name] = cmp.Or(r.Attributes[a.Name], a.Default)
+	}
+	m.config, _ = qemu.Parse(r.Name, m.a, shellwords.Split) // the cluster has checked them
+	return m.checkNode(ctx, func(ctx context.Context, argv ...string) (string, error) {
+		out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output()
+		return string(out), err
+	})
+}
+
+func (m machine) checkNode(ctx context.Context, output func(context.Context, ...string) (string, error)) []error {
+	errs := m.config.Check(ctx)
+	if m.a["Accelerator"] == "kvm" && !m.usesKVM() {
+		errs = append(errs, attr.FaultOf("Accelerator", "this node has no KVM"))
+	}
+	emulator, err := m.emulator()
+	if err != nil {
+		return append(errs, attr.FaultOf("Emulator", "%w", err))
+	}
+	if slices.ContainsFunc(m.config.Disks, func(d qemu.Disk) bool { return d.Format != "raw" }) {
+		help, _ := output(ctx, emulator, "-drive", "format=help") // the next question fails too
+		errs = append(errs, m.config.CheckFormats(help)...)
+	}
+	for attribute, option := range map[string]string{"Machine": "-machine", "CPUModel": "-cpu"} {
+		name, _, _ := strings.Cut(m.a[attribute], ",")
+		help, err := output(ctx, emulator, option, "help")
+		switch {
+		case err != nil:
+			return append(errs, attr.FaultOf("Emulator", "%w", err))
+		case name == "host" && !m.usesKVM():
+			errs = append(errs, attr.FaultOf(attribute, "the model host needs KVM"))
+		case !qemu.Lists(help, name):
+			errs = append(errs,
+				attr.FaultOf(attribute, "this node's QEMU does not know %s; `%s %s help` lists what it knows",
+					name, emulator, option))
+		}
+	}
+	return errs
+}
+
+func (m machine) checkVolumes(ctx context.Context) (errs []error) {
+	for _, name := range m.config.Volumes {
+		if _, err := m.volume(ctx, name); err != nil {
+			errs = append(errs, attr.FaultOf("Volumes", "%w", err))
+		}
+	}
+	return errs
+}
+
+// volume of a shared disk group, as this node's vold knows it.
+func (m machine) volume(ctx context.Context, name string) (*v1.SharedVolume, error) {
+	if m.Host.Vold.Process == nil || storage.KeptVold(ctx, m.Host) == 0 {
+		return nil, fmt.Errorf("vold does not run on this node, so it can't reach %s", name)
+	}
+	group, volume, _ := strings.Cut(name, "/")
+	g, err := storage.VolumeManager(m.Host).Shared(ctx, group)
+	i := slices.IndexFunc(g.GetVolumes(), func(v *v1.SharedVolume) bool { return v.Name == volume })
+	switch {
+	case err != nil:
+		return nil, err
+	case g == nil:
+		return nil, fmt.Errorf("the cluster has no shared disk group %s", group)
+	case i < 0:
+		return nil, fmt.Errorf("disk group %s has no volume %s", group, volume)
+	}
+	return g.Volumes[i], nil
+}
+
+func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
+	m := machineOf(d.Host, d.Key, a)
+	if d.Awaits("VolumeDaemon") {
+		m.config.Volumes = nil // only vold knows them
+	}
+	for _, err := range m.check(ctx) {
+		d.Missing("%v", err)
+	}
+	switch {
+	case len(d.Bad) > 0:
+	case m.usesKVM():
+		d.OK("its memory, disks and networks are here; it would run on KVM")
+	default:
+		d.OK("its memory, disks and networks are here; it would be emulated, which is slow")
+	}
+}

@@ -1,0 +1,22 @@
+package process
+
+import (
+	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/external"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/network"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+// families are the agents that these tests use.
+var families = []host.Family{Family, external.Family, network.Family}
+
+func newRig(t *testing.T, mode string) *agenttest.Rig {
+	t.Helper()
+	return agenttest.NewRig(t, mode, families...)
+}
+
+func inBothModes(t *testing.T, test func(*testing.T, *agenttest.Rig)) {
+	agenttest.InBothModes(t, test, families...)
+}

@@ -1,0 +1,17 @@
+package server
+
+import (
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+// Family lists the agents of this package.
+var Family = host.Family{
+	Kinds: []host.Kind{
+		apacheServer.Kind(),
+		nginxServer.Kind(),
+		haproxyServer.Kind(),
+		mysqlServer.Kind(),
+		sambaServer.Kind(),
+		namedServer.Kind(),
+	},
+}

@@ -1,0 +1,283 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/group/attr"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+var diskGroupKind = host.Kind{
+	Type: &v1.ResourceType{
+		Name: "DiskGroup", Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
+		Description: "A disk group of the cluster, imported on the node where its service group runs. Its volumes " +
+			"are served there, with a block device where they are attached. " +
+			"An import keeps every other node away from the disks, also one that was only paused.",
+		Attributes: []*v1.Attribute{
+			{Name: "DiskGroup", Kind: attr.Text, Required: true, Description: "Its name."},
+		},
+		Limits: &v1.Limits{
+			MonitorInterval: attr.Seconds(10), OfflineMonitorInterval: attr.Seconds(300),
+			OnlineTimeout: attr.Seconds(120), OfflineTimeout: attr.Seconds(120),
+			MonitorTimeout: attr.Seconds(30), CleanTimeout: attr.Seconds(60), OnlineWaitLimit: proto.Uint32(0),
+		},
+	},
+	Notes: "Create the disk group with `holdfast dg create --shared`. A takeover needs no power fencing, because" +
+		" the disks refuse the previous node. While a disk is missing or a copy is stale, the resource has a " +
+		"confidence of 50 %, and `holdfast status` says why.",
+	Run:   runDiskGroup,
+	Drill: drillVolumes,
+}
+
+var volumeKind = host.Kind{
+	Type: &v1.ResourceType{
+		Name: "Volume", Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
+		Description: "A volume of a disk group that is imported on the node, as a block device: " +
+			"/dev/holdfast/GROUP/VOLUME.",
+		Attributes: []*v1.Attribute{
+			{Name: "DiskGroup", Kind: attr.Text, Required: true, Description: "Name of its disk group."},
+			{Name: "Volume", Kind: attr.Text, Required: true, Description: "Its name."},
+		},
+		Limits: &v1.Limits{
+			MonitorInterval: attr.Seconds(10), OfflineMonitorInterval: attr.Seconds(300),
+			OnlineTimeout: attr.Seconds(60), OfflineTimeout: attr.Seconds(60),
+			MonitorTimeout: attr.Seconds(30), CleanTimeout: attr.Seconds(60), OnlineWaitLimit: proto.Uint32(0),
+		},
+	},
+	Notes: "It requires the DiskGroup resource. A volume with a copy missing is online with a confidence of 50 %, " +
+		"and its message says why.",
+	Run:   runVolume,
+	Drill: drillVolumes,
+}
+
+// imported group; nil: it is not here.
+func (v volumes) imported(ctx context.Context, name string) (*v1.DiskGroupInfo, error) {
+	r, err := v.groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{Imported: true}))
+	if err != nil {
+		return nil, PlainError(err)
+	}
+	if i := slices.IndexFunc(r.Msg.Groups, func(g *v1.DiskGroupInfo) bool { return g.Name == name }); i >= 0 {
+		return r.Msg.Groups[i], nil
+	}
+	return nil, nil
+}
+
+// ailing volumes go on, and the next failure may be one too many.
+var ailing = map[v1.VolumeState]string{
+	v1.VolumeState_VOLUME_STATE_DEGRADED: "is degraded", v1.VolumeState_VOLUME_STATE_SYNCING: "is being copied",
+	v1.VolumeState_VOLUME_STATE_FAILED: "has failed",
+}
+
+// redundant: online, with less confidence while there are problems. Their end is noticed soon: who waits for it looks
+// at the status.
+func redundant(h *host.Host, c agent.Call, problems []string) agent.Result {
+	r := host.Found(true, false, strings.Join(problems, "; "))
+	if r.Confidence = 100; len(problems) > 0 {
+		r.Confidence = 50
+		monitorSoon(h, c)
+	}
+	return r
+}
+
+func monitorSoon(h *host.Host, c agent.Call) {
+	time.AfterFunc(time.Second, func() { h.Notice(host.KeyOf(c), "") })
+}
+
+// online imports a group, and waits until it serves something: the only complete copies may be on a node that is off.
+func (v volumes) online(ctx context.Context, name string) agent.Result {
+	for pause := voldAgain; ; pause = min(2*pause, 10*voldAgain) {
+		var refusal error
+		g, err := v.imported(ctx, name)
+		if g == nil {
+			_, refusal = v.groups.Import(ctx, connect.NewRequest(&v1.ImportDiskGroupRequest{Group: name, Shared: true}))
+			g, err = v.imported(ctx, name) // a vold that was killed meanwhile may have done it
+		}
+		switch {
+		case g != nil:
+			if err = v.unserved(ctx, name); err == nil {
+				return agent.Result{}
+			}
+		case connect.IsWireError(refusal) && host.TimeLeft(ctx) > 3*time.Second:
+			return host.Failed(PlainError(refusal)) // vold has not waited, so this does not pass
+		case err != nil && !connect.IsWireError(refusal):
+			return host.Passing(host.Failed(err)) // nobody restarts vold; the next online does
+		}
+		if host.Rest(ctx, pause) {
+			continue
+		}
+		if g != nil { // a monitor would call it online
+			_ = v.deport(ctx, name, true)
+		}
+		return host.Passing(host.Failed(cmp.Or(err, PlainError(refusal), errors.New("this node has lost it again"))))
+	}
+}
+
+func (v volumes) unserved(ctx context.Context, name string) error {
+	all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name}))
+	if err != nil {
+		return PlainError(err)
+	}
+	return unserved(all.Msg.Volumes)
+}
+
+// unserved says why resources can't use a group yet: it serves none of the volumes that it should, or a volume lacks
+// its block device.
+func unserved(all []*v1.VolumeInfo) (why error) {
+	if i := slices.IndexFunc(all, (*v1.VolumeInfo).GetDevicePending); i >= 0 {
+		return fmt.Errorf("volume %s has no block device yet; the log of vold says why", all[i].Name)
+	}
+	for _, x := range all {
+		if x.Role != "" { // a cache that is served helps no application
+			continue
+		}
+		switch x.State {
+		case v1.VolumeState_VOLUME_STATE_STOPPED:
+		case v1.VolumeState_VOLUME_STATE_FAILED:
+			why = fmt.Errorf("volume %s: %s", x.Name, strings.Join(x.Conditions, "; "))
+		default:
+			return nil
+		}
+	}
+	return why
+}
+
+// lacksDisks: the group is imported without some disk, which may return.
+func (v volumes) lacksDisks(ctx context.Context, name string) bool {
+	g, _ := v.imported(ctx, name)
+	return g.GetDisksMissing() > 0
+}
+
+// deport a group if it is here. That its lock could not be written does not matter: the next node takes it anyway.
+func (v volumes) deport(ctx context.Context, name string, force bool) error {
+	if g, err := v.imported(ctx, name); g == nil {
+		return err
+	}
+	_, refusal := v.groups.Deport(ctx, connect.NewRequest(&v1.DeportDiskGroupRequest{Name: name, Force: force}))
+	if refusal == nil {
+		return nil
+	}
+	if g, err := v.imported(ctx, name); g == nil {
+		return err
+	}
+	return PlainError(refusal)
+}
+
+func runDiskGroup(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
+	name, v := c.Attributes["DiskGroup"], VolumeManager(h)
+	if r, over := reachVold(ctx, h, c.Entry); over {
+		return r
+	}
+	switch c.Entry {
+	case agent.Online:
+		return v.online(ctx, name)
+	case agent.Offline, agent.Clean:
+		if err := v.deport(ctx, name, c.Entry == agent.Clean); err != nil {
+			return host.Failed(err)
+		}
+	case agent.Monitor:
+		g, err := v.imported(ctx, name)
+		if err != nil {
+			return host.Failed(err)
+		}
+		if g == nil {
+			return host.Found(false, false, "")
+		}
+		problems := g.Conditions
+		if all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name})); err == nil {
+			for _, x := range all.Msg.Volumes {
+				if how := ailing[x.State]; how != "" && x.Role != "snapshot" {
+					problems = append(problems, "volume "+x.Name+" "+how)
+				}
+			}
+		}
+		return redundant(h, c, problems)
+	}
+	return agent.Result{}
+}
+
+func runVolume(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
+	name, v := c.Attributes["DiskGroup"]+"/"+c.Attributes["Volume"], VolumeManager(h)
+	if r, over := reachVold(ctx, h, c.Entry); over {
+		return r
+	}
+	var err error
+	switch c.Entry {
+	case agent.Online:
+		if _, err = v.volumes.Start(ctx, connect.NewRequest(&v1.StartVolumeRequest{Volume: name})); err == nil {
+			_, err = v.volumes.Attach(ctx, connect.NewRequest(&v1.AttachVolumeRequest{Volume: name}))
+		}
+		if err != nil && v.lacksDisks(ctx, c.Attributes["DiskGroup"]) && connect.CodeOf(err) != connect.CodeNotFound {
+			return host.Passing(host.Failed(PlainError(err)))
+		}
+	case agent.Offline, agent.Clean:
+		_, err = v.volumes.Detach(ctx, connect.NewRequest(&v1.DetachVolumeRequest{Volume: name,
+			Force: c.Entry == agent.Clean}))
+		if connect.CodeOf(err) == connect.CodeNotFound {
+			err = nil
+		}
+	case agent.Monitor:
+		r, err := v.volumes.Show(ctx, connect.NewRequest(&v1.ShowVolumeRequest{Volume: name}))
+		if connect.CodeOf(err) == connect.CodeNotFound {
+			return host.Found(false, false, "")
+		}
+		if err != nil {
+			return host.Failed(PlainError(err))
+		}
+		x := r.Msg.Volume
+		served := x.State != v1.VolumeState_VOLUME_STATE_STOPPED && x.State != v1.VolumeState_VOLUME_STATE_FAILED
+		attached := slices.ContainsFunc(x.Exports,
+			func(e *v1.ExportInfo) bool { return strings.HasPrefix(e.Address, "/dev/") })
+		if !served || !attached {
+			return host.Found(false, false, strings.Join(x.Conditions, "; "))
+		}
+		return redundant(h, c, x.Conditions)
+	}
+	if err != nil {
+		return host.Failed(PlainError(err))
+	}
+	return agent.Result{}
+}
+
+// drillVolumes asks whether the node could import a disk group.
+func drillVolumes(ctx context.Context, a map[string]string, d *host.Findings) {
+	name := cmp.Or(a["DiskGroup"], a["CVMDiskGroup"])
+	if d.Awaits("VolumeDaemon") {
+		d.OK("its disks can be looked at only when vold runs")
+		return
+	}
+	if d.Host.Vold.Process == nil || d.Host.Vold.Process() == 0 {
+		d.Missing("vold does not run here")
+		return
+	}
+	r, err := VolumeManager(d.Host).groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{}))
+	if err != nil {
+		d.Missing("vold: %v", PlainError(err))
+		return
+	}
+	for _, g := range r.Msg.Groups {
+		if g.Name == name {
+			d.OK("the disks of group %s can be seen: %s", g.Name, strings.Join(g.Conditions, "; "))
+			return
+		}
+	}
+	if shared, _ := VolumeManager(d.Host).Shared(ctx, name); shared != nil {
+		d.OK("the cluster shares group %s", name)
+		return
+	}
+	if d.Awaits("ISCSISession") {
+		d.OK("its disks come with a session")
+		return
+	}
+	d.Missing("no disk of group %s can be seen from here", name)
+}

@@ -1,0 +1,26 @@
+package storage
+
+import (
+	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+func TestDiskGroupIsOnlineOnceItsVolumesCanBeUsed(t *testing.T) {
+	served := &v1.VolumeInfo{State: v1.VolumeState_VOLUME_STATE_DEGRADED}
+	failed := &v1.VolumeInfo{State: v1.VolumeState_VOLUME_STATE_FAILED}
+	pending := &v1.VolumeInfo{State: v1.VolumeState_VOLUME_STATE_DEGRADED, DevicePending: true}
+	for name, c := range map[string]struct {
+		volumes []*v1.VolumeInfo
+		online  bool
+	}{
+		"no volumes":       {nil, true},
+		"one of two":       {[]*v1.VolumeInfo{failed, served}, true},
+		"none served":      {[]*v1.VolumeInfo{failed}, false},
+		"a device to come": {[]*v1.VolumeInfo{served, pending}, false},
+	} {
+		if why := unserved(c.volumes); (why == nil) != c.online {
+			t.Errorf("%s: %v", name, why)
+		}
+	}
+}

@@ -1,0 +1,163 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/group/attr"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+func replicaAttributes(more ...*v1.Attribute) []*v1.Attribute {
+	return append([]*v1.Attribute{
+		{Name: "DiskGroup", Kind: attr.Text, Required: true, Description: "Name of its disk group."},
+		{Name: "Replica", Kind: attr.Text, Description: "Name of the replica. Empty: the disk group's only one."},
+	}, more...)
+}
+
+func replicaLimits() *v1.Limits {
+	return &v1.Limits{
+		MonitorInterval: attr.Seconds(5), OfflineMonitorInterval: attr.Seconds(300), OnlineTimeout: attr.Seconds(120),
+		OfflineTimeout: attr.Seconds(30), MonitorTimeout: attr.Seconds(30), CleanTimeout: attr.Seconds(30),
+		OnlineWaitLimit: proto.Uint32(0),
+	}
+}
+
+var replicaKind = host.Kind{
+	Type: &v1.ResourceType{
+		Name: "Replica", Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
+		Description: "This site's member of a replica, in either role. It is online while this node serves its log.",
+		Attributes:  replicaAttributes(), Limits: replicaLimits(),
+	},
+	Notes: "It is the field's RVG. Make it require the DiskGroup resource, in a group that is online at every site. " +
+		"Replication runs for as long as the disk group is imported. While a link is down or a copy is not usable, " +
+		"the resource has a confidence of 50 %, and its message says why.",
+	Run: func(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
+		return runReplica(ctx, h, c, false)
+	},
+	Drill: drillVolumes,
+}
+
+var replicaPrimaryKind = host.Kind{
+	Type: &v1.ResourceType{
+		Name: "ReplicaPrimary", Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
+		Description: "The Primary's role of a replica. Online brings the role to this site; offline leaves it here.",
+		Attributes: replicaAttributes(&v1.Attribute{
+			Name: "AutoTakeover", Kind: attr.Boolean, Default: "false",
+			Description: "Online takes over if the Primary is not connected. That site may only be cut off, so set " +
+				"this only for a group that people alone start.",
+		}),
+		Limits: replicaLimits(),
+	},
+	Notes: "It is the field's RVGPrimary. Put it below the volumes of the application's group, and give that group " +
+		"a local, hard dependency on the group with the Replica resource. On a Secondary, online migrates the role, " +
+		"unless the Primary still uses the volumes. The resource faults when another site has taken over.",
+	Run:   func(ctx context.Context, h *host.Host, c agent.Call) agent.Result { return runReplica(ctx, h, c, true) },
+	Drill: drillVolumes,
+}
+
+// A replica as a resource names it.
+type replica struct {
+	v1.ReplicaServiceClient
+	group, name string
+}
+
+// runReplica serves both types. A replica runs and has its role whether or not anybody wants that, so a record says
+// whether the resource was brought online.
+func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) agent.Result {
+	p := h.PlaceOf(c)
+	switch {
+	case c.Entry == agent.Offline || c.Entry == agent.Clean:
+		if err := p.Save(host.Record{}); err != nil {
+			return host.Failed(err)
+		}
+		return agent.Result{}
+	case c.Entry == agent.Monitor && p.Record().Stage != host.Started:
+		return host.Found(false, false, "")
+	}
+	if r, over := reachVold(ctx, h, c.Entry); over {
+		return r
+	}
+	r := replica{VolumeManager(h).replicas, c.Attributes["DiskGroup"], c.Attributes["Replica"]}
+	if c.Entry == agent.Monitor {
+		return r.monitor(ctx, h, c, primary)
+	}
+	info, err := r.awaitRole(ctx, primary)
+	if err != nil {
+		return host.Passing(host.Failed(err))
+	}
+	if primary && info.Role != "primary" {
+		err = r.bringRole(ctx, info, c.Attributes["AutoTakeover"] == "true")
+	}
+	if err == nil {
+		err = p.Save(host.Record{Stage: host.Started})
+	}
+	if err != nil {
+		return host.Failed(err)
+	}
+	return agent.Result{}
+}
+
+func (r replica) show(ctx context.Context) (*v1.ReplicaInfo, error) {
+	m, err := r.Show(ctx, connect.NewRequest(&v1.ShowReplicaRequest{Group: r.group, Replica: r.name}))
+	if err != nil {
+		return nil, err
+	}
+	return m.Msg.Replica, nil
+}
+
+func (r replica) monitor(ctx context.Context, h *host.Host, c agent.Call, primary bool) agent.Result {
+	switch info, err := r.show(ctx); {
+	case connect.CodeOf(err) == connect.CodeNotFound:
+		return host.Passing(host.Found(false, false, PlainError(err).Error()))
+	case err != nil:
+		return host.Failed(PlainError(err))
+	case primary && info.Role == "secondary":
+		return host.Found(false, false, "site "+info.Primary+" has become the Primary")
+	case primary: // a data path that restarts only pauses the volumes
+		return host.Found(true, false, "")
+	default:
+		return redundant(h, c, info.Conditions)
+	}
+}
+
+// awaitRole waits until the replica has read its log. A Primary must also have asked the other sites, if settled.
+func (r replica) awaitRole(ctx context.Context, settled bool) (*v1.ReplicaInfo, error) {
+	for {
+		info, err := r.show(ctx)
+		if err == nil && info.Role != "unknown" && !(settled && info.State == "starting") {
+			return info, nil
+		}
+		if connect.CodeOf(err) == connect.CodeNotFound || !host.Rest(ctx, voldAgain) {
+			return nil, cmp.Or(PlainError(err), errors.New(info.GetSummary()))
+		}
+	}
+}
+
+// bringRole makes this Secondary the Primary.
+func (r replica) bringRole(ctx context.Context, info *v1.ReplicaInfo, takeover bool) error {
+	q := &v1.MigrateReplicaRequest{Group: r.group, Replica: r.name, IfUnused: true}
+	_, err := r.Migrate(ctx, connect.NewRequest(q))
+	if now, _ := r.show(ctx); now != nil {
+		info = now
+	}
+	connected := func(m *v1.ReplicaMember) bool { return m.Site == info.Primary && m.Connected }
+	if err != nil && takeover && info.Role != "primary" && !slices.ContainsFunc(info.Members, connected) {
+		_, err = r.Takeover(ctx, connect.NewRequest(&v1.TakeoverReplicaRequest{Group: r.group, Replica: r.name}))
+	}
+	if err != nil && info.Role != "primary" {
+		return PlainError(err)
+	}
+	if info, err = r.awaitRole(ctx, true); err == nil && info.Role != "primary" {
+		return fmt.Errorf("site %s has become the Primary meanwhile", info.Primary)
+	}
+	return err
+}
