@@ -55,8 +55,8 @@ func (v *Volume) stopLayers(done func(error)) {
 	})
 }
 
-// settle the replicas of the volumes that get moments, and call then.
-func (b *batch) settle(q *iodpb.PrepareRequest, then func()) {
+// quiesce the replicas of the volumes that get moments, and call then.
+func (b *batch) quiesce(q *iodpb.PrepareRequest, then func()) {
 	var volumes []replica.ID
 	label := ""
 	for _, v := range b.volumes {
@@ -66,14 +66,14 @@ func (b *batch) settle(q *iodpb.PrepareRequest, then func()) {
 			}
 		}
 	}
-	b.settling = b.p.Replicas.Settle(volumes, label, func(err error) {
+	b.quiescence = b.p.Replicas.Quiesce(volumes, label, func(err error) {
 		if err != nil {
 			b.end(err)
 		} else {
 			then()
 		}
 	})
-	if b.settling == nil {
+	if b.quiescence == nil {
 		then()
 	}
 }

@@ -27,7 +27,7 @@ func (b *batch) takeMoments(q *iodpb.PrepareRequest, then func()) {
 		then()
 		return
 	}
-	b.settle(q, func() { b.take(q, then) })
+	b.quiesce(q, func() { b.take(q, then) })
 }
 
 func (b *batch) take(q *iodpb.PrepareRequest, then func()) {
@@ -185,13 +185,13 @@ func (a above) Submit(r *block.Request) { a.v.replicated.Submit(r) }
 
 func (a above) EachLost(f func(offset int64)) { a.v.replicated.EachLost(f) }
 
-func (a above) Settle(done func(error)) {
-	var settling *replica.Settling
-	settling = a.p.Replicas.Drain(a.v.ID, func(err error) {
-		settling.Release()
+func (a above) Drain(done func(error)) {
+	var quiescence *replica.Quiescence
+	quiescence = a.p.Replicas.Drain(a.v.ID, func(err error) {
+		quiescence.Release()
 		done(err)
 	})
-	if settling == nil {
+	if quiescence == nil {
 		done(nil)
 	}
 }

@@ -26,15 +26,15 @@ const (
 
 // batch is the volumes of one Prepare: P2. It ends with Resume for each of them, or after the limit for all.
 type batch struct {
-	p        *Path
-	volumes  []*Volume
-	waiting  []*Volume // those whose turn to get ready has not come
-	left     int       // not ready yet
-	limit    block.Timer
-	done     func(error) // nil: told
-	asker    int         // process
-	taking   *snapshot.Taking
-	settling *replica.Settling
+	p          *Path
+	volumes    []*Volume
+	waiting    []*Volume // those whose turn to get ready has not come
+	left       int       // not ready yet
+	limit      block.Timer
+	done       func(error) // nil: told
+	asker      int         // process
+	taking     *snapshot.Taking
+	quiescence *replica.Quiescence
 }
 
 // Prepare new tables. It fails at once if they can't be meant; done is told when all are ready, or why one is not. A
@@ -151,8 +151,8 @@ func (b *batch) release(v *Volume) {
 		if b.taking != nil {
 			b.taking.Release()
 		}
-		if b.settling != nil {
-			b.settling.Release()
+		if b.quiescence != nil {
+			b.quiescence.Release()
 		}
 		b.tell(errors.New("the tables were given up"))
 	}

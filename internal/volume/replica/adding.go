@@ -17,7 +17,7 @@ const progressUnits = 256
 func beingAdded(v *replicapb.Volume) bool { return v.GetUncopied() > 0 && !v.Grown }
 
 // isSource reports whether a member that stands in this era has all of a volume that is being added.
-func (e *era) isSource(member string, v *replicapb.Volume) bool {
+func (e *logContext) isSource(member string, v *replicapb.Volume) bool {
 	return e.epoch().GetPrimary() == member && (v.Source == member || v.Source == "")
 }
 
@@ -105,10 +105,10 @@ func (r *replica) copySome(v *replicapb.Volume) {
 	from := v.Length - v.Uncopied
 	to := min(v.Length, from+progressUnits*r.unit)
 	at := from
-	for at < to && sameEpoch() && !r.over() {
+	for at < to && sameEpoch() && !r.closing() {
 		x := span{v, at, min(r.unit/2, to-at)}
 		r.wait(func() bool { return !sameEpoch() || r.roomToCopy() })
-		if r.over() || !sameEpoch() || r.copySpan(x) != nil {
+		if r.closing() || !sameEpoch() || r.copySpan(x) != nil {
 			r.waitFor(retry, never)
 			break
 		}
@@ -122,9 +122,9 @@ func (r *replica) copySome(v *replicapb.Volume) {
 // roomToCopy leaves users most of the log.
 func (r *replica) roomToCopy() bool {
 	crowded := func(l *link) bool {
-		return l.protected() && l.reachable() && r.head.offset-l.acked > r.circle().Size/4
+		return l.protected() && l.reachable() && r.head.offset-l.acked > r.ring().Size/4
 	}
-	return r.holds == 0 && r.head.offset-r.applied.offset < 4*r.unit && !slices.ContainsFunc(r.links, crowded)
+	return r.appendHolds == 0 && r.head.offset-r.applied.offset < 4*r.unit && !slices.ContainsFunc(r.links, crowded)
 }
 
 func (r *replica) copySpan(x span) error {
@@ -149,7 +149,7 @@ func (r *replica) copySpan(x span) error {
 		q.Flags = block.Unmap
 		q.Data = nil
 	}
-	if !r.primary() || r.over() || r.table.Leaving || volumeIn(r.head.config, x.volume.Number) == nil {
+	if !r.primary() || r.closing() || r.table.Leaving || volumeIn(r.head.config, x.volume.Number) == nil {
 		return errStopped
 	}
 	t := &transfer{host: r.Host}

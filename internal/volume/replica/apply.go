@@ -14,7 +14,7 @@ import (
 const (
 	// roundUnits of the log are applied together. A shorter round waits for gather, so that it may grow.
 	roundUnits = 4
-	gather     = 200 * time.Millisecond
+	roundDelay = 200 * time.Millisecond
 	// boundUnits is how far a member lets its volumes go with one write of the header.
 	boundUnits = 32
 	// appliedAtOnce writes are on their way to the volumes.
@@ -32,14 +32,14 @@ type applier struct {
 	applying, atMessage bool
 	// roundBegan is when the round that is under way began; 0: there is none.
 	roundBegan time.Duration
-	// hurry counts who waits for the volumes; draining who does not let messages stop them.
-	hurry, draining int
-	// trouble is why the volumes can't be written; "": they can.
-	trouble string
-	need    *need
-	// cramped is the room that the kept snapshots lack.
-	cramped int64
-	frozen  *message
+	// applyWaiters counts who waits for the volumes; draining who does not let messages stop them.
+	applyWaiters, draining int
+	// applyError is why the volumes can't be written; "": they can.
+	applyError string
+	need       *need
+	// roomNeeded is the room that the kept snapshots lack.
+	roomNeeded int64
+	frozen     *message
 }
 
 // applicable is the offset up to which batches may be applied, once they are durable here: L5.
@@ -50,30 +50,30 @@ func (r *replica) applicable() int64 {
 	case r.primary() || r.table.Leaving:
 		return r.written
 	}
-	return min(r.told, r.written)
+	return min(r.primaryDurable, r.written)
 }
 
-// left: a member that is leaving has nothing more for its volumes.
-func (r *replica) left() bool {
+// doneLeaving reports whether a member that is leaving has nothing more for its volumes.
+func (r *replica) doneLeaving() bool {
 	return r.session == nil && len(r.queue)+len(r.notes) == 0 && r.copying.volume == nil &&
 		r.written == r.head.offset && r.header.Applied.Offset >= r.applicable()
 }
 
 func (r *replica) keepApplying() {
 	due := func() bool {
-		return len(r.batches) > 0 && r.batches[0].end.offset <= r.applicable() && r.pauses == 0 &&
-			r.wantedConfig() == nil && !r.table.Abandoned && r.batches[0].end.offset <= r.halt()
+		return len(r.batches) > 0 && r.batches[0].end.offset <= r.applicable() && r.applyPauses == 0 &&
+			r.wantedConfig() == nil && !r.table.Abandoned && r.batches[0].end.offset <= r.applyLimit()
 	}
 	pressing := func() bool {
-		return !due() || r.hurry+r.draining > 0 || r.table.Leaving || !r.usable() || r.batches[0].note != nil ||
-			r.applicable()-r.applied.offset >= min(roundUnits*r.unit, r.circle().Size/4) || len(r.configs) > 0
+		return !due() || r.applyWaiters+r.draining > 0 || r.table.Leaving || !r.usable() || r.batches[0].note != nil ||
+			r.applicable()-r.applied.offset >= min(roundUnits*r.unit, r.ring().Size/4) || len(r.configs) > 0
 	}
-	if r.isSetBack() && !r.setback.ofLog {
-		r.waitFor(r.setback.pause, func() bool { return !r.isSetBack() })
+	if r.hasWriteFailure() && !r.writeFailure.ofLog {
+		r.waitFor(r.writeFailure.pause, func() bool { return !r.hasWriteFailure() })
 	}
 	for r.wait(due) {
-		r.waitFor(gather, pressing)
-		if !due() || !r.secure(r.applicable()) || !due() {
+		r.waitFor(roundDelay, pressing)
+		if !due() || !r.makeDurable(r.applicable()) || !due() {
 			continue
 		}
 		if r.header.Bound <= r.applied.offset {
@@ -82,21 +82,21 @@ func (r *replica) keepApplying() {
 		}
 		round := r.nextRound()
 		switch err := r.applyRound(round); {
-		case r.over() || errors.Is(err, errInterrupted):
-		case errors.Is(err, errUnserved) && r.Loop.Now()-r.began < arrival: // tables come in any order
+		case r.closing() || errors.Is(err, errInterrupted):
+		case errors.Is(err, errUnserved) && r.Loop.Now()-r.began < logWaitTimeout: // tables come in any order
 			r.waitFor(tick/5, never)
 		case err != nil:
-			if r.trouble == "" {
+			if r.applyError == "" {
 				r.announce("replica.failed", "%v", err)
 			}
-			r.trouble = err.Error()
+			r.applyError = err.Error()
 			r.waitFor(retry, never)
 		default:
 			for _, b := range round {
 				r.applied = b.end
-				r.forget(b)
+				r.removeBatch(b)
 			}
-			r.trouble = ""
+			r.applyError = ""
 			r.inherited = min(r.inherited, r.head.offset-r.applied.offset)
 		}
 	}
@@ -123,7 +123,7 @@ func (r *replica) raiseBound() {
 
 // nextRound returns durable batches that may be applied at once: writes, or one note.
 func (r *replica) nextRound() (round []*batch) {
-	limit := min(r.durable, r.applied.offset+roundUnits*r.unit, r.halt(), r.header.Bound)
+	limit := min(r.durable, r.applied.offset+roundUnits*r.unit, r.applyLimit(), r.header.Bound)
 	for _, b := range r.batches {
 		if b.end.offset > limit || len(round) > 0 && b.note != nil {
 			break
@@ -162,7 +162,7 @@ func (r *replica) applyRound(round []*batch) error {
 	same := func() bool {
 		return len(r.batches) > 0 && r.batches[0] == round[0] && r.applicable() > round[0].from && !r.table.Abandoned
 	}
-	if !r.usable() && !r.awaitRoom(size, same) || !r.wait(func() bool { return r.pauses == 0 }) || !same() {
+	if !r.usable() && !r.awaitRoom(size, same) || !r.wait(func() bool { return r.applyPauses == 0 }) || !same() {
 		return errInterrupted
 	}
 	r.checkRound(round)
@@ -174,7 +174,7 @@ func (r *replica) applyRound(round []*batch) error {
 	}()
 	changes, release, err := r.load(round)
 	defer release()
-	for len(changes) > 0 && err == nil && !r.over() {
+	for len(changes) > 0 && err == nil && !r.closing() {
 		var wave []change
 		wave, changes = nextWave(changes)
 		err = r.writeWave(wave)
@@ -288,11 +288,11 @@ func (r *replica) writeWave(wave []change) (first error) {
 		}
 	}
 	for _, c := range wave {
-		c.to.trouble = nil
+		c.to.writeErr = nil
 	}
 	for i, c := range wave {
 		if err := requests[i].Err; err != nil {
-			c.to.trouble = err
+			c.to.writeErr = err
 			first = cmp.Or(first, fmt.Errorf("volume %s can't be written: %w", c.to.table.Name, err))
 		} else {
 			c.to.dirty = true

@@ -47,10 +47,10 @@ func (r *replica) checkedMapPage(number int, p []byte) block.Checked {
 	}
 }
 
-func (r *replica) checkedHeading(offset int64, p []byte) block.Checked {
+func (r *replica) checkedBatchHeader(offset int64, p []byte) block.Checked {
 	return block.Checked{
 		Read:  func(c *block.Choice) error { return r.readLogWith(offset, p[:page], c) },
-		Sound: func() bool { return heading(p).at(offset, r.circle().Salt) },
+		Sound: func() bool { return batchHeader(p).at(offset, r.ring().Salt) },
 	}
 }
 
@@ -65,7 +65,7 @@ func (r *replica) checkedEntry(offset int64, data []byte, length, sum uint32) bl
 // eachEntry calls f with the data of each entry of a batch, and its offset in the log, for as long as f returns true.
 // The heading is sound, and data has room for the whole batch.
 func (r *replica) eachEntry(data []byte, f func(offset, length int64, c block.Checked) bool) {
-	h, at := heading(data), int64(page)
+	h, at := batchHeader(data), int64(page)
 	for i := range h.count() {
 		e := h[batchFixed+i*entrySize:]
 		if le.Uint32(e[20:])&flagZero != 0 {
@@ -98,8 +98,8 @@ func (r *replica) readChosen(offset int64, data []byte) error {
 	choice := &block.Choice{}
 	err := r.readLogWith(offset, data, choice)
 	for sound := choice.Copies > 1 || choice.Doubtful; sound && err == nil && len(data) >= page; {
-		sound, err = r.confirm(r.checkedHeading(offset, data), choice)
-		length := heading(data).length()
+		sound, err = r.confirm(r.checkedBatchHeader(offset, data), choice)
+		length := batchHeader(data).length()
 		if !sound || length < page || length > int64(len(data)) {
 			break
 		}
@@ -125,14 +125,14 @@ func (r *replica) readMapPages(first int, buffer []byte) error {
 // Review implements [block.Review] for a log.
 func (v *Volume) Review(pages []int64, done func(lost []int64, err error)) {
 	v.host.spawn(func() {
-		open := func() bool { return v.replica != nil && v.replica.open && !v.replica.over() }
-		v.host.within(arrival, func() bool { return v.closed != nil || open() })
+		open := func() bool { return v.replica != nil && v.replica.open && !v.replica.closing() }
+		v.host.within(logWaitTimeout, func() bool { return v.closed != nil || open() })
 		if !open() {
 			done(nil, errors.New("the log has not been read"))
 			return
 		}
 		r := v.replica
-		r.work(func() { done(r.repairPages(pages)) })
+		r.startWorker(func() { done(r.repairPages(pages)) })
 	})
 }
 
@@ -145,7 +145,7 @@ func (r *replica) repairPages(pages []int64) (lost []int64, err error) {
 	for _, at := range pages {
 		sound := true
 		switch {
-		case at >= r.circleStart():
+		case at >= r.ringStart():
 			if offset, used := r.offsetAt(at); used {
 				offsets = append(offsets, offset)
 			}
@@ -172,8 +172,8 @@ func (r *replica) repairPages(pages []int64) (lost []int64, err error) {
 			return nil, err
 		}
 		for _, offset := range damaged {
-			if at, _ := r.circle().place(offset); offset >= r.needed() {
-				lost = append(lost, r.circleStart()+at)
+			if at, _ := r.ring().locate(offset); offset >= r.needed() {
+				lost = append(lost, r.ringStart()+at)
 			}
 		}
 	}
@@ -188,15 +188,15 @@ func (r *replica) needed() int64 {
 			from = min(from, l.acked)
 		}
 	}
-	return max(from, r.circle().oldest(r.head.offset))
+	return max(from, r.ring().oldest(r.head.offset))
 }
 
 // offsetAt is the offset of the log that a page of its volume has; false: none.
 func (r *replica) offsetAt(at int64) (offset int64, used bool) {
-	c := r.circle()
+	c := r.ring()
 	for offset = c.oldest(r.head.offset); offset < r.written; {
-		first, run := c.place(offset)
-		if within := at - r.circleStart() - first; within >= 0 && within < min(run, r.written-offset) {
+		first, run := c.locate(offset)
+		if within := at - r.ringStart() - first; within >= 0 && within < min(run, r.written-offset) {
 			return offset + within, true
 		}
 		offset += run
@@ -208,22 +208,22 @@ func (r *replica) offsetAt(at int64) (offset int64, used bool) {
 func (r *replica) repairBatch(offsets []int64, buffer []byte) (others, damaged []int64, err error) {
 	last := offsets[len(offsets)-1]
 	from := last
-	least := max(last-r.unit+page, r.circle().oldest(r.head.offset))
+	least := max(last-r.unit+page, r.ring().oldest(r.head.offset))
 	for found := false; ; from -= page {
 		if from < least { // its heading is overwritten or damaged
 			return offsets[:len(offsets)-1], []int64{last}, nil
 		}
-		if found, err = r.findHeading(from, buffer); err != nil {
+		if found, err = r.findBatchHeader(from, buffer); err != nil {
 			return nil, nil, err
 		} else if found {
 			break
 		}
 	}
-	if from+heading(buffer).length() <= last {
+	if from+batchHeader(buffer).length() <= last {
 		return offsets[:len(offsets)-1], []int64{last}, nil
 	}
 	first, _ := slices.BinarySearch(offsets, from)
-	if _, err := r.checkedHeading(from, buffer).Repair(); err != nil || !heading(buffer).at(from, r.circle().Salt) {
+	if _, err := r.checkedBatchHeader(from, buffer).Repair(); err != nil || !batchHeader(buffer).at(from, r.ring().Salt) {
 		return offsets[:first], offsets[first:], err
 	}
 	r.eachEntry(buffer, func(offset, length int64, c block.Checked) bool {
@@ -241,9 +241,9 @@ func (r *replica) repairBatch(offsets []int64, buffer []byte) (others, damaged [
 	return offsets[:first], damaged, err
 }
 
-// findHeading reports whether any copy has a heading at an offset. It changes no copy: the page may be data.
-func (r *replica) findHeading(offset int64, p []byte) (bool, error) {
-	c := r.checkedHeading(offset, p)
+// findBatchHeader reports whether any copy has a heading at an offset. It changes no copy: the page may be data.
+func (r *replica) findBatchHeader(offset int64, p []byte) (bool, error) {
+	c := r.checkedBatchHeader(offset, p)
 	for choice := (block.Choice{Mode: block.ReadOne}); choice.Copy < max(choice.Copies, 1); choice.Copy++ {
 		err := c.Read(&choice)
 		if err == nil && c.Sound() {

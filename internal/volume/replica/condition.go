@@ -33,7 +33,7 @@ func (r *replica) flaws() []*replicapb.Flaw {
 		}
 		return []*replicapb.Flaw{flaw(replicapb.Flaw_KIND_INCONSISTENT, "its log has not been read yet")}
 	}
-	all := slices.Concat(r.logFlaws(), r.setbackFlaws(), r.survey.GetFlaws(), r.blockFlaws())
+	all := slices.Concat(r.logFlaws(), r.writeFailureFlaws(), r.survey.GetFlaws(), r.blockFlaws())
 	// One dead disk or full disk group has many effects. The manager knows the cause.
 	explained := slices.ContainsFunc(r.survey.GetFlaws(), func(f *replicapb.Flaw) bool {
 		return f.Kind == replicapb.Flaw_KIND_VOLUME_FAILED || f.Kind == replicapb.Flaw_KIND_NO_ROOM
@@ -91,7 +91,7 @@ func (r *replica) fallback() mark {
 
 // volumeFault says what keeps the volumes from serving; "": nothing.
 func (r *replica) volumeFault() string {
-	if fault := cmp.Or(r.absent(r.applied.config), r.trouble); fault != "" {
+	if fault := cmp.Or(r.absent(r.applied.config), r.applyError); fault != "" {
 		return fault
 	}
 	if r.roundBegan > 0 && r.Loop.Now()-r.roundBegan > stallLimit {

@@ -57,9 +57,9 @@ func sameVersion(a, b *replicapb.Config) bool {
 	return a.GetTerm() == b.GetTerm() && a.GetVersion() == b.GetVersion()
 }
 
-// hasTwin: a member has followed another Primary of the term that made this configuration. So it may have another one
-// with the same term and version, and would not take this one.
-func (r *replica) hasTwin(hello *replicapb.Hello) bool {
+// hasRivalConfig reports whether a member has followed another Primary of the term that made this configuration. It may
+// then have another configuration with the same term and version, and would not take this one.
+func (r *replica) hasRivalConfig(hello *replicapb.Hello) bool {
 	term := r.head.config.GetTerm()
 	return term < r.header.Term && slices.ContainsFunc(hello.GetEpochs(), func(theirs *replicapb.Epoch) bool {
 		same := func(ours *replicapb.Epoch) bool { return ours.Term == term && ours.Primary == theirs.Primary }
@@ -98,7 +98,7 @@ func (r *replica) keepConfig() {
 		for _, v := range next.Volumes {
 			was := volumeIn(r.head.config, v.Number)
 			r.carryProgress(v, was)
-			r.carryHarm(v, was)
+			r.carryDamageMarks(v, was)
 		}
 		r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}})
 	}

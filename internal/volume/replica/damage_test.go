@@ -11,7 +11,7 @@ import (
 )
 
 func (s *site) rotLog(offset int64) {
-	at, _ := s.core().circle().place(offset)
+	at, _ := s.core().ring().locate(offset)
 	s.disks[0].Rot(logStart + at)
 }
 

@@ -27,7 +27,7 @@ func (r *replica) examine() {
 	wanted := r.surveyWanted
 	probed := !r.logRefuses()
 	if !probed {
-		r.work(func() {
+		r.startWorker(func() {
 			r.probeLog()
 			probed = true
 		})
@@ -46,7 +46,7 @@ func (r *replica) testVolumes(volumes []*Volume) {
 	for _, v := range volumes {
 		if !v.testing {
 			v.testing = true
-			r.work(func() { r.test(v) })
+			r.startWorker(func() { r.test(v) })
 		}
 	}
 	testing := func(v *Volume) bool { return v.testing }
@@ -66,7 +66,7 @@ func (r *replica) test(v *Volume) {
 	t := transfer{host: r.Host}
 	for i := range int64(testReads) {
 		offset := last * i / (testReads - 1) * size
-		if _, known := r.bad[place{v.number(), offset / page * page}]; known {
+		if _, known := r.bad[blockAddress{v.number(), offset / page * page}]; known {
 			continue // blockFlaws judges it, and it says nothing about the disk
 		}
 		t.submit(v.below, request(block.Read, 0, offset, buffer[i*page:][:size]))

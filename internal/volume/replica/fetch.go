@@ -21,7 +21,7 @@ const (
 // A fetch gets what another Secondary has of this history beyond this log's end, for a takeover. It outlasts the order
 // that began it: a slow link needs longer for one batch than an order may take.
 type fetch struct {
-	*candidacy
+	*takeoverCheck
 	source *link
 	// answer is that of each order while the fetch is under way.
 	answer *replicapb.Answer
@@ -31,11 +31,11 @@ type fetch struct {
 }
 
 // beginFetch takes r.changing over from its caller, and releases it in the end.
-func (t *candidacy) beginFetch(answer *replicapb.Answer, unlock func()) *fetch {
+func (t *takeoverCheck) beginFetch(answer *replicapb.Answer, unlock func()) *fetch {
 	r := t.replica
-	f := &fetch{candidacy: t, source: r.link(answer.Source), answer: answer, askedAt: r.Loop.Now()}
+	f := &fetch{takeoverCheck: t, source: r.link(answer.Source), answer: answer, askedAt: r.Loop.Now()}
 	r.fetch = f
-	r.work(func() {
+	r.startWorker(func() {
 		f.run()
 		f.ended = true
 		unlock()
@@ -68,7 +68,7 @@ func (f *fetch) run() {
 	r, l := f.replica, f.source
 	for fruitless := 0; fruitless < fetchTries; {
 		hello, began := l.hello, r.head.offset
-		if _, diverged := r.meet(hello); diverged || hello.GetRole() != secondary || !hello.Usable {
+		if _, diverged := r.commonOffset(hello); diverged || hello.GetRole() != secondary || !hello.Usable {
 			return // the takeover decides anew
 		}
 		complete := func() bool {
@@ -80,14 +80,14 @@ func (f *fetch) run() {
 		case complete():
 			f.heardLoss = hello.Loss
 			return
-		case r.over() || !f.wanted() || r.head.offset > began:
+		case r.closing() || !f.wanted() || r.head.offset > began:
 			return
 		case !moves():
 			fruitless = fetchTries
 		default: // the source has greeted again, or is gone
 			fruitless++
 		}
-		if l.hello == nil || f.harmOfFetch(l) != "" {
+		if l.hello == nil || f.fetchHazard(l) != "" {
 			return
 		}
 	}

@@ -143,7 +143,7 @@ func TestRefusedOfferGoesBack(t *testing.T) {
 	w, a, b := synchronised(t, strictly())
 	w.wire(a, b).tamper = func(f *replicapb.Frame, _ []byte) {
 		if f.GetHello().GetOffer() != nil {
-			b.core().trouble = "its disk has just failed"
+			b.core().applyError = "its disk has just failed"
 		}
 	}
 	a.refuses(migrateTo(b), "has refused the role: its disk has just failed")

@@ -27,10 +27,10 @@ type follower struct {
 	// process.
 	patched        map[uint32]bool
 	patchedUnknown bool
-	// told is the offset up to which the Primary has called the log durable.
-	told int64
-	// last is what the Primary has said last about itself and this member.
-	last *replicapb.Batches
+	// primaryDurable is the offset up to which the Primary has called the log durable.
+	primaryDurable int64
+	// lastUpdate is what the Primary has said last about itself and this member.
+	lastUpdate *replicapb.Batches
 	// patching: volumes are being written by a pass. progress is how far it has come since the last checkpoint.
 	patching bool
 	progress *replicapb.Repair
@@ -58,7 +58,7 @@ type session struct {
 	waiting  int64
 	received mark
 	ack      *replicapb.Ack
-	repairing
+	passReceiver
 }
 
 // A delivery is a batch, or a frame of a pass with its data.
@@ -69,7 +69,7 @@ type delivery struct {
 }
 
 func (s *session) alive() bool {
-	return s.session == s && !s.over() && s.link.hello == s.hello && s.link.greetings == s.greetings && s.goesOn()
+	return s.session == s && !s.closing() && s.link.hello == s.hello && s.link.greetings == s.greetings && s.goesOn()
 }
 
 // await a condition; false: the session has ended.
@@ -118,9 +118,9 @@ func (r *replica) follow(l *link, goesOn func() bool) {
 	s.fetching = l.hello.GetRole() != primary
 	s.id = uint64(l.heard)<<32 | uint64(uint32(r.random()))
 	r.session = s
-	if r.rest() && s.alive() {
+	if r.awaitIdleLog() && s.alive() {
 		s.ask()
-		r.work(s.keepAcknowledging)
+		r.startWorker(s.keepAcknowledging)
 		s.take()
 	}
 	for _, d := range s.inbox {
@@ -129,20 +129,20 @@ func (r *replica) follow(l *link, goesOn func() bool) {
 	r.session = nil
 }
 
-// meet returns the offset up to which this log is the same as another member's, and whether what lies beyond it here
-// is a branch of its own. A tail that was called durable is one, too: the Primary has lost it by damage. So is the
+// commonOffset returns the offset up to which this log is the same as another member's, and whether what lies beyond it
+// here is a branch of its own. A tail that was called durable is one, too: the Primary has lost it by damage. So is the
 // part of an added volume that no log has yet: the new Primary would overwrite it with what it has in its place.
-func (r *replica) meet(hello *replicapb.Hello) (common int64, diverged bool) {
+func (r *replica) commonOffset(hello *replicapb.Hello) (common int64, diverged bool) {
 	common, tentative := history{r.head.epochs, r.head.offset}.common(historyOf(hello))
 	if r.unsentContent() > 0 {
 		return common, true
 	}
-	return common, common < r.head.offset && (!tentative || common < max(r.told, r.header.Bound, r.applied.offset))
+	return common, common < r.head.offset && (!tentative || common < max(r.primaryDurable, r.header.Bound, r.applied.offset))
 }
 
 // ask for all that this member lacks.
 func (s *session) ask() {
-	common, diverged := s.meet(s.hello)
+	common, diverged := s.commonOffset(s.hello)
 	repair := s.header.Repair
 	s.unusable = repair != nil
 	s.asked = &replicapb.Follow{From: -1, NeedsPass: true, Unkept: repair != nil && repair.Label == ""}
@@ -169,9 +169,9 @@ func (s *session) ask() {
 		ours = s.changes.since(s.asked.From)
 	}
 	s.received = s.head
-	s.told = min(s.told, s.head.offset)
+	s.primaryDurable = min(s.primaryDurable, s.head.offset)
 	if !s.fetching {
-		s.last = nil
+		s.lastUpdate = nil
 	}
 	s.say(&replicapb.Frame{Kind: &replicapb.Frame_Follow{Follow: s.asked}}, ours)
 }
@@ -206,11 +206,11 @@ func (s *session) receive(f *replicapb.Frame, data []byte) error {
 		s.received = b.end
 		s.inbox = append(s.inbox, delivery{batch: b, data: b.data})
 	}
-	s.told = max(s.told, news.Durable)
+	s.primaryDurable = max(s.primaryDurable, news.Durable)
 	if !s.fetching {
-		s.last = news
+		s.lastUpdate = news
 	}
-	s.want(news.Flush)
+	s.requestFlush(news.Flush)
 	return nil
 }
 
@@ -237,10 +237,12 @@ func (s *session) take() {
 		return len(s.inbox) > 0 && (s.inbox[0].batch == nil || s.fits(maxIndexed) && len(s.writing) < journalledAtOnce)
 	}
 	// A takeover uses the whole log (L6). So what it has fetched may go to the volumes when the log needs the room.
-	crammed := func() bool { return s.fetching && len(s.inbox) > 0 && !s.fits(maxIndexed) && s.told < s.written }
+	crammed := func() bool {
+		return s.fetching && len(s.inbox) > 0 && !s.fits(maxIndexed) && s.primaryDurable < s.written
+	}
 	for s.await(func() bool { return due() || crammed() }) {
 		if crammed() {
-			s.told = s.written
+			s.primaryDurable = s.written
 			continue
 		}
 		d := s.inbox[0]
@@ -266,15 +268,15 @@ func (s *session) keepAcknowledging() {
 	}
 	news := func() bool {
 		return urgent() || s.written > s.durable || s.applied.offset != sent.Applied || s.usable() != sent.Usable ||
-			s.hindered() != sent.Waiting
+			s.applyBlocker() != sent.Waiting
 	}
 	for s.await(news) {
 		if !urgent() && !s.waitFor(lazyFlush, urgent) || s.written-s.durable >= 2*s.unit {
-			s.want(s.written)
+			s.requestFlush(s.written)
 		}
 		next := &replicapb.Ack{
 			Written: s.written, Durable: s.durable, Applied: s.applied.offset, Writes: s.writesAt(s.durable),
-			Usable: s.usable(), Patches: s.patches, Ready: s.ready, Waiting: s.hindered(),
+			Usable: s.usable(), Patches: s.patches, Ready: s.ready, Waiting: s.applyBlocker(),
 		}
 		if urgent() || !proto.Equal(next, sent) {
 			sent, s.ack = next, next
@@ -284,7 +286,7 @@ func (s *session) keepAcknowledging() {
 }
 
 // caughtUp: the log durably has all that the Primary had when it last spoke.
-func (r *replica) caughtUp() bool { return r.last != nil && r.durable >= r.last.End }
+func (r *replica) caughtUp() bool { return r.lastUpdate != nil && r.durable >= r.lastUpdate.End }
 
 // writesAt counts the writes up to the end of a batch.
 func (r *replica) writesAt(offset int64) int64 {

@@ -103,46 +103,46 @@ func decodeMapPage(log ID, number int, entries []int64, b []byte) bool {
 	return true
 }
 
-// A heading is the first page of a batch.
-type heading []byte
+// A batchHeader is the first page of a batch.
+type batchHeader []byte
 
-func (h heading) durable() int64   { return int64(le.Uint64(h[8:])) }
-func (h heading) offset() int64    { return int64(le.Uint64(h[16:])) }
-func (h heading) epoch() uint64    { return le.Uint64(h[24:]) }
-func (h heading) previous() uint32 { return le.Uint32(h[32:]) }
-func (h heading) length() int64    { return int64(le.Uint32(h[36:])) }
-func (h heading) writes() int64    { return int64(le.Uint64(h[40:])) }
-func (h heading) time() int64      { return int64(le.Uint64(h[48:])) }
-func (h heading) count() int       { return int(le.Uint32(h[56:])) }
-func (h heading) sum() uint32      { return le.Uint32(h[60:]) }
+func (h batchHeader) durable() int64   { return int64(le.Uint64(h[8:])) }
+func (h batchHeader) offset() int64    { return int64(le.Uint64(h[16:])) }
+func (h batchHeader) epoch() uint64    { return le.Uint64(h[24:]) }
+func (h batchHeader) previous() uint32 { return le.Uint32(h[32:]) }
+func (h batchHeader) length() int64    { return int64(le.Uint32(h[36:])) }
+func (h batchHeader) writes() int64    { return int64(le.Uint64(h[40:])) }
+func (h batchHeader) time() int64      { return int64(le.Uint64(h[48:])) }
+func (h batchHeader) count() int       { return int(le.Uint32(h[56:])) }
+func (h batchHeader) sum() uint32      { return le.Uint32(h[60:]) }
 
 // shared is the checksum of what all members have alike.
-func (h heading) shared() uint32 {
+func (h batchHeader) shared() uint32 {
 	return checksum(checksum(0, h[16:60]), h[batchFixed:batchFixed+h.count()*entrySize])
 }
 
-func (h heading) local(salt uint32) uint32 { return checksum(checksum(salt, h[8:16]), h[60:64]) }
+func (h batchHeader) local(salt uint32) uint32 { return checksum(checksum(salt, h[8:16]), h[60:64]) }
 
 // stamp a batch for one log: with its salt, and with how far that log is durable.
-func (h heading) stamp(salt uint32, durable int64) {
+func (h batchHeader) stamp(salt uint32, durable int64) {
 	le.PutUint64(h[8:], uint64(durable))
 	le.PutUint32(h[4:], h.local(salt))
 }
 
 // whole: the page is the heading of a batch, in any log.
-func (h heading) whole() bool {
+func (h batchHeader) whole() bool {
 	return len(h) >= page && string(h[:4]) == batchMagic && h.count() > 0 && h.count() <= maxEntries &&
 		h.sum() == h.shared()
 }
 
 // at: the page is the heading of the batch at an offset of the log that has this salt.
-func (h heading) at(offset int64, salt uint32) bool {
+func (h batchHeader) at(offset int64, salt uint32) bool {
 	return h.whole() && h.offset() == offset && le.Uint32(h[4:]) == h.local(salt)
 }
 
 // encodeBatch completes a batch whose data and entries are in place, and whose end lacks only its checksum.
 func encodeBatch(b *batch, previous uint32) {
-	h := heading(b.data[:page])
+	h := batchHeader(b.data[:page])
 	clear(h)
 	copy(h, batchMagic)
 	le.PutUint64(h[16:], uint64(b.from))
@@ -170,7 +170,7 @@ func encodeBatch(b *batch, previous uint32) {
 
 // decodeEntries checks the batch with which data begins, and appends its entries.
 func decodeEntries(data []byte, entries []entry) ([]entry, error) {
-	h := heading(data)
+	h := batchHeader(data)
 	if !h.whole() || h.length() > min(int64(len(data)), MaxData) {
 		return nil, errNoBatch
 	}
@@ -201,7 +201,7 @@ func decodeEntries(data []byte, entries []entry) ([]entry, error) {
 
 // decodeBatch returns the batch with which data begins, if it follows a mark. The batch does not keep the data.
 func decodeBatch(data []byte, after mark) (*batch, error) {
-	h := heading(data)
+	h := batchHeader(data)
 	if !h.whole() || h.offset() != after.offset || h.previous() != after.sum {
 		return nil, errNoBatch
 	}
@@ -210,13 +210,13 @@ func decodeBatch(data []byte, after mark) (*batch, error) {
 		return nil, err
 	}
 	b := &batch{from: after.offset, entries: entries}
-	b.end = mark{offset: b.from + h.length(), sum: h.sum(), writes: h.writes(), time: h.time(), era: after.era}
+	b.end = mark{offset: b.from + h.length(), sum: h.sum(), writes: h.writes(), time: h.time(), logContext: after.logContext}
 	if entries[0].volume == 0 {
 		b.note = &replicapb.Note{}
 		if proto.Unmarshal(entries[0].in(data), b.note) != nil {
 			return nil, errNoBatch
 		}
-		b.end.era = after.era.after(b.note)
+		b.end.logContext = after.logContext.after(b.note)
 	}
 	if b.end.epoch().GetId() != h.epoch() {
 		return nil, errNoBatch

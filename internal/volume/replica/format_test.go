@@ -31,7 +31,7 @@ func golden(t *testing.T, name string, b []byte) {
 
 func sampleMark() mark {
 	return mark{1 << 20, 100, 1e18, 0xabcd,
-		&era{epochs: []*replicapb.Epoch{{Id: 9, Term: 2, From: page, Primary: "a"}}}}
+		&logContext{epochs: []*replicapb.Epoch{{Id: 9, Term: 2, From: page, Primary: "a"}}}}
 }
 
 func sampleBatch() *batch {
@@ -39,9 +39,9 @@ func sampleBatch() *batch {
 	b := &batch{from: after.offset, data: bytes.Repeat([]byte("holdfast"), 2*page/8), entries: []entry{
 		{volume: 1, offset: 8192, length: 512, at: page}, {volume: 2, offset: 1 << 32, length: 1 << 20, flags: 3},
 	}}
-	b.end = mark{offset: after.offset + 2*page, writes: 102, time: 1e18 + 1, era: after.era}
+	b.end = mark{offset: after.offset + 2*page, writes: 102, time: 1e18 + 1, logContext: after.logContext}
 	encodeBatch(b, after.sum)
-	heading(b.data).stamp(0x5a17, page)
+	batchHeader(b.data).stamp(0x5a17, page)
 	return b
 }
 
@@ -64,7 +64,7 @@ func TestFormats(t *testing.T) {
 	if got, err := decodeBatch(b.data, sampleMark()); err != nil || got.end.sum != b.end.sum || len(got.entries) != 2 {
 		t.Errorf("batch: %v, %v", got, err)
 	}
-	if h := heading(b.data); !h.at(1<<20, 0x5a17) || h.at(1<<20, 0x5a18) || h.at(9<<20, 0x5a17) {
+	if h := batchHeader(b.data); !h.at(1<<20, 0x5a17) || h.at(1<<20, 0x5a18) || h.at(9<<20, 0x5a17) {
 		t.Error("a batch counts in another log or lap")
 	}
 	h, encoded := sampleHeader(t)
@@ -91,7 +91,7 @@ func TestFormats(t *testing.T) {
 func FuzzBatch(f *testing.F) {
 	f.Add(sampleBatch().data[batchFixed:batchFixed+2*entrySize], uint32(2*page))
 	f.Fuzz(func(t *testing.T, entries []byte, length uint32) {
-		h := heading(sampleBatch().data)
+		h := batchHeader(sampleBatch().data)
 		le.PutUint32(h[56:], uint32(copy(h[batchFixed:page], entries)/entrySize))
 		le.PutUint32(h[36:], length)
 		le.PutUint32(h[60:], h.shared()) // else the checksum would hide everything from the fuzzer
@@ -114,7 +114,7 @@ func FuzzHeader(f *testing.F) {
 			le.PutUint32(b[8:], checksum(checksum(0, make([]byte, 16)), b[12:]))
 		}
 		if h, err := decodeHeader(ID{}, b); err == nil {
-			circle{h.Circle}.place(h.Applied.Offset)
+			ringLayout{h.Circle}.locate(h.Applied.Offset)
 		}
 	})
 }
@@ -123,17 +123,17 @@ func FuzzHeader(f *testing.F) {
 func TestCircleGrows(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
-		c, has := circle{&replicapb.Circle{Size: 8, Former: 8}}, map[int64]int64{}
+		c, has := ringLayout{&replicapb.Circle{Size: 8, Former: 8}}, map[int64]int64{}
 		for end := int64(0); end < 100; end++ {
 			if random.IntN(12) == 0 {
-				c = circle{c.grown(end, c.Size+1+random.Int64N(9))}
+				c = ringLayout{c.grown(end, c.Size+1+random.Int64N(9))}
 			}
 			for offset := c.oldest(end); offset < end; offset++ {
-				if at, _ := c.place(offset); has[at] != offset || c.limit(offset) < end {
+				if at, _ := c.locate(offset); has[at] != offset || c.limit(offset) < end {
 					t.Fatalf("%v up to %d has %d where %d should be", c, end, has[at], offset)
 				}
 			}
-			at, _ := c.place(end)
+			at, _ := c.locate(end)
 			if old, used := has[at]; used && old >= c.Floor && c.limit(old) != end {
 				t.Fatalf("%v: %d overwrites %d", c, end, old)
 			}

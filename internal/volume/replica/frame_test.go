@@ -75,9 +75,9 @@ func TestFollowFromTheMiddleOfABatch(t *testing.T) {
 
 func TestWriteThatIsNotAligned(t *testing.T) {
 	w, a, b := synchronised(t, options{})
-	a.core().pauses++
+	a.core().applyPauses++
 	a.submit(1, request(block.Write, block.FUA, 1, make([]byte, 3)), func(error) {})
-	if w.runFor(arrival + time.Second); b.state().Error == "" {
+	if w.runFor(logWaitTimeout + time.Second); b.state().Error == "" {
 		t.Errorf("the Secondary reports nothing: %v", b.state())
 	}
 }

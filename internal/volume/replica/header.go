@@ -22,7 +22,7 @@ const (
 // to one does not bring an older header back.
 func (r *replica) save(edit func(h *replicapb.Header)) bool {
 	defer r.fibers.Lock(&r.saving)()
-	if r.over() {
+	if r.closing() {
 		return false
 	}
 	h := proto.CloneOf(r.header)
@@ -48,7 +48,7 @@ func (r *replica) save(edit func(h *replicapb.Header)) bool {
 		return false
 	}
 	r.header = h
-	return !r.over()
+	return !r.closing()
 }
 
 // checkpoint makes durable what the volumes have got, and then frees that part of the log. edit may change more.
@@ -62,12 +62,12 @@ func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
 	progress := r.progress
 	messages := r.pendingMessages()
 	lost := r.lostBlocks()
-	r.lostMoved = false
+	r.lostChanged = false
 	dirty := slices.DeleteFunc(slices.Clone(r.bound), func(v *Volume) bool { return !v.dirty })
 	err := together(r.Host, dirty, func(v *Volume) error {
 		v.dirty = false
 		if err := r.do(v.below, &block.Request{Op: block.Flush}); err != nil {
-			r.unflushed = true
+			r.volumeFlushFailed = true
 			r.unreadable = append(r.unreadable, v)
 			return fmt.Errorf("volume %s can't be flushed: %w", v.table.Name, err)
 		}
@@ -76,13 +76,13 @@ func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
 	if err != nil {
 		r.awaitVolumes(err)
 	}
-	if err == nil && !r.over() {
+	if err == nil && !r.closing() {
 		if err = r.writeChanges(); err != nil {
 			err = fmt.Errorf("the change map can't be written: %w", err)
 		}
 	}
 	if err != nil {
-		r.uncheckpointed = true
+		r.checkpointFailed = true
 		r.fail(err)
 		return false
 	}
@@ -120,10 +120,10 @@ func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
 // awaitVolumes before a failed flush ends this life. The next one can't begin while a write is under way, and a volume
 // that has lost its last disk may hold one until the disk is back. So the log serves on until then.
 func (r *replica) awaitVolumes(failure error) {
-	r.trouble = failure.Error()
-	r.pauses++
+	r.applyError = failure.Error()
+	r.applyPauses++
 	r.wait(func() bool { return !r.applying && !r.patching })
-	r.pauses--
+	r.applyPauses--
 }
 
 // complete: volumes that have the log up to an offset are a state that the Primary had.
@@ -138,23 +138,23 @@ func before(a, b *replicapb.Cursor) bool {
 func (r *replica) keepCheckpointing() {
 	behind := func() int64 { return r.applied.offset - r.header.Applied.Offset }
 	pressing := func() bool {
-		limit := r.circle().limit(r.header.Applied.Offset)
-		return behind() >= min(checkpointUnits*r.unit, r.circle().Size/4) ||
+		limit := r.ring().limit(r.header.Applied.Offset)
+		return behind() >= min(checkpointUnits*r.unit, r.ring().Size/4) ||
 			complete(r.header.Repair, r.applied.offset) ||
 			behind() > 0 && (r.head.offset+2*r.unit > limit || r.table.Leaving || r.configMoved())
 	}
-	grown := func() bool { return r.space() > r.circle().Size }
+	grown := func() bool { return r.space() > r.ring().Size }
 	due := func() bool {
-		return behind() > 0 || r.progress != nil || grown() || pressing() || r.lostMoved ||
+		return behind() > 0 || r.progress != nil || grown() || pressing() || r.lostChanged ||
 			len(r.header.Messages) > r.countPending() || r.primary() && r.linksMoved()
 	}
 	for r.wait(due) {
 		r.waitFor(checkpointEvery, func() bool { return grown() || pressing() })
 		if grown() {
-			r.holds++
-			r.save(func(h *replicapb.Header) { h.Circle = circle{h.Circle}.grown(r.head.offset, r.space()) })
-			r.holds--
-		} else if !r.over() {
+			r.appendHolds++
+			r.save(func(h *replicapb.Header) { h.Circle = ringLayout{h.Circle}.grown(r.head.offset, r.space()) })
+			r.appendHolds--
+		} else if !r.closing() {
 			r.checkpoint(nil)
 		}
 	}
@@ -167,13 +167,13 @@ func (r *replica) configMoved() bool {
 // restart the log at a mark: all that it has is dropped. The caller has stopped appending and applying.
 func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
 	defer r.fibers.Lock(&r.checkpointing)()
-	if !r.rest() || !r.wait(func() bool { return !r.applying && !r.atMessage }) {
+	if !r.awaitIdleLog() || !r.wait(func() bool { return !r.applying && !r.atMessage }) {
 		return false
 	}
-	r.pauses++
-	defer func() { r.pauses-- }()
+	r.applyPauses++
+	defer func() { r.applyPauses-- }()
 	saved := r.checkpointLocked(func(h *replicapb.Header) {
-		h.Circle = r.emptyCircle(m.offset)
+		h.Circle = r.emptyRing(m.offset)
 		h.Applied = m.proto()
 		h.Bound = m.offset
 		h.Messages = nil
@@ -184,17 +184,17 @@ func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
 		r.truncate(r.applied.offset)
 		r.applied = m
 		r.head = m
-		r.told = m.offset
+		r.primaryDurable = m.offset
 		r.truncate(m.offset)
 		r.rate = meter{}
-		r.trouble = "" // no round would end it: the writes that failed are gone
+		r.applyError = "" // no round would end it: the writes that failed are gone
 		for _, v := range r.bound {
-			v.trouble = nil
+			v.writeErr = nil
 		}
 	}
 	return saved
 }
 
-func (r *replica) emptyCircle(from int64) *replicapb.Circle {
+func (r *replica) emptyRing(from int64) *replicapb.Circle {
 	return &replicapb.Circle{Lap: from, Size: r.space(), Former: r.space(), Floor: from, Salt: uint32(r.Random())}
 }

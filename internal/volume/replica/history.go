@@ -9,24 +9,24 @@ import (
 // maxEpochs that a member remembers. One that has missed more compares everything.
 const maxEpochs = 256
 
-// An era is what the notes up to some batch have said. It never changes.
-type era struct {
+// A logContext is what the notes up to some batch have said: the epochs and the configuration. It never changes.
+type logContext struct {
 	epochs []*replicapb.Epoch
 	config *replicapb.Config
 }
 
-func (e *era) after(n *replicapb.Note) *era {
+func (e *logContext) after(n *replicapb.Note) *logContext {
 	switch kind := n.Kind.(type) {
 	case *replicapb.Note_Epoch:
-		return &era{append(slices.Clone(e.epochs[max(0, len(e.epochs)+1-maxEpochs):]), kind.Epoch), e.config}
+		return &logContext{append(slices.Clone(e.epochs[max(0, len(e.epochs)+1-maxEpochs):]), kind.Epoch), e.config}
 	case *replicapb.Note_Config:
-		return &era{e.epochs, kind.Config}
+		return &logContext{e.epochs, kind.Config}
 	}
 	return e
 }
 
 // epoch is the newest; nil: there is none.
-func (e *era) epoch() *replicapb.Epoch { return lastEpoch(e.epochs) }
+func (e *logContext) epoch() *replicapb.Epoch { return lastEpoch(e.epochs) }
 
 func lastEpoch(epochs []*replicapb.Epoch) *replicapb.Epoch {
 	if len(epochs) == 0 {
@@ -36,7 +36,7 @@ func lastEpoch(epochs []*replicapb.Epoch) *replicapb.Epoch {
 }
 
 // outlived: the last of these epochs has ended here. Who still speaks for it is a node that has lost its disk group.
-func (e *era) outlived(epochs []*replicapb.Epoch) bool {
+func (e *logContext) outlived(epochs []*replicapb.Epoch) bool {
 	if len(epochs) == 0 {
 		return true
 	}
@@ -44,7 +44,7 @@ func (e *era) outlived(epochs []*replicapb.Epoch) bool {
 }
 
 // hasEnded reports whether an epoch is an earlier one of this history.
-func (e *era) hasEnded(id uint64) bool {
+func (e *logContext) hasEnded(id uint64) bool {
 	index, _ := history{epochs: e.epochs}.find(id)
 	return index >= 0 && index < len(e.epochs)-1
 }
@@ -53,11 +53,11 @@ func (e *era) hasEnded(id uint64) bool {
 type mark struct {
 	offset, writes, time int64
 	sum                  uint32
-	*era
+	*logContext
 }
 
 func markOf(m *replicapb.Mark) mark {
-	return mark{m.GetOffset(), m.GetWrites(), m.GetTime(), m.GetSum(), &era{m.GetEpochs(), m.GetConfig()}}
+	return mark{m.GetOffset(), m.GetWrites(), m.GetTime(), m.GetSum(), &logContext{m.GetEpochs(), m.GetConfig()}}
 }
 
 func (m mark) proto() *replicapb.Mark {

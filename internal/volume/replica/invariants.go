@@ -10,7 +10,7 @@ import (
 // checkAppend before a batch goes to the log.
 func (r *replica) checkAppend(b *batch) {
 	invariant.Check(b.from == r.head.offset, "L1: a batch follows the end of the log")
-	invariant.Check(b.end.offset <= r.circle().limit(r.header.Applied.Offset),
+	invariant.Check(b.end.offset <= r.ring().limit(r.header.Applied.Offset),
 		"L8: a batch overwrites nothing that recovery needs")
 	invariant.Check(b.own == r.primary(), "L1: a Primary logs only its own batches, and a Secondary none")
 	invariant.Check(!b.own || r.header.Role == primary, "L10: only a durable Primary takes writes")

@@ -43,9 +43,9 @@ type link struct {
 	examineWanted, examined uint64
 	// greeted is this member's last hello to it.
 	greeted *replicapb.Hello
-	// service is its request for this member's log; nil: there is none.
-	service *service
-	standing
+	// sender is its request for this member's log; nil: there is none.
+	sender *sender
+	peerProgress
 	// advance counts the bytes by which the Secondary of the two has got on.
 	advance int64
 	rate    meter
@@ -122,7 +122,7 @@ func (r *replica) Connect(member string, c Conn) Receiver {
 	l.end = &end{link: l, conn: c}
 	l.reason = ""
 	l.hello = nil
-	l.service = nil
+	l.sender = nil
 	l.greet()
 	r.wake()
 	return l.end
@@ -143,12 +143,12 @@ func (e *end) Closed(why error) {
 		return
 	}
 	r := l.replica
-	if s := l.service; s != nil && s.passing {
+	if s := l.sender; s != nil && s.passing {
 		r.announce("replica.resync-paused", "the resynchronisation of %s waits for its link", l.name)
 	}
 	l.end = nil
 	l.hello = nil
-	l.service = nil
+	l.sender = nil
 	l.reason = fmt.Sprint(why)
 	l.closedAt = r.Loop.Now()
 	l.graceUntil = 0
@@ -177,7 +177,7 @@ func (l *link) greet() {
 		hello = &replicapb.Hello{
 			Role: r.role, Term: h.Term, Primary: h.Primary, Epochs: r.head.epochs, End: r.written,
 			Usable: r.usable(), Paused: r.table.Paused && !r.primary(), Offer: h.Offer, Horizon: h.Horizon,
-			Lineage: h.Lineage, Refused: h.Refused, Oldest: r.circle().oldest(r.head.offset), Time: r.head.time,
+			Lineage: h.Lineage, Refused: h.Refused, Oldest: r.ring().oldest(r.head.offset), Time: r.head.time,
 			Loss: r.lossWithoutPrimary(),
 		}
 		hello.Mends = true
@@ -190,7 +190,7 @@ func (l *link) greet() {
 	l.toldCondition = hello.Condition
 	l.greeted = hello
 	l.greetings++
-	l.service = nil
+	l.sender = nil
 	l.send(&replicapb.Frame{Session: uint64(l.greetings), Kind: &replicapb.Frame_Hello{Hello: hello}}, nil)
 }
 
@@ -220,7 +220,7 @@ func checkHello(h *replicapb.Hello) error {
 func (l *link) hear(hello *replicapb.Hello, number uint32) {
 	l.hello = hello
 	l.heard = number
-	l.service = nil
+	l.sender = nil
 	l.usable = hello.Usable
 	if hello.Usable && hello.Role == secondary && saneOffset(hello.End) {
 		// Damage to its last batch looks like a torn write, so it may lack what it has acknowledged, and not know.
@@ -259,7 +259,7 @@ func (e *end) Receive(f *replicapb.Frame, data []byte) {
 	case *replicapb.Frame_Follow:
 		err = l.serve(f.Session, kind.Follow, data)
 	case *replicapb.Frame_Ack, *replicapb.Frame_Sums:
-		if s := l.service; s != nil && s.id == f.Session {
+		if s := l.sender; s != nil && s.id == f.Session {
 			err = s.receive(f, data)
 		}
 	default:

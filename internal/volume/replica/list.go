@@ -11,8 +11,8 @@ import (
 // joinUnits is how close a member must be before flushes begin to wait for it.
 const joinUnits = 2
 
-// A standing is what a Primary knows of another member's log.
-type standing struct {
+// A peerProgress is what a Primary knows of another member's log.
+type peerProgress struct {
 	// acked is the offset up to which that log is durable.
 	acked, ackedWrites int64
 	// logged: this log has all from there on. stale: it has not, and the member waits for a person.
@@ -35,9 +35,9 @@ type standing struct {
 	patientUntil time.Duration
 }
 
-// wantEverywhere asks for the log to be durable up to an offset, here and on all members that flushes wait for.
-func (r *replica) wantEverywhere(offset int64) {
-	r.want(offset)
+// requestFlushEverywhere asks for the log to be durable up to an offset, here and on all members that flushes wait for.
+func (r *replica) requestFlushEverywhere(offset int64) {
+	r.requestFlush(offset)
 	for _, l := range r.links {
 		if l.awaited && offset > l.flushTo {
 			if l.acked >= l.flushTo {
@@ -70,8 +70,8 @@ func (l *link) mayReturn() bool {
 	return l.end == nil && l.activity() == 0 && l.replica.Loop.Now() < l.patientUntil
 }
 
-// hindrance says why a member can't take flushes now; "": it can.
-func (l *link) hindrance() string {
+// flushBlocker says why a member can't take flushes now; "": it can.
+func (l *link) flushBlocker() string {
 	switch {
 	case l.activity() == stopped:
 		return "it is stopped"
@@ -83,7 +83,7 @@ func (l *link) hindrance() string {
 		return "it is disconnected"
 	case l.stale:
 		return "it is stale"
-	case !l.logged || l.service != nil && l.service.ack != nil && !l.service.ack.Usable:
+	case !l.logged || l.sender != nil && l.sender.ack != nil && !l.sender.ack.Usable:
 		return "it is being resynchronised"
 	case l.slow:
 		return "it has not answered a flush in time"
@@ -98,11 +98,11 @@ func (l *link) synchronous() replicapb.Protection {
 	return l.settings().GetSynchronous()
 }
 
-// insists: writes fail rather than go on without the member. That holds once it has been listed.
-func (l *link) insists() bool { return l.listed && l.synchronous() == protectionFail }
+// isRequired reports whether writes fail rather than go on without the member. That holds once it has been listed.
+func (l *link) isRequired() bool { return l.listed && l.synchronous() == protectionFail }
 
 func (l *link) bySynchronous() throttle {
-	if l.insists() && l.hindrance() != "" {
+	if l.isRequired() && l.flushBlocker() != "" {
 		return throttle{bySynchronous, l.name, l.slow || !l.mayReturn()}
 	}
 	return throttle{}
@@ -120,8 +120,8 @@ func (r *replica) unsynchronised() error {
 
 // unstartable returns why a Primary's start does not end by itself; nil: it will.
 func (r *replica) unstartable() error {
-	if !r.leading && r.trouble != "" && len(r.notes) > 0 { // its epoch finds no room
-		return throttle{byVolume, r.trouble, true}.err()
+	if !r.leading && r.applyError != "" && len(r.notes) > 0 { // its epoch finds no room
+		return throttle{byVolume, r.applyError, true}.err()
 	}
 	return r.unsynchronised()
 }
@@ -136,9 +136,9 @@ func (l *link) listStep() func(*link) {
 		return func(l *link) { l.slow = true }
 	case l.slow && l.acked >= l.flushTo:
 		return func(l *link) { l.slow = false }
-	case l.awaited && (!wanted || l.hindrance() != "" && !l.insists()):
+	case l.awaited && (!wanted || l.flushBlocker() != "" && !l.isRequired()):
 		return (*link).unlist
-	case !l.awaited && wanted && l.streaming() && l.hindrance() == "" && r.head.offset-l.acked <= joinUnits*r.unit:
+	case !l.awaited && wanted && l.streaming() && l.flushBlocker() == "" && r.head.offset-l.acked <= joinUnits*r.unit:
 		return (*link).await
 	case l.awaited && !l.listed && l.acked >= l.joinAt:
 		return (*link).list
@@ -149,7 +149,7 @@ func (l *link) listStep() func(*link) {
 func (l *link) await() {
 	r := l.replica
 	l.awaited, l.joinAt = true, r.head.offset
-	r.wantEverywhere(l.joinAt)
+	r.requestFlushEverywhere(l.joinAt)
 }
 
 func (l *link) list() {
@@ -163,7 +163,7 @@ func (l *link) list() {
 func (l *link) unlist() {
 	r := l.replica
 	was := l.listed
-	why := cmp.Or(l.hindrance(), "synchronous is off")
+	why := cmp.Or(l.flushBlocker(), "synchronous is off")
 	l.listed = false
 	if was && !r.save(r.recordLinks) {
 		return
@@ -248,11 +248,11 @@ func (r *replica) linksMoved() bool {
 // restoreLinks from the header, when a Primary begins.
 func (r *replica) restoreLinks() {
 	for _, l := range r.links {
-		l.standing = standing{graceUntil: r.Loop.Now() + l.timeout(), advanced: r.Loop.Now()}
+		l.peerProgress = peerProgress{graceUntil: r.Loop.Now() + l.timeout(), advanced: r.Loop.Now()}
 		if record := r.recordOf(l); record != nil {
 			l.acked = min(record.Offset, r.head.offset)
 			l.ackedWrites = record.Writes
-			l.logged = l.acked >= r.circle().oldest(r.head.offset) && !record.Stale
+			l.logged = l.acked >= r.ring().oldest(r.head.offset) && !record.Stale
 			l.awaited = record.Listed
 			l.listed = record.Listed
 			l.stale = record.Stale
@@ -261,4 +261,4 @@ func (r *replica) restoreLinks() {
 }
 
 // believesListed is what a Secondary has last heard. One that has paused itself hears nothing, and knows better.
-func (r *replica) believesListed() bool { return r.last.GetListed() && !r.table.Paused }
+func (r *replica) believesListed() bool { return r.lastUpdate.GetListed() && !r.table.Paused }

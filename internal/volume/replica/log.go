@@ -43,31 +43,31 @@ func (r *replica) release(b *batch) {
 	}
 }
 
-func (r *replica) circle() circle { return circle{r.header.Circle} }
+func (r *replica) ring() ringLayout { return ringLayout{r.header.Circle} }
 
-func (r *replica) circleStart() int64 { return mapStart + int64(len(r.changes.dirty))*page }
+func (r *replica) ringStart() int64 { return mapStart + int64(len(r.changes.dirty))*page }
 
 // space that the log volume has for the circle.
-func (r *replica) space() int64 { return (r.log.length() - r.circleStart()) / page * page }
+func (r *replica) space() int64 { return (r.log.length() - r.ringStart()) / page * page }
 
 // fits reports whether another batch leaves all that recovery needs in the circle, and the index within its bound.
 func (r *replica) fits(indexed int) bool {
-	return r.holds == 0 && r.index.size < indexed && r.head.offset+r.unit <= r.circle().limit(r.header.Applied.Offset)
+	return r.appendHolds == 0 && r.index.size < indexed && r.head.offset+r.unit <= r.ring().limit(r.header.Applied.Offset)
 }
 
 // requests returns those that move a range of the log: one, or two where it wraps.
 func (r *replica) requests(op block.Op, flags block.Flags, offset int64, data []byte) (all []*block.Request) {
 	for len(data) > 0 {
-		at, run := r.circle().place(offset)
+		at, run := r.ring().locate(offset)
 		n := min(run, int64(len(data)))
-		all = append(all, request(op, flags, r.circleStart()+at, data[:n]))
+		all = append(all, request(op, flags, r.ringStart()+at, data[:n]))
 		offset, data = offset+n, data[n:]
 	}
 	return all
 }
 
-// remember a batch as the log's newest.
-func (r *replica) remember(b *batch) {
+// addBatch enters a batch in memory as the log's newest.
+func (r *replica) addBatch(b *batch) {
 	if next := b.note.GetConfig(); next != nil {
 		r.configs = append(r.configs, next)
 		for _, v := range r.head.config.GetVolumes() {
@@ -85,8 +85,8 @@ func (r *replica) remember(b *batch) {
 	r.batches, r.head = append(r.batches, b), b.end
 }
 
-// forget the oldest batch, or the newest.
-func (r *replica) forget(b *batch) {
+// removeBatch removes the oldest or the newest batch from memory.
+func (r *replica) removeBatch(b *batch) {
 	r.index.remove(b)
 	r.batches = trim(r.batches, b)
 	if c := b.note.GetConfig(); c != nil {
@@ -123,21 +123,21 @@ func (r *replica) cached(offset int64) []*batch {
 	return r.cache[i:]
 }
 
-// An appending is a batch on its way to the log's disk.
-type appending struct {
+// An logWrite is a batch on its way to the log's disk.
+type logWrite struct {
 	replica *replica
 	batch   *batch
 	left    int
 	fua     bool
 }
 
-// settled is the offset up to which the log is durable, and stays as it is. A Secondary may drop what it has made
+// committed is the offset up to which the log is durable, and stays as it is. A Secondary may drop what it has made
 // durable, until the Primary has called that durable, too: L5.
-func (r *replica) settled() int64 {
+func (r *replica) committed() int64 {
 	if r.primary() {
 		return r.durable
 	}
-	return min(r.durable, r.told)
+	return min(r.durable, r.primaryDurable)
 }
 
 // append a batch that follows the head. Its data becomes the log's.
@@ -147,8 +147,8 @@ func (r *replica) append(b *batch) {
 	if r.wanted >= b.end.offset && r.durable == b.from {
 		flags = block.FUA
 	}
-	heading(b.data).stamp(r.circle().Salt, r.settled())
-	r.remember(b)
+	batchHeader(b.data).stamp(r.ring().Salt, r.committed())
+	r.addBatch(b)
 	b.users = 2
 	r.cache = append(r.cache, b)
 	r.writing = append(r.writing, b)
@@ -156,7 +156,7 @@ func (r *replica) append(b *batch) {
 		r.uncache(r.cache[0])
 	}
 	all := r.requests(block.Write, flags, b.from, b.data)
-	a := &appending{replica: r, batch: b, left: len(all), fua: flags != 0}
+	a := &logWrite{replica: r, batch: b, left: len(all), fua: flags != 0}
 	r.workers++
 	for _, q := range all {
 		q.Owner = a
@@ -165,11 +165,11 @@ func (r *replica) append(b *batch) {
 }
 
 // Completed implements [block.Owner].
-func (a *appending) Completed(q *block.Request) {
+func (a *logWrite) Completed(q *block.Request) {
 	r, b := a.replica, a.batch
 	defer r.wake()
 	if q.Err != nil {
-		r.unlogged = true
+		r.logWriteFailed = true
 		r.fail(fmt.Errorf("the log can't be written: %w", q.Err))
 	}
 	a.left--
@@ -178,7 +178,7 @@ func (a *appending) Completed(q *block.Request) {
 	}
 	r.workers--
 	r.release(b)
-	if r.over() {
+	if r.closing() {
 		return
 	}
 	for b.written = true; len(r.writing) > 0 && r.writing[0].written; {
@@ -191,8 +191,8 @@ func (a *appending) Completed(q *block.Request) {
 	r.answer()
 }
 
-// want the log to be durable up to an offset.
-func (r *replica) want(offset int64) { r.wanted = max(r.wanted, offset) }
+// requestFlush asks for the log to be durable up to an offset.
+func (r *replica) requestFlush(offset int64) { r.wanted = max(r.wanted, offset) }
 
 // keepFlushing the log for whoever wants that. All who ask during one flush share the next.
 func (r *replica) keepFlushing() {
@@ -207,7 +207,7 @@ func (r *replica) flushLog() error {
 	upTo := r.written
 	if r.failure == nil {
 		if err := r.do(r.log.below, &block.Request{Op: block.Flush}); err != nil {
-			r.unlogged = true
+			r.logWriteFailed = true
 			r.fail(fmt.Errorf("the log can't be flushed: %w", err))
 		}
 	}
@@ -218,22 +218,23 @@ func (r *replica) flushLog() error {
 	return r.failure
 }
 
-// secure the log up to an offset.
-func (r *replica) secure(offset int64) bool {
-	r.want(offset)
+// makeDurable waits until the log is durable up to an offset. It returns false if the log is closing.
+func (r *replica) makeDurable(offset int64) bool {
+	r.requestFlush(offset)
 	return r.wait(func() bool { return r.durable >= offset })
 }
 
-// rest waits until the whole log is durable and its disk has nothing to do. The caller has stopped all appending.
-func (r *replica) rest() bool {
-	return r.secure(r.head.offset) && r.wait(func() bool { return !r.flushes.Held() })
+// awaitIdleLog waits until the whole log is durable and its disk has nothing to do. The caller has stopped all
+// appending.
+func (r *replica) awaitIdleLog() bool {
+	return r.makeDurable(r.head.offset) && r.wait(func() bool { return !r.flushes.Held() })
 }
 
 // truncate drops a tail that no volume has. The next batch overwrites it.
 func (r *replica) truncate(offset int64) {
 	invariant.Check(len(r.writing) == 0, "the log is truncated only while its disk has nothing to write")
 	for len(r.batches) > 0 && r.head.offset > offset {
-		r.forget(r.batches[len(r.batches)-1])
+		r.removeBatch(r.batches[len(r.batches)-1])
 		r.head = r.applied
 		if len(r.batches) > 0 {
 			r.head = r.batches[len(r.batches)-1].end
@@ -243,5 +244,5 @@ func (r *replica) truncate(offset int64) {
 	r.written = end
 	r.durable = end
 	r.wanted = end
-	r.told = min(r.told, end)
+	r.primaryDurable = min(r.primaryDurable, end)
 }

@@ -33,11 +33,11 @@ type attempt struct {
 // read for a user. Bad blocks come from other members.
 func (r *replica) read(v *Volume, q *block.Request) {
 	if q.Op == block.Read {
-		if len(r.attempts) == 0 {
-			r.attempts = append(r.attempts, &attempt{replica: r})
+		if len(r.freeAttempts) == 0 {
+			r.freeAttempts = append(r.freeAttempts, &attempt{replica: r})
 		}
-		a := r.attempts[len(r.attempts)-1]
-		r.attempts = r.attempts[:len(r.attempts)-1]
+		a := r.freeAttempts[len(r.freeAttempts)-1]
+		r.freeAttempts = r.freeAttempts[:len(r.freeAttempts)-1]
 		a.volume, a.owner = v, q.Owner
 		q.Owner = a
 	}
@@ -49,12 +49,12 @@ func (a *attempt) Completed(q *block.Request) {
 	r, v := a.replica, a.volume
 	q.Owner = a.owner
 	a.volume, a.owner = nil, nil
-	r.attempts = append(r.attempts, a)
-	if q.Err == nil || !errors.Is(q.Err, block.ErrIO) || !r.open || r.over() {
+	r.freeAttempts = append(r.freeAttempts, a)
+	if q.Err == nil || !errors.Is(q.Err, block.ErrIO) || !r.open || r.closing() {
 		q.Owner.Completed(q)
 		return
 	}
-	r.work(func() { r.Loop.Complete(q, r.readAgain(v, q)) })
+	r.startWorker(func() { r.Loop.Complete(q, r.readAgain(v, q)) })
 }
 
 // readAgain what has failed, and give up at the first block that nobody has.
@@ -130,7 +130,7 @@ func (r *replica) readBlocks(v *Volume, offset int64, data []byte) (failed []int
 
 // mend a block of the volume itself, if it is bad. exact says that the buffer has what the volume should have now.
 func (r *replica) mend(v *Volume, offset int64, buffer []byte) (exact bool, err error) {
-	p := place{v.number(), offset}
+	p := blockAddress{v.number(), offset}
 	sound := func() bool {
 		if !r.bad[p] {
 			err = r.do(v.below, request(block.Read, 0, offset, buffer))
@@ -169,7 +169,7 @@ func (r *replica) mend(v *Volume, offset int64, buffer []byte) (exact bool, err 
 			return true, err
 		}
 	}
-	if r.over() {
+	if r.closing() {
 		return false, errStopped
 	}
 	if !sound() && errors.Is(err, block.ErrIO) { // a write may have replaced it meanwhile
@@ -211,7 +211,7 @@ type loan struct {
 // borrow a block, as it was when this member's volume last got a write there, or later.
 func (r *replica) borrow(l *link, v *Volume, offset, length int64) *loan {
 	x := &loan{link: l, volume: v, offset: offset, length: length}
-	if !l.hello.GetMends() || r.over() {
+	if !l.hello.GetMends() || r.closing() {
 		return x
 	}
 	q := &replicapb.Borrow{Chunk: &replicapb.Chunk{Volume: v.number(), Offset: offset, Length: length}}
@@ -246,7 +246,7 @@ func (r *replica) positioned(v *Volume, end int64) bool {
 		x := volumeIn(c, v.number())
 		return end > x.GetLength()-x.GetUncopied()
 	}
-	return r.usable() && !r.over() && !r.table.Leaving && r.volume(v.number()) == v && r.applied.epoch() != nil &&
+	return r.usable() && !r.closing() && !r.table.Leaving && r.volume(v.number()) == v && r.applied.epoch() != nil &&
 		!uncopied(r.applied.config) && !slices.ContainsFunc(r.configs, uncopied)
 }
 
@@ -285,8 +285,8 @@ func (r *replica) matches(x *loan) bool {
 
 // writeBack a loan between two rounds, if it is exactly what the volume should have.
 func (r *replica) writeBack(x *loan, buffer []byte) (exact bool, _ error) {
-	r.pauses++
-	defer func() { r.pauses-- }()
+	r.applyPauses++
+	defer func() { r.applyPauses-- }()
 	if !r.wait(func() bool { return !r.applying }) || !r.matches(x) {
 		return false, nil
 	}
@@ -298,7 +298,7 @@ func (r *replica) writeBack(x *loan, buffer []byte) (exact bool, _ error) {
 		r.noteUnmended(v, x.offset)
 		return true, fmt.Errorf("volume %s can't be written: %w", v.table.Name, err)
 	}
-	r.noteSound(place{v.number(), x.offset})
+	r.noteSound(blockAddress{v.number(), x.offset})
 	r.announceMended(v, x.offset, x.link)
 	return true, nil
 }
@@ -317,9 +317,9 @@ func (r *replica) borrowHalted(earlier *loan, buffer []byte) (exact bool, _ erro
 		return false, nil
 	}
 	r.haltAt = max(r.haltAt, x.at.Offset)
-	r.hurry++
+	r.applyWaiters++
 	r.waitFor(reachPatience, func() bool { return r.applied.offset >= x.at.Offset || r.matches(x) })
-	r.hurry--
+	r.applyWaiters--
 	return r.writeBack(x, buffer)
 }
 
@@ -333,13 +333,13 @@ func (l *link) lend(id uint64, q *replicapb.Borrow) {
 	}
 	c := q.GetChunk()
 	v := r.volume(c.GetVolume())
-	if !r.open || r.over() || connection.lending >= 4*mendsAtOnce || v == nil || c.Offset < 0 || c.Offset%page != 0 ||
+	if !r.open || r.closing() || connection.lending >= 4*mendsAtOnce || v == nil || c.Offset < 0 || c.Offset%page != 0 ||
 		c.Offset > maxVolume || c.Length <= 0 || c.Length > page || !v.has(c.Offset, c.Length) {
 		answer(nil, nil)
 		return
 	}
 	connection.lending++
-	r.work(func() {
+	r.startWorker(func() {
 		buffer := r.Loop.Alloc(int(c.Length))
 		defer r.Loop.Free(buffer)
 		at, err := r.readFor(v, c.Offset, q.At, buffer)
@@ -363,16 +363,16 @@ func (r *replica) readFor(v *Volume, offset int64, want *replicapb.Position, to 
 	if !knows() {
 		return nil, r.readOnce(v, q, r.visible())
 	}
-	r.pauses++
-	defer func() { r.pauses-- }()
+	r.applyPauses++
+	defer func() { r.applyPauses-- }()
 	// The volumes have nothing beyond this, also after a crash.
 	shown := max(want.Offset, r.header.Bound, r.applied.offset)
 	if r.header.Role == primary {
 		shown = max(shown, r.durable)
 	}
 	at := r.positionAt(max(want.Offset, min(shown, r.unchangedSince(v, offset))))
-	salt := r.circle().Salt
-	if err := r.readOnce(v, q, shown); err != nil || !knows() || !r.reached(at) || r.circle().Salt != salt {
+	salt := r.ring().Salt
+	if err := r.readOnce(v, q, shown); err != nil || !knows() || !r.reached(at) || r.ring().Salt != salt {
 		return nil, err
 	}
 	return at, nil

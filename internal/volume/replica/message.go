@@ -158,7 +158,7 @@ func (r *replica) sendMessage(m *replicapb.Message) (*replicapb.Answer, error) {
 	m.From = r.table.Member
 	end := r.note(&replicapb.Note{Kind: &replicapb.Note_Message{Message: m}})
 	if end != nil {
-		r.wantEverywhere(end.Offset)
+		r.requestFlushEverywhere(end.Offset)
 	}
 	if end == nil || !r.waitFor(maxWait/2, func() bool { return r.primary() && r.safe() >= end.Offset }) {
 		return nil, errors.New("EIO: the message is not known to be durable; it may still arrive")
@@ -218,14 +218,14 @@ func (r *replica) stopAt(b *batch) {
 			Kind: &replicapb.Need_Snapshot{Snapshot: m.Snapshot}, Purpose: replicapb.Purpose_PURPOSE_MESSAGE,
 		})
 		r.waitFor(snapshotPatience, func() bool { return n.met || !here() })
-		if !n.met && !r.over() {
+		if !n.met && !r.closing() {
 			r.announce("replica.message-dropped", "snapshots %s were not taken in time", m.Snapshot)
 		}
 		if r.need == n {
 			r.need = nil
 		}
 	}
-	if r.primary() || m.Application == "" || r.over() {
+	if r.primary() || m.Application == "" || r.closing() {
 		return
 	}
 	pending := r.deliver(m)
@@ -336,8 +336,8 @@ func (r *replica) readMessages() {
 	defer r.Loop.Free(buffer)
 	for _, offset := range r.header.Messages {
 		note := &replicapb.Note{}
-		if offset >= r.circle().oldest(r.head.offset) && r.readChosen(offset, buffer) == nil &&
-			heading(buffer).at(offset, r.circle().Salt) {
+		if offset >= r.ring().oldest(r.head.offset) && r.readChosen(offset, buffer) == nil &&
+			batchHeader(buffer).at(offset, r.ring().Salt) {
 			if entries, err := decodeEntries(buffer, nil); err == nil && entries[0].volume == 0 {
 				_ = proto.Unmarshal(entries[0].in(buffer), note) // else it has no message
 			}

@@ -50,7 +50,7 @@ func (r *replica) awaitSuccessor(l *link) string {
 	hopeless := func() bool { return l.end == nil || l.activity() != 0 || r.outranked() }
 	r.waitFor(catchUp, func() bool { return hopeless() || examined() && r.objection(l) == "" })
 	switch objection := r.objection(l); {
-	case r.over():
+	case r.closing():
 		return errStopped.Error()
 	case objection == "" && !examined():
 		return "it has not answered whether its disks work; repeat this"
@@ -69,8 +69,8 @@ func (r *replica) objection(l *link) string {
 		return "it has or follows another Primary"
 	case l.end != nil && fitness.Verdict != fit:
 		return strings.Join(fitness.Reasons, "; ")
-	case l.hindrance() != "":
-		return l.hindrance()
+	case l.flushBlocker() != "":
+		return l.flushBlocker()
 	case !l.streaming():
 		return "it does not follow the log yet"
 	case r.head.offset-l.acked > r.unit:
@@ -85,13 +85,13 @@ func (r *replica) objection(l *link) string {
 
 // handOver holds writes until the member and all listed ones have the whole log, and then offers the role.
 func (r *replica) handOver(l *link) error {
-	r.holds++
-	defer func() { r.holds-- }()
+	r.appendHolds++
+	defer func() { r.appendHolds-- }()
 	end := r.head.offset
-	r.wantEverywhere(end)
+	r.requestFlushEverywhere(end)
 	l.flushTo = end
 	l.advanced = r.Loop.Now()
-	arrived := func() bool { return l.streaming() && l.acked == end && l.service.ack.Usable && r.safe() == end }
+	arrived := func() bool { return l.streaming() && l.acked == end && l.sender.ack.Usable && r.safe() == end }
 	if !r.waitFor(handOver, arrived) {
 		late := l
 		i := slices.IndexFunc(r.links, func(o *link) bool { return o.awaited && o.acked < end })

@@ -32,8 +32,8 @@ func (r *replica) currentNeed() *replicapb.Need {
 		return r.need.Need
 	case c != nil:
 		return &replicapb.Need{Id: c.Term<<32 | c.Version, Kind: &replicapb.Need_Config{Config: c}}
-	case r.cramped > 0:
-		return &replicapb.Need{Id: 1, Kind: &replicapb.Need_Room{Room: r.cramped}}
+	case r.roomNeeded > 0:
+		return &replicapb.Need{Id: 1, Kind: &replicapb.Need_Room{Room: r.roomNeeded}}
 	}
 	return nil
 }
@@ -56,22 +56,22 @@ func (r *replica) awaitRoom(bytes int64, goesOn func() bool) bool {
 		}
 		return false
 	}
-	for !r.over() && goesOn() && cramped() {
-		r.cramped = bytes
+	for !r.closing() && goesOn() && cramped() {
+		r.roomNeeded = bytes
 		r.waitFor(tick/5, func() bool { return !goesOn() })
 	}
-	r.cramped = 0
-	return goesOn() && !r.over()
+	r.roomNeeded = 0
+	return goesOn() && !r.closing()
 }
 
-// hindered says what a Secondary waits for before it applies more; "": nothing.
-func (r *replica) hindered() string {
+// applyBlocker says what a Secondary waits for before it applies more; "": nothing.
+func (r *replica) applyBlocker() string {
 	switch {
-	case r.trouble != "":
-		return r.trouble
+	case r.applyError != "":
+		return r.applyError
 	case r.frozen != nil:
 		return "it is frozen at a message"
-	case r.cramped > 0:
+	case r.roomNeeded > 0:
 		return "the cache that keeps its old state has yet to grow; if that lasts, add a disk to its disk group"
 	case r.need != nil:
 		return "its volume manager has yet to take or restore snapshots"

@@ -24,7 +24,7 @@ func (v *Volume) Order(o *replicapb.Order, done func(*replicapb.Answer, error)) 
 			done(r.offerRescue())
 			return
 		}
-		if !r.within(openPatience, func() bool { return r.open && !r.over() }) {
+		if !r.within(openPatience, func() bool { return r.open && !r.closing() }) {
 			done(nil, fmt.Errorf("its log is not ready: %w", cmp.Or(r.down, errors.New("try again"))))
 			return
 		}
@@ -46,7 +46,7 @@ func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
 	case *replicapb.Order_Takeover:
 		return r.takeOver(kind.Takeover.GetForce())
 	case *replicapb.Order_Foresee:
-		return r.foresee(kind.Foresee.GetForce())
+		return r.dryRunTakeover(kind.Foresee.GetForce())
 	case *replicapb.Order_Survey:
 		r.takeSurvey(kind.Survey)
 		return nil, nil
@@ -64,7 +64,7 @@ func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
 	case *replicapb.Order_Waive:
 		return nil, r.waive(kind.Waive)
 	case *replicapb.Order_Accept:
-		return nil, r.acceptHarm(kind.Accept)
+		return nil, r.acceptDamage(kind.Accept)
 	case *replicapb.Order_Position:
 		return r.position()
 	case *replicapb.Order_Register:
@@ -86,7 +86,7 @@ func (r *replica) position() (*replicapb.Answer, error) {
 		return nil, fmt.Errorf("this site is not the Primary: run that at %s", r.header.Primary)
 	}
 	at := r.head
-	if !r.secure(at.offset) {
+	if !r.makeDurable(at.offset) {
 		return nil, cmp.Or(r.failure, errStopped)
 	}
 	return &replicapb.Answer{Position: at.position(), Time: at.time}, nil

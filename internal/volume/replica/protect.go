@@ -54,8 +54,8 @@ func (t throttle) err() error { return fmt.Errorf("%w: %v", block.ErrIO, t) }
 
 // strictestThrottle for the next write. Failing goes before waiting.
 func (r *replica) strictestThrottle() (strictest throttle) {
-	if r.trouble != "" && !r.hasRoom() && r.holds == 0 {
-		return throttle{byVolume, r.trouble, true}
+	if r.applyError != "" && !r.hasRoom() && r.appendHolds == 0 {
+		return throttle{byVolume, r.applyError, true}
 	}
 	for _, l := range r.links {
 		for _, t := range [...]throttle{l.bySynchronous(), l.byLatency(), l.byLog()} {
@@ -103,9 +103,9 @@ func (l *link) byLog() throttle {
 	r := l.replica
 	room := r.unit
 	if r.throttle == (throttle{byLog, l.name, false}) { // go on with some room, not write by write
-		room += min(r.circle().Size/20, 20<<20)
+		room += min(r.ring().Size/20, 20<<20)
 	}
-	if !l.protected() || r.head.offset+room <= r.circle().limit(l.acked) {
+	if !l.protected() || r.head.offset+room <= r.ring().limit(l.acked) {
 		return throttle{}
 	}
 	switch protection := l.settings().GetLogProtection(); {
@@ -125,7 +125,7 @@ func (l *link) byLog() throttle {
 // overrun turns the links to the change map whose part of the log a batch up to an offset overwrites: L8.
 func (r *replica) overrun(end int64) {
 	for _, l := range r.links {
-		if !l.logged || end <= r.circle().limit(l.acked) {
+		if !l.logged || end <= r.ring().limit(l.acked) {
 			continue
 		}
 		l.logged = false

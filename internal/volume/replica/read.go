@@ -63,7 +63,7 @@ func (r *replica) readAt(v *Volume, q *block.Request, visible int64) {
 			p.batch.users++
 		}
 	}
-	r.work(func() { r.overlay(v, q, visible, covered, cached, logged) })
+	r.startWorker(func() { r.overlay(v, q, visible, covered, cached, logged) })
 }
 
 // copy a piece into a request, from bytes in which its entry's data begins at an offset.
@@ -103,7 +103,7 @@ func (r *replica) readPiece(p piece, q *block.Request) error {
 	at := p.batch.from + int64(p.at)
 	buffer := r.Loop.Alloc(int(roundUpToPage(int64(p.length))))
 	defer r.Loop.Free(buffer)
-	if at >= r.circle().Floor {
+	if at >= r.ring().Floor {
 		if _, err := r.checkedEntry(at, buffer, p.length, p.sum).Choose(); err != nil {
 			return err
 		}

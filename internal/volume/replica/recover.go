@@ -16,7 +16,7 @@ const witnessUnits = 8
 // recover reads the log: its header, its change map, and the longest run of batches in which each names the one before.
 func (r *replica) recover() error {
 	if r.table.Leaving && r.table.Abandoned {
-		r.until(r.over)
+		r.until(r.closing)
 		return nil
 	}
 	r.changes = newChangeMap(r.table.Config.MapPages)
@@ -39,7 +39,7 @@ func (r *replica) recover() error {
 	}
 	if h.Role == primary {
 		durable = max(durable, witnessed)
-	} else if r.journalled.salt == r.circle().Salt {
+	} else if r.journalled.salt == r.ring().Salt {
 		witnessed = max(witnessed, r.journalled.offset)
 	}
 	if err = cmp.Or(err, r.do(r.log.below, &block.Request{Op: block.Flush})); err != nil {
@@ -67,11 +67,11 @@ func (r *replica) recover() error {
 	r.journalled.offset = 0
 	if r.head.offset < r.promised.written {
 		for _, v := range r.bound {
-			v.lapse = fmt.Errorf("%w: the log's disk has lost writes that were not flushed", block.ErrIO)
+			v.flushErr = fmt.Errorf("%w: the log's disk has lost writes that were not flushed", block.ErrIO)
 		}
 	}
 	r.promised.written, r.promised.durable = 0, 0
-	r.role, r.told = r.header.Role, r.header.Bound
+	r.role, r.primaryDurable = r.header.Role, r.header.Bound
 	if r.primary() {
 		listen := listenFirst
 		if r.head.epoch() == nil { // the replica is new, so nobody can have taken over
@@ -127,7 +127,7 @@ func (r *replica) readHeader() error {
 	if unread != nil {
 		return unread
 	}
-	r.header = &replicapb.Header{Replica: r.table.Config.Id, Circle: r.emptyCircle(0), Applied: &replicapb.Mark{}}
+	r.header = &replicapb.Header{Replica: r.table.Config.Id, Circle: r.emptyRing(0), Applied: &replicapb.Mark{}}
 	switch h := r.header; {
 	case r.table.Renewal != nil:
 		if err := r.renew(); err != nil {
@@ -154,18 +154,18 @@ func (r *replica) readHeader() error {
 func (r *replica) readBatches() error {
 	buffer := r.Loop.Alloc(int(2 * r.unit))
 	defer r.Loop.Free(buffer)
-	for limit := r.circle().limit(r.applied.offset); r.head.offset < limit && !r.over(); {
+	for limit := r.ring().limit(r.applied.offset); r.head.offset < limit && !r.closing(); {
 		from := r.head.offset
 		data := buffer[:min(int64(len(buffer)), limit-from)]
 		if err := r.readChosen(from, data); err != nil {
 			return err
 		}
-		for heading(data).at(r.head.offset, r.circle().Salt) {
+		for batchHeader(data).at(r.head.offset, r.ring().Salt) {
 			b, err := decodeBatch(data, r.head)
 			if err != nil {
 				break
 			}
-			r.remember(b)
+			r.addBatch(b)
 			data = data[b.end.offset-b.from:]
 		}
 		if r.head.offset == from || int64(len(data)) >= r.unit {
@@ -179,7 +179,7 @@ func (r *replica) readBatches() error {
 func (r *replica) calledDurable() (durable int64, _ error) {
 	buffer := r.Loop.Alloc(int(r.unit))
 	defer r.Loop.Free(buffer)
-	end := min(r.head.offset+witnessUnits*r.unit, r.circle().limit(r.applied.offset))
+	end := min(r.head.offset+witnessUnits*r.unit, r.ring().limit(r.applied.offset))
 	for from := r.head.offset; from < end; from += r.unit {
 		data := buffer[:min(r.unit, end-from)]
 		if err := r.readLog(from, data); err != nil {
@@ -187,7 +187,7 @@ func (r *replica) calledDurable() (durable int64, _ error) {
 		}
 		for at := 0; at < len(data); at += page {
 			// An earlier epoch may have left a tail here. A later one may have begun in the gap.
-			if h := heading(data[at:]); h.at(from+int64(at), r.circle().Salt) && !r.head.hasEnded(h.epoch()) {
+			if h := batchHeader(data[at:]); h.at(from+int64(at), r.ring().Salt) && !r.head.hasEnded(h.epoch()) {
 				durable = max(durable, h.durable())
 			}
 		}

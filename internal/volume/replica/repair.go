@@ -9,8 +9,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// repairing is the part of a session that takes a pass.
-type repairing struct {
+// passReceiver is the part of a session that takes a pass.
+type passReceiver struct {
 	// announced pass; nil: none has come. ready: the old state is kept.
 	announced *replicapb.Pass
 	ready     bool
@@ -21,7 +21,7 @@ type repairing struct {
 // repair the volumes by a pass, which is next in the inbox.
 func (s *session) repair() error {
 	s.announced = s.inbox[0].frame.GetPass()
-	s.last = nil
+	s.lastUpdate = nil
 	if s.announced.GetMark() == nil || s.announced.Base < -1 || !saneOffset(s.announced.Mark.Offset) {
 		return errors.New("it has sent a part of a pass that it has not announced")
 	}
@@ -33,11 +33,11 @@ func (s *session) repair() error {
 	if !s.beginRepair() {
 		return nil
 	}
-	if s.insist(s.alive, func() error { return s.clearSurplus(s.applied.config, s.alive) }) != nil {
+	if s.retryWrites(s.alive, func() error { return s.clearSurplus(s.applied.config, s.alive) }) != nil {
 		return nil
 	}
 	s.link.rate = meter{} // the time before says nothing about this pass
-	for s.ready = true; s.await(func() bool { return len(s.inbox) > 0 && s.pauses == 0 }); {
+	for s.ready = true; s.await(func() bool { return len(s.inbox) > 0 && s.applyPauses == 0 }); {
 		if end := s.inbox[0].frame.GetPassEnd(); end != nil {
 			s.endRepair(end.Until)
 			return nil
@@ -48,7 +48,7 @@ func (s *session) repair() error {
 		}
 		chunks := slices.Clone(s.inbox[:n])
 		answered := map[*replicapb.Frame]bool{}
-		if err := s.insist(s.alive, func() error { return s.takeChunks(chunks, answered) }); err != nil {
+		if err := s.retryWrites(s.alive, func() error { return s.takeChunks(chunks, answered) }); err != nil {
 			s.waitFor(retry, func() bool { return !s.alive() })
 			return err
 		}
@@ -73,8 +73,8 @@ func (s *session) beginRepair() bool {
 	}
 	if was == nil || was.Until > 0 { // after this no checkpoint ends the earlier repair behind its back
 		s.draining++
-		s.told = s.head.offset
-		drained := s.secure(s.head.offset) && s.await(func() bool { return s.applied.offset == s.head.offset })
+		s.primaryDurable = s.head.offset
+		drained := s.makeDurable(s.head.offset) && s.await(func() bool { return s.applied.offset == s.head.offset })
 		s.draining--
 		if !drained || !s.checkpoint(nil) {
 			return false
@@ -100,7 +100,7 @@ func (s *session) beginRepair() bool {
 		branch = nil
 	}
 	at := s.applied
-	at.era = markOf(p.Mark).era
+	at.logContext = markOf(p.Mark).logContext
 	saved := s.restart(at, func(h *replicapb.Header) {
 		h.Repair, h.Offer = repair, nil
 		if branch != nil {
@@ -162,7 +162,7 @@ const BeforeRepairLabel = "before-repair"
 // keepBeforeRepair has snapshots taken of volumes that may have newer writes than the Primary. They are for people: no
 // takeover goes back to them.
 func (s *session) keepBeforeRepair() bool {
-	label := fmt.Sprintf("%s-%04x", BeforeRepairLabel, s.circle().Salt>>16)
+	label := fmt.Sprintf("%s-%04x", BeforeRepairLabel, s.ring().Salt>>16)
 	n := s.post(&replicapb.Need{
 		Kind: &replicapb.Need_Snapshot{Snapshot: label}, Purpose: replicapb.Purpose_PURPOSE_MESSAGE,
 	})
@@ -204,7 +204,7 @@ func (r *replica) hasBranch() bool {
 	if l == nil || l.hello.GetRole() != primary || !r.usable() {
 		return false
 	}
-	_, diverged := r.meet(l.hello)
+	_, diverged := r.commonOffset(l.hello)
 	return diverged
 }
 
@@ -284,7 +284,7 @@ func (s *session) sendSums(c *replicapb.Chunk) error {
 	at := c.Offset
 	for b := range slices.Chunk(buffer, page) {
 		sum := noSum
-		if !s.bad[place{c.Volume, at}] && !slices.Contains(unreadable, at) {
+		if !s.bad[blockAddress{c.Volume, at}] && !slices.Contains(unreadable, at) {
 			sum = sumOf(b)
 		}
 		sums = append(sums, sum[:]...)

@@ -33,8 +33,8 @@ type replica struct {
 	// down is why it does not serve, and since when; nil: it serves, or is still on its first start.
 	down      error
 	downSince time.Duration
-	// pauses of applying, and holds of appending.
-	pauses, holds int
+	// applyPauses of applying, and holds of appending.
+	applyPauses, appendHolds int
 	// promised are the offsets up to which writes were acknowledged and called durable before the last failure.
 	promised struct{ written, durable int64 }
 	// journalled is what a Secondary had acknowledged before the last failure, in the circle that has this salt.
@@ -47,18 +47,18 @@ type replica struct {
 	surveyWanted uint64
 	applications []*application
 	rate         meter
-	// attempts are not in use.
-	attempts []*attempt
+	// freeAttempts are not in use.
+	freeAttempts []*attempt
 	// rescue is what it has kept of a log that fails; nil: nothing. Before restUntil that log is not read again.
-	rescue    *rescue
-	restUntil time.Duration
-	// setback is the last one that it had as a Secondary; nil: none.
-	setback *setback
-	life
+	rescue      *rescue
+	reopenAfter time.Duration
+	// writeFailure is the last one that it had as a Secondary; nil: none.
+	writeFailure *writeFailure
+	logState
 }
 
-// A life lasts from one reading of the log to the next.
-type life struct {
+// A logState holds all that a replica builds when it opens its log. A failure closes the log and discards this state.
+type logState struct {
 	// open: the log has been read. failure ends the life, once its workers have ended.
 	open    bool
 	failure error
@@ -88,20 +88,22 @@ type life struct {
 	applier
 	follower
 	mender
-	// unflushed: a volume has failed a flush. waived is the label of snapshots that a person does without.
-	unflushed bool
-	waived    string
-	// unlogged: the log has refused a batch. probing is held by who tests whether it still does.
-	unlogged bool
-	probing  fiber.Lock
-	// uncheckpointed: a checkpoint has failed.
-	uncheckpointed bool
+	// volumeFlushFailed: a volume has failed a flush. waived is the label of snapshots that a person does without.
+	volumeFlushFailed bool
+	waived            string
+	// logWriteFailed: the log has refused a batch. probing is held by who tests whether it still does.
+	logWriteFailed bool
+	probing        fiber.Lock
+	// checkpointFailed: a checkpoint has failed.
+	checkpointFailed bool
 	// unreadable volumes have failed a flush. They may lack writes that only the next life finds in the log again.
 	unreadable []*Volume
 }
 
 func (r *replica) primary() bool { return r.role == primary }
-func (r *replica) over() bool    { return r.failure != nil || r.stopped }
+
+// closing reports whether the log has failed or the replica has stopped. All workers then return.
+func (r *replica) closing() bool { return r.failure != nil || r.stopped }
 func (r *replica) name() string  { return r.table.Config.Name }
 
 // usable: the volumes with the log are a state that a Primary had. What people are told needs more: see [Judge].
@@ -110,27 +112,27 @@ func (r *replica) usable() bool { return r.open && r.header.Repair == nil }
 // ref is how commands name the replica. The name of its log begins with that of the disk group.
 func (r *replica) ref() string { return path.Join(path.Dir(r.log.table.GetName()), r.name()) }
 
-// fail ends this life.
+// fail closes the log because of an error. The replica opens it again when all workers have returned.
 func (r *replica) fail(err error) {
 	r.failure = cmp.Or(r.failure, err)
 	r.wake()
 }
 
-// wait for a condition; false: the life is over.
+// wait blocks until a condition holds. It returns false if the log is closing.
 func (r *replica) wait(holds func() bool) bool {
-	if !r.over() && !holds() {
-		r.until(func() bool { return r.over() || holds() })
+	if !r.closing() && !holds() {
+		r.until(func() bool { return r.closing() || holds() })
 	}
-	return !r.over()
+	return !r.closing()
 }
 
 // waitFor a condition, for a limited time, and report whether it holds.
 func (r *replica) waitFor(d time.Duration, holds func() bool) bool {
-	return r.within(d, func() bool { return r.over() || holds() }) && !r.over()
+	return r.within(d, func() bool { return r.closing() || holds() }) && !r.closing()
 }
 
-// work in a fiber that this life waits for.
-func (r *replica) work(run func()) {
+// startWorker runs a function in a fiber. The replica does not open its log again before that fiber returns.
+func (r *replica) startWorker(run func()) {
 	r.workers++
 	r.spawn(func() {
 		run()
@@ -148,7 +150,7 @@ func (r *replica) run() {
 		r.began = r.Loop.Now()
 		if err := r.recover(); err != nil {
 			r.fail(err)
-		} else if !r.over() {
+		} else if !r.closing() {
 			r.open = true
 			r.forgetRescue()
 			for _, run := range []func(){
@@ -156,10 +158,10 @@ func (r *replica) run() {
 				r.keepList, r.keepConfig, r.keepCopying, r.keepWatching, r.keepMending, r.keepExamining,
 				r.keepProbing,
 			} {
-				r.work(run)
+				r.startWorker(run)
 			}
 		}
-		r.until(r.over)
+		r.until(r.closing)
 		served := r.open
 		r.open = false
 		r.greetAll()
@@ -168,30 +170,31 @@ func (r *replica) run() {
 			r.keepRescue()
 		}
 		again := r.down != nil
-		r.endLife()
+		r.discardLogState()
 		if again {
 			r.within(retry, func() bool { return r.stopped })
 		}
-		r.within(r.restUntil-r.Loop.Now(), func() bool { return r.stopped || r.restUntil <= r.Loop.Now() })
+		r.within(r.reopenAfter-r.Loop.Now(), func() bool { return r.stopped || r.reopenAfter <= r.Loop.Now() })
 	}
 	r.ended = true
 }
 
-// endLife frees what it had. Requests without an answer begin again: nobody may rely on them yet.
-func (r *replica) endLife() {
+// discardLogState frees the state of a closed log. It submits unanswered requests again, since nobody relies on them
+// yet.
+func (r *replica) discardLogState() {
 	if r.primary() {
 		r.promised.written = max(r.promised.written, r.acknowledged)
 		r.promised.durable = max(r.promised.durable, r.durable)
 	} else if r.role == secondary {
-		r.journalled.offset = r.settled()
-		r.journalled.salt = r.circle().Salt
+		r.journalled.offset = r.committed()
+		r.journalled.salt = r.ring().Salt
 	}
 	for len(r.cache) > 0 {
 		r.uncache(r.cache[0])
 	}
-	repeated := r.noteSetback()
+	repeated := r.recordWriteFailure()
 	unanswered, failure := r.takeOps(nil), r.failure
-	r.life = life{}
+	r.logState = logState{}
 	if failure != nil && !r.stopped {
 		if r.down == nil {
 			r.downSince = r.Loop.Now()

@@ -40,7 +40,7 @@ func (r *replica) backlog() int64 {
 
 // keepRescue at the end of a life that has failed, if this is the Primary and nothing is missing.
 func (r *replica) keepRescue() {
-	if r.stopped || !r.primary() || r.header.Role != primary || r.unflushed || r.table.Leaving ||
+	if r.stopped || !r.primary() || r.header.Role != primary || r.volumeFlushFailed || r.table.Leaving ||
 		r.absent(r.applied.config) != "" || r.written-r.applied.offset > rescueUnits*r.unit {
 		return
 	}
@@ -99,16 +99,16 @@ func (r *replica) forgetRescue() {
 
 // offerRescue to the log that the volume manager is about to make. A log that still works is given up for that.
 func (r *replica) offerRescue() (*replicapb.Answer, error) {
-	if r.open && !r.over() {
+	if r.open && !r.closing() {
 		if !r.primary() {
 			return nil, errors.New("this site is not the Primary")
 		}
-		r.work(r.giveUpLog)
+		r.startWorker(r.giveUpLog)
 	}
-	r.restUntil = r.Loop.Now() + rescuePatience
+	r.reopenAfter = r.Loop.Now() + rescuePatience
 	r.within(2*openPatience, func() bool { return r.header == nil && r.down != nil })
 	if r.rescue == nil || r.open || r.header != nil {
-		r.restUntil = 0
+		r.reopenAfter = 0
 		return nil, errors.New("memory does not have all that its log had")
 	}
 	r.rescues[r.rescue.token] = r.rescue
@@ -118,11 +118,11 @@ func (r *replica) offerRescue() (*replicapb.Answer, error) {
 // giveUpLog after the volumes and the other members have had a moment to get all of it. The new log begins where the
 // volumes are, so a member that is behind would need a pass.
 func (r *replica) giveUpLog() {
-	r.holds++
-	defer func() { r.holds-- }()
-	r.hurry++
-	r.wantEverywhere(r.head.offset)
-	behind := func(l *link) bool { return l.streaming() && l.hindrance() == "" && l.acked < r.head.offset }
+	r.appendHolds++
+	defer func() { r.appendHolds-- }()
+	r.applyWaiters++
+	r.requestFlushEverywhere(r.head.offset)
+	behind := func(l *link) bool { return l.streaming() && l.flushBlocker() == "" && l.acked < r.head.offset }
 	r.waitFor(openPatience, func() bool {
 		return r.applied.offset == r.head.offset && !slices.ContainsFunc(r.links, behind)
 	})
@@ -140,8 +140,8 @@ func (r *replica) renew() error {
 	}
 	r.header = proto.CloneOf(x.header)
 	at := r.header.Applied.Offset
-	r.header.Circle = r.emptyCircle(at)
-	if r.header.Bound > r.circle().limit(at) {
+	r.header.Circle = r.emptyRing(at)
+	if r.header.Bound > r.ring().limit(at) {
 		return errors.New("it is too small for what the former log had")
 	}
 	copy(r.changes.entries, x.changes)
@@ -149,7 +149,7 @@ func (r *replica) renew() error {
 	defer r.Loop.Free(buffer)
 	for _, data := range x.batches {
 		data = buffer[:copy(buffer, data)]
-		heading(data).stamp(r.circle().Salt, 0)
+		batchHeader(data).stamp(r.ring().Salt, 0)
 		t := transfer{host: r.Host}
 		for _, q := range r.requests(block.Write, 0, at, data) {
 			t.submit(r.log.below, q)

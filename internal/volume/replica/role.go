@@ -60,13 +60,13 @@ func (r *replica) beginEpoch() {
 	e := &replicapb.Epoch{Id: r.random(), Term: r.header.Term, Primary: r.table.Member}
 	// The backlog may fill the log, so this can take a moment.
 	end := r.note(&replicapb.Note{Kind: &replicapb.Note_Epoch{Epoch: e}})
-	if end == nil || !r.secure(end.Offset) {
+	if end == nil || !r.makeDurable(end.Offset) {
 		return
 	}
 	r.leading = true
 	r.epochEnd = end.Offset
 	r.acknowledged = end.Offset
-	r.wantEverywhere(end.Offset)
+	r.requestFlushEverywhere(end.Offset)
 	r.greetAll()
 }
 
@@ -77,10 +77,10 @@ func (r *replica) stepDown(edit func(*replicapb.Header)) bool {
 		r.leading = false
 		r.starting = false
 		r.role = secondary
-		r.told = r.head.offset
+		r.primaryDurable = r.head.offset
 		r.refuseOps(errSecondary)
 		r.greetAll()
-		if !r.rest() {
+		if !r.awaitIdleLog() {
 			return false
 		}
 	}
@@ -109,7 +109,7 @@ func claim(h *replicapb.Header, t term) {
 
 // promote this member with its whole log (L6), and with records of the others. The caller has r.changing.
 func (r *replica) promote(t term, records []*replicapb.LinkRecord) bool {
-	if !r.wait(func() bool { return r.session == nil }) || !r.rest() {
+	if !r.wait(func() bool { return r.session == nil }) || !r.awaitIdleLog() {
 		return false
 	}
 	saved := r.save(func(h *replicapb.Header) {
@@ -119,11 +119,11 @@ func (r *replica) promote(t term, records []*replicapb.LinkRecord) bool {
 		h.LostUntil = 0
 		h.Links = records
 	})
-	return saved && r.crowned(0)
+	return saved && r.startAsPrimary(0)
 }
 
-func (r *replica) crowned(listenUntil time.Duration) bool {
-	r.last = nil
+func (r *replica) startAsPrimary(listenUntil time.Duration) bool {
+	r.lastUpdate = nil
 	r.lead(listenUntil)
 	r.beginEpoch()
 	if r.leading {

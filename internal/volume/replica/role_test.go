@@ -222,7 +222,7 @@ func TestBeginFromBackup(t *testing.T) {
 // The volumes open at once, and reads come from the log's disk.
 func TestTakeoverWithFullJournal(t *testing.T) {
 	w, a, b := synchronised(t, options{log: 2 << 20})
-	b.core().pauses++ // it applies nothing
+	b.core().applyPauses++ // it applies nothing
 	a.puts(80)
 	w.await("b has all", func() bool { return a.linkTo(b).LagBytes == 0 })
 	b.debt = &debt{reign: a.reign, all: w.tick(), why: "that its log has"}

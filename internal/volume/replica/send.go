@@ -11,8 +11,8 @@ import (
 // newsDelay is how long the news that more is durable waits for a batch to travel with.
 const newsDelay = 20 * time.Millisecond
 
-// A service answers one Follow: with the log while that has what the member lacks, and else with a pass.
-type service struct {
+// A sender answers one Follow: with the log while that has what the member lacks, and else with a pass.
+type sender struct {
 	*link
 	id     uint64
 	asked  *replicapb.Follow
@@ -28,7 +28,7 @@ type service struct {
 func (l *link) serve(id uint64, f *replicapb.Follow, theirs []byte) error {
 	r := l.replica
 	// The answer to an earlier hello may name offsets of a tail that this log has lost since.
-	if !r.open || r.over() || r.primary() && !r.leading || uint32(id>>32) != l.greetings {
+	if !r.open || r.closing() || r.primary() && !r.leading || uint32(id>>32) != l.greetings {
 		return nil // it asks again after the next hello
 	}
 	if len(theirs) != 0 && len(theirs) != (len(r.changes.entries)+7)/8 {
@@ -37,26 +37,26 @@ func (l *link) serve(id uint64, f *replicapb.Follow, theirs []byte) error {
 	if f.From > r.head.offset || !saneOffset(f.From) && (f.From != -1 || !f.NeedsPass) {
 		return errors.New("a request for what this log never had")
 	}
-	s := &service{link: l, id: id, asked: f, theirs: slices.Clone(theirs), next: f.From, said: &replicapb.Batches{}}
-	l.service = s
-	r.work(s.run)
+	s := &sender{link: l, id: id, asked: f, theirs: slices.Clone(theirs), next: f.From, said: &replicapb.Batches{}}
+	l.sender = s
+	r.startWorker(s.run)
 	return nil
 }
 
-func (s *service) alive() bool { return s.service == s && !s.replica.over() }
+func (s *sender) alive() bool { return s.sender == s && !s.replica.closing() }
 
 // held: the member gets nothing until a person resumes it.
-func (s *service) held() bool { return s.replica.primary() && (s.activity() != 0 || s.stale) }
+func (s *sender) held() bool { return s.replica.primary() && (s.activity() != 0 || s.stale) }
 
 // wait for a condition, and for the link not to be paused; false: the service has ended.
-func (s *service) wait(holds func() bool) bool {
+func (s *sender) wait(holds func() bool) bool {
 	s.replica.wait(func() bool { return !s.alive() || !s.held() && holds() })
 	return s.alive()
 }
 
 // waitTelling is wait for a stream. A member that is held still hears how far it is behind, and that it is off the
 // list: people decide about a takeover by that.
-func (s *service) waitTelling(holds func() bool) bool {
+func (s *sender) waitTelling(holds func() bool) bool {
 	r := s.replica
 	relisted := func() bool { return s.hasAllFlushes() != s.said.Listed }
 	untold := func() bool { return s.held() && (relisted() || r.head.offset > s.said.End) }
@@ -70,7 +70,7 @@ func (s *service) waitTelling(holds func() bool) bool {
 	return s.alive()
 }
 
-func (s *service) say(f *replicapb.Frame, data []byte) {
+func (s *sender) say(f *replicapb.Frame, data []byte) {
 	f.Session = s.id
 	if s.alive() {
 		s.send(f, data)
@@ -78,10 +78,10 @@ func (s *service) say(f *replicapb.Frame, data []byte) {
 }
 
 func (l *link) streaming() bool {
-	return l.service != nil && l.service.ack != nil && !l.service.passing && l.logged
+	return l.sender != nil && l.sender.ack != nil && !l.sender.passing && l.logged
 }
 
-func (s *service) receive(f *replicapb.Frame, data []byte) error {
+func (s *sender) receive(f *replicapb.Frame, data []byte) error {
 	r, ack := s.replica, f.GetAck()
 	switch {
 	case ack == nil:
@@ -108,9 +108,9 @@ func (s *service) receive(f *replicapb.Frame, data []byte) error {
 	return nil
 }
 
-func (s *service) run() {
+func (s *sender) run() {
 	r := s.replica
-	has := func() bool { return s.next >= r.circle().oldest(r.head.offset) }
+	has := func() bool { return s.next >= r.ring().oldest(r.head.offset) }
 	if r.primary() {
 		s.logged = !s.asked.NeedsPass && has() && !s.stale
 		s.acked = max(s.next, 0)
@@ -125,7 +125,7 @@ func (s *service) run() {
 }
 
 // stream the log for as long as it has what the member lacks. It sends before this disk has it: L5.
-func (s *service) stream(has func() bool) {
+func (s *sender) stream(has func() bool) {
 	r := s.replica
 	buffer := r.Loop.Alloc(int(r.unit))
 	defer r.Loop.Free(buffer)
@@ -164,7 +164,7 @@ func (s *service) stream(has func() bool) {
 }
 
 // fetch whole batches from the next one on; nil: the log does not have it any more, or has it damaged.
-func (s *service) fetch(buffer []byte) []byte {
+func (s *sender) fetch(buffer []byte) []byte {
 	r, n := s.replica, 0
 	if cached := r.cached(s.next); cached != nil {
 		if len(cached) == 1 {
@@ -176,12 +176,12 @@ func (s *service) fetch(buffer []byte) []byte {
 		return buffer[:n]
 	}
 	data := buffer[:min(r.unit, max(0, r.written-s.next))]
-	salt := r.circle().Salt
+	salt := r.ring().Salt
 	if r.readChosen(s.next, data) != nil {
 		return nil
 	}
 	var entries []entry
-	for h := heading(data); h.at(s.next+int64(n), salt); h = data[n:] {
+	for h := batchHeader(data); h.at(s.next+int64(n), salt); h = data[n:] {
 		var err error
 		if entries, err = decodeEntries(h, entries[:0]); err != nil {
 			break

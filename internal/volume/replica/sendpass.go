@@ -61,7 +61,7 @@ func sumOf(block []byte) (sum [sumSize]byte) {
 
 func isZero(block []byte) bool { return bytes.Equal(block, zeroPage[:len(block)]) }
 
-func (s *service) takeSums(c *replicapb.Chunk, sums []byte) error {
+func (s *sender) takeSums(c *replicapb.Chunk, sums []byte) error {
 	i := slices.IndexFunc(s.jobs, func(j *job) bool { return j.volume.Number == c.Volume && j.offset == c.Offset })
 	if i < 0 || int64(len(sums)) != roundUpToPage(s.jobs[i].length)/page*sumSize {
 		return errors.New("sums that nobody has asked for")
@@ -70,12 +70,12 @@ func (s *service) takeSums(c *replicapb.Chunk, sums []byte) error {
 	return nil
 }
 
-func (s *service) sendPass() {
+func (s *sender) sendPass() {
 	r := s.replica
-	if !s.wait(func() bool { return !r.hasTwin(s.hello) || len(r.notes) == 0 && !r.edited() }) {
+	if !s.wait(func() bool { return !r.hasRivalConfig(s.hello) || len(r.notes) == 0 && !r.edited() }) {
 		return
 	}
-	if r.hasTwin(s.hello) {
+	if r.hasRivalConfig(s.hello) {
 		next := proto.CloneOf(r.head.config)
 		next.Term = r.header.Term
 		r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}})
@@ -92,7 +92,7 @@ func (s *service) sendPass() {
 	for x := range r.changes.spans(from.config, pick) {
 		s.total += x.length
 	}
-	if !r.secure(from.offset) {
+	if !r.makeDurable(from.offset) {
 		return
 	}
 	announcement := &replicapb.Pass{Mark: from.proto(), Base: base, Bytes: s.total}
@@ -103,7 +103,7 @@ func (s *service) sendPass() {
 	s.rate = meter{} // the time before says nothing about this pass
 	r.announce("replica.resync-started", "%d MiB are compared with %s", (s.total+1<<20-1)>>20, s.name)
 	err := s.sendSpans(from.config, pick)
-	if until := r.written; err == nil && r.secure(until) {
+	if until := r.written; err == nil && r.makeDurable(until) {
 		s.say(&replicapb.Frame{Kind: &replicapb.Frame_PassEnd{PassEnd: &replicapb.PassEnd{Until: until}}}, nil)
 	} else if s.alive() {
 		s.reason = fmt.Sprint(err)
@@ -116,7 +116,7 @@ func (s *service) sendPass() {
 
 // choose the regions of a pass: those that have changed on either side since the base. Where an earlier pass has been,
 // only what has changed here since that began.
-func (s *service) choose(base int64) func(*replicapb.Volume, int64) selection {
+func (s *sender) choose(base int64) func(*replicapb.Volume, int64) selection {
 	changes := &s.replica.changes
 	all := changes.since(base)
 	for i := range s.theirs {
@@ -134,7 +134,7 @@ func (s *service) choose(base int64) func(*replicapb.Volume, int64) selection {
 	}
 }
 
-func (s *service) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, int64) selection) error {
+func (s *sender) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, int64) selection) error {
 	r := s.replica
 	for x := range r.changes.spans(c, pick) {
 		for x.length > 0 {
@@ -156,7 +156,7 @@ func (s *service) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, in
 }
 
 // hole returns how much at the beginning of a span is known to read as zeroes, if the member may simply zero that.
-func (s *service) hole(x span) int64 {
+func (s *sender) hole(x span) int64 {
 	r := s.replica
 	q := &block.Request{Op: block.Status, Offset: x.offset, Length: min(x.length, holeUnits*r.unit)}
 	v := r.volume(x.volume.Number)
@@ -170,7 +170,7 @@ func (s *service) hole(x span) int64 {
 }
 
 // patchUntil sends patches for the chunks whose sums have come, until a condition holds.
-func (s *service) patchUntil(holds func() bool) error {
+func (s *sender) patchUntil(holds func() bool) error {
 	r := s.replica
 	ready := func(i int) bool { return i < len(s.jobs) && (s.jobs[i].hole || s.jobs[i].sums != nil) }
 	for s.wait(func() bool { return holds() || ready(0) }) {
@@ -185,7 +185,7 @@ func (s *service) patchUntil(holds func() bool) error {
 		err := together(r.Host, jobs, s.compare)
 		// A crash may take back what is not durable, and then no map would know that the member has it.
 		if err == nil && slices.ContainsFunc(jobs, func(j *job) bool { return j.patch.Changed > r.durable }) {
-			r.secure(r.written)
+			r.makeDurable(r.written)
 		}
 		for _, j := range jobs {
 			if err == nil {
@@ -207,7 +207,7 @@ func (s *service) patchUntil(holds func() bool) error {
 }
 
 // compare a chunk with the member's sums, and make its patch.
-func (s *service) compare(j *job) error {
+func (s *sender) compare(j *job) error {
 	r := s.replica
 	j.patch = &replicapb.Patch{Chunk: j.chunk()}
 	defer func() { j.patch.Changed = min(r.changes.last(j.volume, j.offset, j.length), r.written) }()
@@ -248,7 +248,7 @@ func (s *service) compare(j *job) error {
 }
 
 // readChunk for its patch. A block that no member can give does not stop the pass: the member learns that it lacks it.
-func (s *service) readChunk(v *Volume, j *job, buffer []byte) error {
+func (s *sender) readChunk(v *Volume, j *job, buffer []byte) error {
 	r := s.replica
 	err := r.readOnce(v, request(block.Read, 0, j.offset, buffer), r.visible())
 	if !errors.Is(err, block.ErrIO) {

@@ -44,11 +44,11 @@ func (v *Volume) State() *replicapb.State {
 	s.Time = r.head.time
 	s.Writes = r.head.writes
 	s.Durable, s.Applied = r.durable, r.applied.offset
-	s.LogSize = r.circle().Size
+	s.LogSize = r.ring().Size
 	s.WriteRate = r.rate.perSecond()
 	s.Config = r.head.config
 	s.Branch = h.Branch
-	s.Error = cmp.Or(s.Error, r.trouble)
+	s.Error = cmp.Or(s.Error, r.applyError)
 	s.Need = r.currentNeed()
 	s.Throttle = r.throttling().String()
 	s.Diverged = r.hasBranch()
@@ -120,9 +120,9 @@ func (l *link) state() *replicapb.LinkState {
 	case l.name == r.header.Primary:
 		s.Listed = r.believesListed()
 		s.Unapplied = r.head.offset - r.applied.offset
-		s.Reason = cmp.Or(r.hindered(), s.Reason)
+		s.Reason = cmp.Or(r.applyBlocker(), s.Reason)
 		if r.usable() {
-			s.LagBytes = max(0, max(r.last.GetEnd(), l.hello.GetEnd())-r.durable)
+			s.LagBytes = max(0, max(r.lastUpdate.GetEnd(), l.hello.GetEnd())-r.durable)
 		}
 		if session != nil && session.announced != nil {
 			s.PassBytes = session.announced.Bytes
@@ -135,15 +135,15 @@ func (l *link) state() *replicapb.LinkState {
 
 func (l *link) describeSecondary(s *replicapb.LinkState) {
 	r := l.replica
-	s.Listed = l.hasAllFlushes() && l.hindrance() == ""
+	s.Listed = l.hasAllFlushes() && l.flushBlocker() == ""
 	s.Overflowed = !l.logged
 	s.LagBytes = r.head.offset - l.acked
 	s.LagWrites = r.head.writes - l.ackedWrites
 	s.LagMilliseconds = l.lag().Milliseconds()
 	if l.synchronous() != protectionOff && !s.Listed {
-		s.Unlisted = cmp.Or(l.hindrance(), fmt.Sprintf("it is catching up, and lacks %d KiB", s.LagBytes>>10))
+		s.Unlisted = cmp.Or(l.flushBlocker(), fmt.Sprintf("it is catching up, and lacks %d KiB", s.LagBytes>>10))
 	}
-	service := l.service
+	service := l.sender
 	if service != nil && service.ack != nil {
 		s.Reason = cmp.Or(service.ack.Waiting, s.Reason)
 		s.Unapplied = service.ack.Written - service.ack.Applied
@@ -171,9 +171,9 @@ func (l *link) phase() replicapb.Phase {
 		return replicapb.Phase_PHASE_PAUSED
 	case stale:
 		return replicapb.Phase_PHASE_STALE
-	case r.primary() && l.streaming() && l.service.ack.Usable, session != nil && session.announced == nil && r.usable():
+	case r.primary() && l.streaming() && l.sender.ack.Usable, session != nil && session.announced == nil && r.usable():
 		return replicapb.Phase_PHASE_REPLICATING
-	case r.primary() && l.service != nil && (l.service.passing || l.service.ack != nil), session != nil:
+	case r.primary() && l.sender != nil && (l.sender.passing || l.sender.ack != nil), session != nil:
 		return replicapb.Phase_PHASE_RESYNCHRONISING
 	}
 	if l.end == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// foresee answers as a takeover would, and changes nothing.
-func (r *replica) foresee(force bool) (*replicapb.Answer, error) {
+// dryRunTakeover answers as a takeover would, and changes nothing.
+func (r *replica) dryRunTakeover(force bool) (*replicapb.Answer, error) {
 	return r.prepareTakeover(force).decide()
 }
 
@@ -52,7 +52,7 @@ func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
 }
 
 // conclude a takeover that is decided. The caller has r.changing.
-func (t *candidacy) conclude(answer *replicapb.Answer) (*replicapb.Answer, error) {
+func (t *takeoverCheck) conclude(answer *replicapb.Answer) (*replicapb.Answer, error) {
 	r := t.replica
 	switch {
 	case r.header.Repair.GetReverting():
@@ -96,12 +96,12 @@ func (r *replica) giveUpHistory() bool {
 	if !saved || r.header.Repair == nil { // the repair has just ended
 		return saved
 	}
-	r.told = r.head.offset
-	if !r.wait(func() bool { return r.applied.offset == r.head.offset || r.trouble != "" }) {
+	r.primaryDurable = r.head.offset
+	if !r.wait(func() bool { return r.applied.offset == r.head.offset || r.applyError != "" }) {
 		return false
 	}
 	at := r.applied
-	at.era = &era{config: allTorn(cmp.Or(at.config, r.table.Config))}
+	at.logContext = &logContext{config: allTorn(cmp.Or(at.config, r.table.Config))}
 	return r.restart(at, func(h *replicapb.Header) { h.Repair.Until, h.Horizon = 0, at.offset })
 }
 
@@ -138,9 +138,9 @@ func (r *replica) revert() {
 	}
 	repair := r.header.Repair
 	n := r.post(&replicapb.Need{Kind: &replicapb.Need_Restore{Restore: repair.Label}})
-	alive := func() bool { return !r.over() }
+	alive := func() bool { return !r.closing() }
 	clearSurplus := func() error { return r.clearSurplus(repair.Kept.GetConfig(), alive) }
-	restored := r.wait(func() bool { return n.met }) && r.insist(alive, clearSurplus) == nil
+	restored := r.wait(func() bool { return n.met }) && r.retryWrites(alive, clearSurplus) == nil
 	reverted := restored && r.restart(markOf(repair.Kept), func(h *replicapb.Header) {
 		r.setLost(repair.KeptLost)
 		h.Lost = repair.KeptLost
@@ -151,7 +151,7 @@ func (r *replica) revert() {
 	})
 	r.need = nil
 	if reverted && r.header.Role == primary {
-		r.crowned(r.began + listenFirst)
+		r.startAsPrimary(r.began + listenFirst)
 	} else if reverted {
 		r.greetAll()
 	}

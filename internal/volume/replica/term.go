@@ -101,7 +101,7 @@ func (r *replica) learnTerm() {
 		}
 	}
 	deposed := r.primary()
-	r.last = nil // the list of the old Primary says nothing about the new one
+	r.lastUpdate = nil // the list of the old Primary says nothing about the new one
 	saved := r.stepDown(func(h *replicapb.Header) {
 		best.record(h)
 		h.Offer = nil

@@ -219,7 +219,7 @@ func TestSecondaryKeepsWhatWasCalledDurable(t *testing.T) {
 	if err := a.put(0, block.FUA); err != nil {
 		t.Fatal(err)
 	}
-	w.await("b is told", func() bool { return b.core().told > gap })
+	w.await("b is told", func() bool { return b.core().primaryDurable > gap })
 	a.rotLog(gap)
 	a.crash(false)
 	a.debt = nil

@@ -114,12 +114,12 @@ func (m *mischief) damageLog(p, s *site, duration time.Duration) {
 	for i, b := range r.batches {
 		witness := func(later *batch) bool {
 			return later.data != nil && later.end.offset <= min(r.durable, b.from+witnessUnits*testUnit) &&
-				heading(later.data).durable() >= b.end.offset
+				batchHeader(later.data).durable() >= b.end.offset
 		}
 		if b.from >= r.header.Bound && b.end.offset-b.from > page && slices.ContainsFunc(r.batches[i:], witness) {
 			m.say("%s: its log is damaged at %d", s.name, b.from)
 			s.rotted = &rottenPage{b.end.epoch().Id, b.from}
-			at, _ := r.circle().place(b.from)
+			at, _ := r.ring().locate(b.from)
 			s.crash(false)
 			s.disks[0].Put(make([]byte, sector), logStart+at)
 			s.start()

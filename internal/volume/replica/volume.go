@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// arrival is how long requests wait for a log that is not served, or fails.
-const arrival = 30 * time.Second
+// logWaitTimeout is how long requests wait for a log that is not served, or fails.
+const logWaitTimeout = 30 * time.Second
 
 // Body is a volume below its replica.
 type Body interface {
@@ -50,8 +50,8 @@ type Volume struct {
 	// testing: test reads are under way. failedTest is why the last ones have failed.
 	testing    bool
 	failedTest error
-	// trouble is why the replica can't write to it. lapse is what the next flush is told.
-	trouble, lapse, closed error
+	// writeErr is why the replica can't write to it. lapse is what the next flush is told.
+	writeErr, flushErr, closed error
 }
 
 // Add a volume that has no table yet.
@@ -172,7 +172,7 @@ func (v *Volume) prepare() {
 		h.within(time.Millisecond, never)
 	}
 	err := h.do(v.below, &block.Request{Op: block.Flush})
-	v.lapse = cmp.Or(v.lapse, err)
+	v.flushErr = cmp.Or(v.flushErr, err)
 	v.failedTest = err // an examination that is under way has not seen this volume
 	v.ready = true
 }
@@ -197,7 +197,7 @@ func (v *Volume) isReleased() bool {
 		v.released = !r.applying && r.session == nil
 	case !r.open:
 	case r.table.Leaving:
-		v.released = r.left()
+		v.released = r.doneLeaving()
 	default:
 		v.released = volumeIn(r.head.config, n) == nil && volumeIn(r.table.Config, n) == nil && r.usable() &&
 			len(r.configs) == 0 && volumeIn(r.header.Applied.Config, n) == nil
@@ -222,9 +222,9 @@ func (v *Volume) admit() {
 		switch now := h.Loop.Now(); {
 		case v.admits(q):
 			v.take(q)
-		case r == nil && now-since >= arrival:
+		case r == nil && now-since >= logWaitTimeout:
 			h.Loop.Complete(q, fmt.Errorf("%w: the log of its replica is not served", block.ErrGone))
-		case r != nil && r.down != nil && now-r.downSince >= arrival:
+		case r != nil && r.down != nil && now-r.downSince >= logWaitTimeout:
 			h.Loop.Complete(q, fmt.Errorf("%w: %v", block.ErrIO, r.down))
 		default:
 			h.within(tick, func() bool { return v.admits(q) })
@@ -240,7 +240,7 @@ func (v *Volume) admits(q *block.Request) bool {
 	switch {
 	case v.closed != nil || v.table.Binding == nil || v.isReleased():
 		return true
-	case r == nil || !r.open || r.over() || !v.ready || v.stopped || r.table.Leaving:
+	case r == nil || !r.open || r.closing() || !v.ready || v.stopped || r.table.Leaving:
 		return false
 	case !r.primary():
 		return true
@@ -280,17 +280,17 @@ func (v *Volume) Stop(done func(error)) {
 		return
 	}
 	v.host.spawn(func() {
-		lost, busy := v.lapse, r.open && !r.over()
+		lost, busy := v.flushErr, r.open && !r.closing()
 		if busy {
-			r.work(func() {
-				r.pauses++
+			r.startWorker(func() {
+				r.applyPauses++
 				v.stopped = true
-				if !r.secure(r.head.offset) {
+				if !r.makeDurable(r.head.offset) {
 					lost = cmp.Or(lost, r.failure)
 				} else if r.wait(func() bool { return !r.applying && !r.patching }) {
 					r.checkpoint(nil) // it only shortens the next start
 				}
-				r.pauses--
+				r.applyPauses--
 				busy = false
 			})
 		}
@@ -300,7 +300,7 @@ func (v *Volume) Stop(done func(error)) {
 		}
 		v.stopped = true
 		if v.replica != nil {
-			v.host.until(func() bool { return r.pauses == 0 || r.over() }) // the other volumes are stopping
+			v.host.until(func() bool { return r.applyPauses == 0 || r.closing() }) // the other volumes are stopping
 			r.stop()
 			v.host.until(func() bool { return r.ended })
 		}

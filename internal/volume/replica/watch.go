@@ -6,11 +6,12 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// calm is how long writes must pass before a throttle counts as over. It comes and goes many times a second.
-const calm = 2 * time.Second
+// throttleQuietTime is how long writes must pass before a throttle counts as over. It comes and goes many times a
+// second.
+const throttleQuietTime = 2 * time.Second
 
-// A glance is what the volume manager acts on.
-type glance struct {
+// A stateSummary is what the volume manager acts on.
+type stateSummary struct {
 	role             replicapb.Role
 	term, need       uint64
 	usable, starting bool
@@ -22,13 +23,13 @@ type glance struct {
 	surveyWanted    uint64
 }
 
-func (r *replica) glance() glance {
-	g := glance{role: r.role, term: r.header.Term, usable: r.usable(), starting: r.starting, kept: r.kept()}
+func (r *replica) summarize() stateSummary {
+	g := stateSummary{role: r.role, term: r.header.Term, usable: r.usable(), starting: r.starting, kept: r.kept()}
 	g.config = r.head.config
 	g.applied = r.applied.config
-	g.trouble = r.trouble
+	g.trouble = r.applyError
 	g.surveyWanted = r.surveyWanted
-	if r.need != nil || r.cramped > 0 || r.wantedConfig() != nil {
+	if r.need != nil || r.roomNeeded > 0 || r.wantedConfig() != nil {
 		g.need = r.currentNeed().GetId()
 	}
 	for _, v := range r.bound {
@@ -41,15 +42,15 @@ func (r *replica) glance() glance {
 
 // keepWatching reports what has changed. Its tick also has all other fibers look at the clock.
 func (r *replica) keepWatching() {
-	var seen glance
+	var seen stateSummary
 	var told throttle
 	var throttled time.Duration
-	for !r.over() {
+	for !r.closing() {
 		for _, v := range r.bound {
 			r.noteUnfinished(v)
 			v.isReleased()
 		}
-		if now := r.glance(); now != seen {
+		if now := r.summarize(); now != seen {
 			seen = now
 			r.News(r.log.id, &replicapb.News{})
 		}
@@ -64,7 +65,7 @@ func (r *replica) keepWatching() {
 				r.announce("replica.throttled", "%v", t)
 			}
 			told = t
-		case told != throttle{} && r.Loop.Now()-throttled >= calm:
+		case told != throttle{} && r.Loop.Now()-throttled >= throttleQuietTime:
 			told = throttle{}
 			r.announce("replica.unthrottled", "writes pass again")
 		}
@@ -73,7 +74,7 @@ func (r *replica) keepWatching() {
 		for _, l := range r.links {
 			l.watch()
 		}
-		r.waitFor(tick, func() bool { return r.glance() != seen || told == throttle{} && r.throttling() != told })
+		r.waitFor(tick, func() bool { return r.summarize() != seen || told == throttle{} && r.throttling() != told })
 	}
 }
 
@@ -105,7 +106,7 @@ func (l *link) watch() {
 			"at the one whose writes are to count", r.header.Primary, l.hello.Primary, r.ref())
 	}
 	protected := r.primary() && l.protected()
-	percent := (r.head.offset - l.acked) * 100 / r.circle().Size
+	percent := (r.head.offset - l.acked) * 100 / r.ring().Size
 	if begins(&l.told.filling, protected && (percent >= 80 || l.told.filling && percent >= 50)) {
 		r.announce("replica.log-filling", "what %s lacks fills %d %% of the log", l.name, percent)
 	}

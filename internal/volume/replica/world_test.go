@@ -464,13 +464,13 @@ func (s *site) raw() []byte {
 
 // snapshot copies the volumes one after the other, and has the judge look at that.
 func (s *site) snapshot(label string, then func(image []byte)) {
-	var settling *Settling
+	var quiescence *Quiescence
 	reign, since, host := s.reign, s.w.ticks, s.host
 	s.busy = true
-	settling = s.host.Settle([]ID{{1}, {2}}, label, func(err error) {
+	quiescence = s.host.Quiesce([]ID{{1}, {2}}, label, func(err error) {
 		if err != nil {
 			s.busy = false
-			settling.Release()
+			quiescence.Release()
 			return
 		}
 		first := slices.Clone(s.disks[1].Bytes())
@@ -484,7 +484,7 @@ func (s *site) snapshot(label string, then func(image []byte)) {
 				s.w.has(s.name+"'s snapshot", image, reign, since)
 			}
 			s.busy = false
-			settling.Release()
+			quiescence.Release()
 			then(image)
 		})
 	})

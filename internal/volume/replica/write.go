@@ -28,8 +28,8 @@ type writer struct {
 	epochEnd, configEnd int64
 	// Requests wait in queue for a batch, in sealed for the log's disk, and in flushing for durability.
 	queue, sealed, flushing []*op
-	notes                   []*noting
-	unused                  []*op
+	notes                   []*pendingNote
+	freeOps                 []*op
 	// acknowledged is the end of the last write that was answered.
 	acknowledged int64
 	// answeredFlush: no flush beyond this offset was answered.
@@ -53,8 +53,8 @@ type op struct {
 	sealed, end int64
 }
 
-// A noting is a note that waits for its batch.
-type noting struct {
+// A pendingNote is a control record that is not in a batch yet.
+type pendingNote struct {
 	note *replicapb.Note
 	end  *replicapb.Position // nil: it is not sealed yet
 }
@@ -62,10 +62,10 @@ type noting struct {
 func (r *replica) write(v *Volume, q *block.Request) {
 	err := r.unsynchronised()
 	switch {
-	case q.Op == block.Flush && v.lapse != nil:
-		err, v.lapse = v.lapse, nil
-	case q.Op != block.Flush && v.trouble != nil:
-		err = v.trouble
+	case q.Op == block.Flush && v.flushErr != nil:
+		err, v.flushErr = v.flushErr, nil
+	case q.Op != block.Flush && v.writeErr != nil:
+		err = v.writeErr
 	case q.Flags&block.Fast != 0 && (!v.body.Info().FastZero || v.table.Snapshots != nil):
 		err = block.ErrNotFast // all members must have the same bytes, so even a discard is a write
 	}
@@ -74,8 +74,8 @@ func (r *replica) write(v *Volume, q *block.Request) {
 		return
 	}
 	var o *op
-	if n := len(r.unused); n > 0 {
-		o, r.unused = r.unused[n-1], r.unused[:n-1]
+	if n := len(r.freeOps); n > 0 {
+		o, r.freeOps = r.freeOps[n-1], r.freeOps[:n-1]
 	} else {
 		o = &op{}
 	}
@@ -83,7 +83,7 @@ func (r *replica) write(v *Volume, q *block.Request) {
 	if q.Op == block.Flush {
 		o.end = r.acknowledged
 		r.flushing = append(r.flushing, o)
-		r.wantEverywhere(o.end)
+		r.requestFlushEverywhere(o.end)
 		r.answer()
 	} else {
 		r.queue = append(r.queue, o)
@@ -106,7 +106,7 @@ func (r *replica) answer() {
 	for ; n < len(r.sealed) && r.sealed[n].end <= r.written; n++ {
 		if o := r.sealed[n]; r.needsFlush(o) {
 			r.flushing = append(r.flushing, o)
-			r.wantEverywhere(o.end)
+			r.requestFlushEverywhere(o.end)
 		} else {
 			r.finish(o, nil)
 		}
@@ -136,7 +136,7 @@ func (r *replica) finish(o *op, err error) {
 		r.acknowledged = max(r.acknowledged, o.end)
 	}
 	r.Loop.Complete(o.user, err)
-	r.unused = append(r.unused, o)
+	r.freeOps = append(r.freeOps, o)
 }
 
 // takeOps removes the requests of one volume, or of all, that have no answer.
@@ -155,7 +155,7 @@ func take(list *[]*op, which func(*op) bool) []*op {
 
 // note appends a note before all writes that wait, and returns its end; nil: this is no Primary any more.
 func (r *replica) note(note *replicapb.Note) *replicapb.Position {
-	n := &noting{note: note}
+	n := &pendingNote{note: note}
 	r.notes = append(r.notes, n)
 	r.wait(func() bool { return n.end != nil || !r.primary() })
 	r.notes = without(r.notes, n)
@@ -166,7 +166,7 @@ func (r *replica) keepSealing() {
 	// Notes are not throttled by links: a pause or an epoch must get through to end that.
 	noteDue := func() bool { return len(r.notes) > 0 && r.notes[0].end == nil && r.fits(2*maxIndexed) }
 	writeDue := func() bool {
-		if len(r.queue) == 0 || r.starting || r.holds > 0 || r.collides(r.queue[0]) {
+		if len(r.queue) == 0 || r.starting || r.appendHolds > 0 || r.collides(r.queue[0]) {
 			return false
 		}
 		t := r.strictestThrottle()
@@ -188,7 +188,7 @@ func (r *replica) keepSealing() {
 		case r.throttle == throttle{} && r.hasRoom():
 			r.sealWrites()
 		case r.throttle.cause == byLog: // nobody may flush now, and only a flush shows that a member is too slow
-			r.wantEverywhere(r.head.offset)
+			r.requestFlushEverywhere(r.head.offset)
 		}
 	}
 }
@@ -204,7 +204,7 @@ func (r *replica) collides(o *op) bool {
 		o.user.Offset < c.offset+c.length && c.offset < o.user.End()
 }
 
-func (r *replica) sealNote(n *noting) {
+func (r *replica) sealNote(n *pendingNote) {
 	switch kind := n.note.Kind.(type) {
 	case *replicapb.Note_Epoch:
 		kind.Epoch.From = r.head.offset
@@ -215,8 +215,8 @@ func (r *replica) sealNote(n *noting) {
 	b := &batch{note: n.note, entries: []entry{{length: uint32(len(text)), at: page}}}
 	b.data = r.Loop.Alloc(int(page + roundUpToPage(int64(len(text)))))
 	copy(b.data[page:], text)
-	r.want(r.head.offset + int64(len(b.data)))
-	r.seal(b, r.head.era.after(n.note), 0)
+	r.requestFlush(r.head.offset + int64(len(b.data)))
+	r.seal(b, r.head.logContext.after(n.note), 0)
 	n.end, r.notes = r.head.position(), r.notes[1:]
 	if c := n.note.GetConfig(); c != nil { // nothing applies a write behind the note that ends its volume
 		r.configEnd = r.head.offset
@@ -261,17 +261,17 @@ func (r *replica) sealWrites() {
 		}
 		o.end = r.head.offset + size
 		if i < whole && r.needsFlush(o) {
-			r.wantEverywhere(o.end)
+			r.requestFlushEverywhere(o.end)
 		}
 	}
 	r.sealed = append(r.sealed, r.queue[:whole]...)
 	r.queue = slices.Delete(r.queue, 0, whole)
-	r.seal(b, r.head.era, int64(whole))
+	r.seal(b, r.head.logContext, int64(whole))
 }
 
-func (r *replica) seal(b *batch, e *era, writes int64) {
+func (r *replica) seal(b *batch, e *logContext, writes int64) {
 	b.from, b.own = r.head.offset, true
-	b.end = mark{offset: b.from + int64(len(b.data)), writes: r.head.writes + writes, time: r.Date().UnixNano(), era: e}
+	b.end = mark{offset: b.from + int64(len(b.data)), writes: r.head.writes + writes, time: r.Date().UnixNano(), logContext: e}
 	encodeBatch(b, r.head.sum)
 	r.ages.note(b.from, r.Loop.Now())
 	r.overrun(b.end.offset)

@@ -9,23 +9,23 @@ import (
 // A dirty bitmap names where a volume may differ from a snapshot as that is now: what the source has changed since, and
 // what was written to either of the two. Requests for it can't wait, so what memory does not know has changed.
 
-// A stretch is so many bytes that have all changed, or all not.
-type stretch struct {
+// A changeRun is so many bytes that have all changed, or all not.
+type changeRun struct {
 	length  int64
 	changed bool
 }
 
 // or is a stretch of what has changed in either of two that begin at one offset.
-func (a stretch) or(b stretch) stretch {
+func (a changeRun) or(b changeRun) changeRun {
 	switch {
 	case a.changed && b.changed:
-		return stretch{max(a.length, b.length), true}
+		return changeRun{max(a.length, b.length), true}
 	case a.changed:
 		return a
 	case b.changed:
 		return b
 	}
-	return stretch{min(a.length, b.length), false}
+	return changeRun{min(a.length, b.length), false}
 }
 
 // parent is the source that a view shows; nil: there is none.
@@ -80,20 +80,20 @@ func (v *Volume) Changed(name string, offset, length int64) (run int64, changed 
 	return length, true
 }
 
-func (s *source) changedSince(id uint64, at, most int64) stretch {
+func (s *source) changedSince(id uint64, at, most int64) changeRun {
 	length, changed := s.changedRun(s.moment(id), Range{}, at, most)
-	return stretch{length, changed}
+	return changeRun{length, changed}
 }
 
 // diverged is where the source and the snapshot of one of its moments may differ.
-func (s *source) diverged(m *tablepb.Moment, at, most int64) stretch {
+func (s *source) diverged(m *tablepb.Moment, at, most int64) changeRun {
 	since := s.changedSince(m.Id, at, most)
 	shown := s.served(m.Volume)
 	switch {
 	case m.Own != 0 && shown != nil && shown.source != nil && shown.source.fill.planned():
 		return since.or(shown.source.changedSince(m.Own, at, most))
 	case m.Own != 0, m.Logged && (shown == nil || !shown.logEmpty()):
-		return stretch{most, true}
+		return changeRun{most, true}
 	case m.Saved:
 		return since.or(s.writtenToView(m.Id, at, most))
 	}
@@ -106,18 +106,18 @@ func (v *Volume) logEmpty() bool {
 	return s == nil || s.loaded && s.log.empty() && s.wanted.Fill == nil
 }
 
-func (s *source) writtenToView(id uint64, at, most int64) stretch {
+func (s *source) writtenToView(id uint64, at, most int64) changeRun {
 	c, m := s.cache(), s.moment(id)
 	if c == nil || m == nil {
-		return stretch{most, true}
+		return changeRun{most, true}
 	}
 	r, why := c.rowOf(m)
 	if why == 0 && !r.Touched {
-		return stretch{most, false}
+		return changeRun{most, false}
 	}
 	w := c.written[id]
 	if why != 0 || w == nil || !w.complete {
-		return stretch{most, true}
+		return changeRun{most, true}
 	}
 	region := at >> c.finest
 	changed := w.has(region)
@@ -127,7 +127,7 @@ func (s *source) writtenToView(id uint64, at, most int64) stretch {
 			region = (region/64 + 1) * 64
 		}
 	}
-	return stretch{min(region<<c.finest-at, most), changed}
+	return changeRun{min(region<<c.finest-at, most), changed}
 }
 
 // writtenRegions of a view. The index has the same, but not in memory.

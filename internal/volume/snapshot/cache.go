@@ -16,25 +16,25 @@ var errUnloaded = fmt.Errorf("%w: the snapshot cache has failed", block.ErrGone)
 // cache is a volume that stores blocks for moments and views.
 type cache struct {
 	*Set
-	volume  *Volume
-	loaded  bool
-	trouble error
-	review  bool // some rows may be nobody's
+	volume         *Volume
+	loaded         bool
+	workErr        error
+	needsReconcile bool // some rows may be nobody's
 
-	header cacheHeader
-	rows   []row
-	space  space
-	twins  twins
+	header  cacheHeader
+	rows    []row
+	space   space
+	headers doubleHeader
 
 	committing fiber.Lock
 	commits    int
 	readers    [2]int // by the parity of commits when they began
 	// swept is where the sweep goes on, kept the last entry before it that stays.
 	swept, kept key
-	cramped     int   // fibers that wait for room
+	roomWaiters int   // fibers that wait for room
 	level       int64 // twentieths that are used
-	// loose are the groups in which deleted snapshots have freed pages that the disks still hold.
-	loose []int64
+	// discardGroups are the groups in which deleted snapshots have freed pages that the disks still hold.
+	discardGroups []int64
 	// written has the regions of each row that is touched.
 	written map[uint64]*writtenRegions
 	// goal of the table, and how many there have been. fits: nothing behind it is used or read.
@@ -45,17 +45,17 @@ type cache struct {
 
 func newCache(v *Volume) *cache {
 	c := &cache{Set: v.set, volume: v}
-	c.twins = twins{envelope{Magic: cacheMagic, Volume: v.id}, v.set, v.home, 2 * page, cacheHeaderPages * page}
-	c.spawn(c.tend)
+	c.headers = doubleHeader{envelope{Magic: cacheMagic, Volume: v.id}, v.set, v.home, 2 * page, cacheHeaderPages * page}
+	c.spawn(c.maintain)
 	c.spawn(c.shrinker)
 	return c
 }
 
-// tend loads the cache, and frees what nobody needs.
-func (c *cache) tend() {
+// maintain loads the cache, and frees what nobody needs.
+func (c *cache) maintain() {
 	for {
 		c.until(func() bool {
-			return c.volume.closed != nil || !c.loaded || c.review || c.header.Sweeping || len(c.loose) > 0
+			return c.volume.closed != nil || !c.loaded || c.needsReconcile || c.header.Sweeping || len(c.discardGroups) > 0
 		})
 		var err error
 		switch {
@@ -63,17 +63,17 @@ func (c *cache) tend() {
 			return
 		case !c.loaded:
 			err = c.load()
-		case c.review:
+		case c.needsReconcile:
 			err = c.commit(c.dropUnwanted)
 		case c.header.Sweeping:
 			err = c.sweep()
 		default:
-			err = c.commit(c.giveBack)
+			err = c.commit(c.discardFree)
 		}
-		if (err == nil) != (c.trouble == nil) {
+		if (err == nil) != (c.workErr == nil) {
 			c.Changed(c.volume.id)
 		}
-		c.trouble = err
+		c.workErr = err
 		if err != nil {
 			c.sleep(retry)
 		}
@@ -83,7 +83,7 @@ func (c *cache) tend() {
 func (c *cache) load() error {
 	defer c.fibers.Lock(&c.committing)()
 	c.until(func() bool { return c.readers == [2]int{} })
-	body, err := c.twins.read()
+	body, err := c.headers.read()
 	if err != nil {
 		return err
 	}
@@ -95,23 +95,23 @@ func (c *cache) load() error {
 		return err
 	}
 	// The other copy may name pages that are free in this one.
-	if err := cmp.Or(c.twins.write(body), c.loadSpace(sides)); err != nil {
+	if err := cmp.Or(c.headers.write(body), c.loadSpace(sides)); err != nil {
 		return err
 	}
 	c.loaded = true
-	c.review = true
+	c.needsReconcile = true
 	c.swept = key{}
 	c.kept = key{}
 	c.commits++
 	c.listWritten()
 	c.tellSources()
-	c.measure()
+	c.reportUsage()
 	return nil
 }
 
 func (c *cache) tellSources() {
 	for _, s := range c.sources {
-		s.review = s.review || s.cache() == c
+		s.needsReconcile = s.needsReconcile || s.cache() == c
 	}
 }
 
@@ -122,8 +122,8 @@ func (c *cache) usedBytes() int64 {
 	return min((overhead(c.slots())+c.space.used+reserve)*page, c.volume.length())
 }
 
-// measure reports each twentieth from the half on, and each that it gets emptier.
-func (c *cache) measure() {
+// reportUsage reports each twentieth from the half on, and each that it gets emptier.
+func (c *cache) reportUsage() {
 	level := 20 * c.usedBytes() / (c.slots() * page)
 	if level < c.level || level > c.level && level >= 10 {
 		c.Changed(c.volume.id)
@@ -134,13 +134,13 @@ func (c *cache) measure() {
 // awaitRoom for a while.
 func (c *cache) awaitRoom() {
 	room := c.room()
-	busy := c.review || c.header.Sweeping
-	c.cramped++
+	busy := c.needsReconcile || c.header.Sweeping
+	c.roomWaiters++
 	if !busy {
 		c.Changed(c.volume.id)
 	}
-	c.within(retry, func() bool { return c.room() > room || busy && !c.review && !c.header.Sweeping })
-	c.cramped--
+	c.within(retry, func() bool { return c.room() > room || busy && !c.needsReconcile && !c.header.Sweeping })
+	c.roomWaiters--
 }
 
 func rowIndex(rows []row, id uint64) int {
@@ -221,7 +221,7 @@ func (s *Set) holder(id uint64) (*source, *moment) {
 
 // dropUnwanted rows. A source that is served knows best; the table speaks for the others.
 func (c *cache) dropUnwanted(t *commit) error {
-	c.review = false
+	c.needsReconcile = false
 	for i, r := range slices.Backward(c.rows) {
 		wanted := slices.ContainsFunc(c.volume.table.Cache.Kept, func(k *tablepb.Kept) bool { return k.Moment == r.ID })
 		if _, m := c.holder(r.ID); m != nil {
@@ -262,7 +262,7 @@ func (c *cache) sweep() error {
 		c.swept, c.kept = swept, kept
 	}
 	if errors.Is(err, errDamaged) {
-		c.doubtAll()
+		c.markAllSuspect()
 	}
 	return err
 }

@@ -66,7 +66,7 @@ func (v *Volume) written(at, end int64, yield func(from, to int64) bool) error {
 	w := v.view
 	if s := v.source; s != nil { // its log and its plan have writes that the cache lacks
 		head := s.log.head
-		if s.fill.active() || !s.within(patience, func() bool { return s.log.start >= head }) {
+		if s.fill.active() || !s.within(cachePatience, func() bool { return s.log.start >= head }) {
 			yield(at, end)
 			return nil
 		}
@@ -114,7 +114,7 @@ func (v *Volume) listChanges(since, until uint64, offset int64, tracked Range) (
 	switch {
 	case offset < 0 || offset > end:
 		return c, errors.New("the offset is outside of the volume")
-	case s != nil && !s.within(patience, s.fill.planned):
+	case s != nil && !s.within(cachePatience, s.fill.planned):
 		return c, errors.New("its restore has not begun yet: try again")
 	case since == 0 && v.view != nil:
 		c.Region = page

@@ -76,8 +76,8 @@ func between(pages []int64, from, to int64) []int64 {
 func (v *Volume) Review(pages []int64, done func(lost []int64, err error)) {
 	v.set.spawn(func() {
 		cached := func() bool { return v.cache != nil && v.cache.loaded }
-		logged := func() bool { return v.writer != nil && v.writer.loaded && !v.writer.over() }
-		v.set.within(arrival, func() bool { return v.closed != nil || cached() || logged() })
+		logged := func() bool { return v.writer != nil && v.writer.loaded && !v.writer.closing() }
+		v.set.within(volumeWaitTimeout, func() bool { return v.closed != nil || cached() || logged() })
 		switch {
 		case cached():
 			done(v.cache.repair(pages))
@@ -113,7 +113,7 @@ func (c *cache) repair(pages []int64) (lost []int64, _ error) {
 	defer c.Loop.Free(p)
 	r := repairs{pages: pages}
 	unlock := c.fibers.Lock(&c.committing)
-	r.lost, r.err = c.twins.repair(pages)
+	r.lost, r.err = c.headers.repair(pages)
 	for i, g := range c.space.groups {
 		if !g.dirty {
 			r.try(g.offset(i), c.checked(p, ref{uint32(g.offset(i) / page), g.sum}))
@@ -132,7 +132,7 @@ func (c *cache) repair(pages []int64) (lost []int64, _ error) {
 		return nil, r.err
 	}
 	if len(r.lost) > 0 {
-		c.doubtAll()
+		c.markAllSuspect()
 	}
 	return r.lost, err
 }
@@ -172,8 +172,8 @@ func (s *source) repair(pages []int64) (lost []int64, _ error) {
 	p := s.Loop.Alloc(page)
 	defer s.Loop.Free(p)
 	r, l := repairs{pages: pages}, &s.log
-	unlock := s.fibers.Lock(&s.noting)
-	r.lost, r.err = s.twins.repair(pages)
+	unlock := s.fibers.Lock(&s.headerLock)
+	r.lost, r.err = s.headers.repair(pages)
 	unlock()
 	for _, m := range []*regions{&s.changes, &s.fill.plan} {
 		unlock := s.fibers.Lock(&m.writing)

@@ -62,13 +62,13 @@ func (c *cache) commit(edit func(*commit) error) error {
 	}
 	c.header, c.rows = t.header, t.rows
 	c.commits++
-	c.measure()
+	c.reportUsage()
 	return nil
 }
 
 func (t *commit) write() error {
 	c := t.cache
-	t.noteLoose()
+	t.noteDiscardable()
 	c.space.release(t.freed)
 	if len(t.rows) == 0 { // nothing is left to sweep for, or to be damaged
 		t.header = cacheHeader{}
@@ -101,7 +101,7 @@ func (t *commit) write() error {
 		return err
 	}
 	t.header.Groups, t.header.Rows = uint16(len(sides)), uint16(len(t.rows))
-	return c.twins.write(pack(t.header, t.rows, sides))
+	return c.headers.write(pack(t.header, t.rows, sides))
 }
 
 // page returns memory for one write.

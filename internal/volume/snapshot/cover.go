@@ -22,7 +22,7 @@ func (v *Volume) track(length int64) error {
 	}
 	// Regions can be joined only while nobody writes. A taking of no moments sees to that.
 	t := &Taking{set: v.set, sources: []*source{s}, moments: [][]*tablepb.Moment{nil}, growsTo: length}
-	defer v.set.fibers.After(patience, t.Release)()
+	defer v.set.fibers.After(cachePatience, t.Release)()
 	defer t.Release()
 	return t.take()
 }
@@ -30,7 +30,7 @@ func (v *Volume) track(length int64) error {
 // cover so many bytes with the change map. A new map has room for four times as many.
 func (s *source) cover(length int64) error {
 	defer s.fibers.Lock(&s.covering)()
-	if err := s.note(); err != nil { // the header must say how large the regions are
+	if err := s.writeHeader(); err != nil { // the header must say how large the regions are
 		return err
 	}
 	if !s.tracking {
@@ -47,7 +47,7 @@ func (s *source) cover(length int64) error {
 	}
 	s.header.Regions = uint32(len(s.changes.values))
 	s.edits++
-	return s.note()
+	return s.writeHeader()
 }
 
 // coarsen the change map of a volume that has outgrown it. While the header changes, the whole map says "changed",
@@ -75,7 +75,7 @@ func (s *source) coarsen(length int64) error {
 	s.header.Shift, s.header.Regions = m.shift, uint32(len(m.values))
 	s.edits++
 	// If the hold has run out, users may have written where the old values say that nobody has.
-	if err := s.note(); err != nil || writes != s.writes {
+	if err := s.writeHeader(); err != nil || writes != s.writes {
 		return err
 	}
 	each := 1 << (m.shift - oldShift)

@@ -68,9 +68,9 @@ func (f *fill) count() (n int64) {
 // work for as long as the source lives.
 func (f *fill) work() {
 	s := f.source
-	urgent := func() bool { return s.over() || !f.planned() || len(f.waiting) > 0 }
+	urgent := func() bool { return s.closing() || !f.planned() || len(f.waiting) > 0 }
 	for next := time.Duration(0); ; {
-		s.until(func() bool { return urgent() || f.active() && !s.wanted.Fill.Paused && !s.log.lenient })
+		s.until(func() bool { return urgent() || f.active() && !s.wanted.Fill.Paused && !s.log.unthrottled })
 		if wanted := s.wanted; next > s.Loop.Now() && wanted.Fill.GetRate() > 0 {
 			s.within(next-s.Loop.Now(), func() bool { return urgent() || wanted != s.wanted })
 		}
@@ -79,7 +79,7 @@ func (f *fill) work() {
 		left := f.left
 		var err error
 		switch {
-		case s.over():
+		case s.closing():
 			f.release(len(f.waiting), cmp.Or(s.closed, block.ErrGone))
 			return
 		case !f.planned():
@@ -98,13 +98,13 @@ func (f *fill) work() {
 			}
 		}
 		if (err == nil) != (f.err == nil) || err == nil && f.left == 0 {
-			s.review = true
+			s.needsReconcile = true
 			s.Changed(s.volume.id)
 		}
 		f.err, f.failed = err, wanted.GetId()
 		s.admit()
 		if err != nil {
-			s.within(retry, func() bool { return s.over() || len(f.waiting) > 0 })
+			s.within(retry, func() bool { return s.closing() || len(f.waiting) > 0 })
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (f *fill) work() {
 // release the first n writes that wait.
 func (f *fill) release(n int, err error) {
 	for _, o := range f.waiting[:n] {
-		if err != nil && f.unsettled(nil, o.user) != nil {
+		if err != nil && f.appendPlanned(nil, o.user) != nil {
 			o.end(err)
 		} else {
 			o.begin()
@@ -134,7 +134,7 @@ func (f *fill) makePlan(wanted *tablepb.Fill) error {
 	}
 	if h.Fill != wanted.Id { // else only the header is still to be written
 		// An earlier write that went home unsaved would change what a restore has yet to read.
-		if err := s.sendHome(); err != nil {
+		if err := s.drainLog(); err != nil {
 			return err
 		}
 		length, err := f.measure(wanted.From)
@@ -166,7 +166,7 @@ func (f *fill) makePlan(wanted *tablepb.Fill) error {
 		h.FillTotal = min(f.count()<<f.plan.shift, length)
 		s.edits++
 	}
-	if err := s.note(); err != nil {
+	if err := s.writeHeader(); err != nil {
 		return err
 	}
 	return f.load()
@@ -203,7 +203,7 @@ func (f *fill) differences(wanted *tablepb.Fill, length int64) error {
 	known := func() bool {
 		return !slices.ContainsFunc(since, func(p *tablepb.Point) bool { return !s.ready(p.Volume) })
 	}
-	if len(since) == 0 || !s.within(patience, known) { // users are held, and copying too much does no harm
+	if len(since) == 0 || !s.within(cachePatience, known) { // users are held, and copying too much does no harm
 		f.plan.raise(0, length, pending)
 		return nil
 	}
@@ -234,8 +234,8 @@ func (s *source) eachMendable(original *tablepb.Point, length int64, add func(fr
 	})
 }
 
-// unsettled appends the regions of a request that have not durably left the plan.
-func (f *fill) unsettled(regions []int64, r *block.Request) []int64 {
+// appendPlanned appends the regions of a request that have not durably left the plan.
+func (f *fill) appendPlanned(regions []int64, r *block.Request) []int64 {
 	for i, end := f.plan.span(r.Offset, r.End()); i < end; i++ {
 		if f.plan.values[i] != 0 {
 			regions = append(regions, i)
@@ -246,7 +246,7 @@ func (f *fill) unsettled(regions []int64, r *block.Request) []int64 {
 
 func (f *fill) demanded() (regions []int64) {
 	for _, o := range f.waiting {
-		regions = f.unsettled(regions, o.user)
+		regions = f.appendPlanned(regions, o.user)
 	}
 	slices.Sort(regions)
 	return slices.Compact(regions)
@@ -302,7 +302,7 @@ func (f *fill) copyAll(from *tablepb.Point, regions []int64) error {
 		return err
 	}
 	if f.rewrites(from) { // the mirrors see only what goes home
-		if err := s.sendHome(); err != nil {
+		if err := s.drainLog(); err != nil {
 			return err
 		}
 	}
@@ -370,7 +370,7 @@ func (f *fill) intercept(o *op) bool {
 		return false
 	case errors.Is(f.failure(), ErrBroken):
 		o.end(f.err)
-	case f.unsettled(nil, r) == nil:
+	case f.appendPlanned(nil, r) == nil:
 		return false
 	case r.Op == block.Status:
 		o.allData()

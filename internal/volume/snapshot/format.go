@@ -104,8 +104,8 @@ type logHeader struct {
 	Moments    uint16
 }
 
-// noted is a moment in the header of a log.
-type noted struct {
+// momentRecord is a moment in the header of a log.
+type momentRecord struct {
 	ID uint64
 	// Length of the source then.
 	Length int64
@@ -120,11 +120,11 @@ type noted struct {
 	Doubted bool
 }
 
-func decodeLog(body []byte) (h logHeader, moments []noted, err error) {
-	if body, err = unpack(body, &h); err != nil || h.Moments > maxNoted {
+func decodeLog(body []byte) (h logHeader, moments []momentRecord, err error) {
+	if body, err = unpack(body, &h); err != nil || h.Moments > maxMomentRecords {
 		return h, nil, errDamaged
 	}
-	moments = make([]noted, h.Moments)
+	moments = make([]momentRecord, h.Moments)
 	_, err = unpack(body, moments)
 	return h, moments, err
 }

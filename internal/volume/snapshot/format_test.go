@@ -27,9 +27,9 @@ func golden() map[string][]byte {
 				Pages: 1024, Start: 2, Previous: 3, Run: 4, RunFrom: 5, Family: 6, Current: 7, Regions: 8,
 				Fill: 9, FillLength: 10, FillTotal: 11, Shift: 16, FillShift: 17, Moments: 1,
 			},
-			noted{ID: 1, Length: 2, Serial: 3, Number: 4, Saved: true, Broken: cacheDropped, Spared: true})),
+			momentRecord{ID: 1, Length: 2, Serial: 3, Number: 4, Saved: true, Broken: cacheDropped, Spared: true})),
 		"doubted": envelope{Magic: logMagic, Volume: id, Sequence: 7}.seal(pack(
-			logHeader{Moments: 1}, noted{ID: 1, Length: 2, Serial: 3, Number: 4, Saved: true, Doubted: true})),
+			logHeader{Moments: 1}, momentRecord{ID: 1, Length: 2, Serial: 3, Number: 4, Saved: true, Doubted: true})),
 		"cache": envelope{Magic: cacheMagic, Volume: id, Sequence: 8}.seal(pack(
 			cacheHeader{Root: ref{20, 2}, Bitmaps: 3, Groups: 2, Rows: 1, Height: 4, Sweeping: true},
 			row{ID: 1, Family: 2, Serial: 3, Number: 4, Saved: 5, Written: 6, Touched: true}, []byte{0, 1})),
@@ -53,7 +53,7 @@ func TestGolden(t *testing.T) {
 }
 
 func TestLargestHeadersFit(t *testing.T) {
-	log := envelope{}.seal(pack(logHeader{}, make([]noted, maxNoted)))
+	log := envelope{}.seal(pack(logHeader{}, make([]momentRecord, maxMomentRecords)))
 	cache := envelope{}.seal(pack(cacheHeader{}, make([]row, maxRows), make([]byte, maxCache/page/groupSlots)))
 	if len(log) > headerPages*page || len(cache) > cacheHeaderPages*page {
 		t.Errorf("headers of %d and %d bytes", len(log), len(cache))

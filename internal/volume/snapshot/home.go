@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// arriving is what the records of one block add up to.
-type arriving struct {
+// mergedBlock is what the records of one block add up to.
+type mergedBlock struct {
 	block         int64
 	data          []byte // nil: zeroes
 	sectors, kind uint8
@@ -34,7 +34,7 @@ func (s *source) writeHome(n int, records []*record) error {
 }
 
 // compose reads the log from its start into b, and lays the records of each block over each other.
-func (l *log) compose(records []*record, b []byte) ([]arriving, error) {
+func (l *log) compose(records []*record, b []byte) ([]mergedBlock, error) {
 	s := l.source
 	data := func(r *record) []byte { return pageOf(b, max(r.at-l.start, 0)) }
 	all := checkedTransfer()
@@ -56,7 +56,7 @@ func (l *log) compose(records []*record, b []byte) ([]arriving, error) {
 	if err != nil {
 		return nil, err
 	}
-	blocks := make([]arriving, len(records))
+	blocks := make([]mergedBlock, len(records))
 	for i, r := range records {
 		a := &blocks[i]
 		a.block, a.kind = r.block, r.kind
@@ -84,7 +84,7 @@ func (l *log) compose(records []*record, b []byte) ([]arriving, error) {
 func (l *log) salvage(lost *record, sectors uint8, to []byte, data func(*record) []byte) (found uint8) {
 	if !lost.damaged {
 		lost.damaged = true
-		_ = l.source.lapsed(fmt.Errorf("the snapshot log lost a write at %d: %w", lost.block*page, errDamaged))
+		_ = l.source.recordFlushResult(fmt.Errorf("the snapshot log lost a write at %d: %w", lost.block*page, errDamaged))
 	}
 	for _, b := range l.batches {
 		for i := range b.records {
@@ -100,7 +100,7 @@ func (l *log) salvage(lost *record, sectors uint8, to []byte, data func(*record)
 }
 
 // deliver blocks, and append those to refused whose homes are bad. It fails if they are more than the log can carry.
-func (s *source) deliver(refused, blocks []arriving) ([]arriving, error) {
+func (s *source) deliver(refused, blocks []mergedBlock) ([]mergedBlock, error) {
 	err := s.writeBlocks(blocks)
 	switch half := len(blocks) / 2; {
 	case !errors.Is(err, block.ErrIO) || int64(len(refused)) >= s.log.spare()/2:
@@ -115,7 +115,7 @@ func (s *source) deliver(refused, blocks []arriving) ([]arriving, error) {
 	}
 }
 
-func (s *source) writeBlocks(blocks []arriving) error {
+func (s *source) writeBlocks(blocks []mergedBlock) error {
 	t := transfer{parts: make([]part, 0, len(blocks))}
 	for _, a := range blocks {
 		switch at := a.block * page; {
@@ -145,7 +145,7 @@ func (l *log) spare() int64 { return min(l.pages/8, maxRecords) }
 
 // carry blocks of the first n batches to the head of the log, so that a bad home holds up no other block, nor the
 // write that repairs it.
-func (l *log) carry(blocks []arriving, n int) error {
+func (l *log) carry(blocks []mergedBlock, n int) error {
 	s := l.source
 	l.carrying = true
 	defer func() { l.carrying = false; l.kick() }()
@@ -158,7 +158,7 @@ func (l *log) carry(blocks []arriving, n int) error {
 	}
 	stuck := fmt.Errorf("%w: the block at byte %d takes no write, which stays in the snapshot log: write all its 4 KiB",
 		block.ErrIO, blocks[0].block*page)
-	blocks = slices.DeleteFunc(blocks, func(a arriving) bool { return a.sectors&^newer[a.block] == 0 })
+	blocks = slices.DeleteFunc(blocks, func(a mergedBlock) bool { return a.sectors&^newer[a.block] == 0 })
 	buffer := s.Loop.Alloc((1 + len(blocks)) * page)
 	defer s.Loop.Free(buffer)
 	for len(blocks) > 0 {
@@ -175,7 +175,7 @@ func (l *log) carry(blocks []arriving, n int) error {
 		b.encode(buffer[:page], l.salt)
 		length := (b.end - b.at) * page
 		err := s.do(s.toLog, part{block.Write, block.FUA, l.offset(b.at), length, buffer[:length]})
-		l.doubtful = err != nil
+		l.appendFailed = err != nil
 		if err != nil {
 			return err
 		}

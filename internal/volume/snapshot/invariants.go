@@ -34,7 +34,7 @@ func (s *source) checkHome(n int, records []*record) {
 func (s *source) checkHeader() {
 	h, l := &s.header, &s.log
 	invariant.Check(l.start <= h.Start && h.Start <= l.head, "snapshot: the header starts within the log")
-	invariant.Check(len(s.moments) <= maxNoted, "snapshot: the header has room for all moments")
+	invariant.Check(len(s.moments) <= maxMomentRecords, "snapshot: the header has room for all moments")
 	before := uint32(0)
 	for _, m := range s.moments {
 		invariant.Check(before < m.Number && m.Number <= h.Current, "snapshot: moments have ascending numbers")

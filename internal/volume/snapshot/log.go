@@ -11,7 +11,7 @@ import (
 
 const allSectors = 0xff
 
-var errLapsed = fmt.Errorf("%w: an earlier flush has failed", block.ErrIO)
+var errEarlierFlush = fmt.Errorf("%w: an earlier flush has failed", block.ErrIO)
 
 // record is a write to one block.
 type record struct {
@@ -54,14 +54,14 @@ type log struct {
 	index        map[int64]*record // the last of each block
 	// flushed: all before is durable. gap: a flush has failed, so a replay may end anywhere before.
 	flushed, gap int64
-	// doubtful: a batch has failed, and a replay may yet find it. All writes take the log until it is overwritten.
-	doubtful bool
+	// appendFailed: a batch has failed, and a replay may yet find it. All writes take the log until it is overwritten.
+	appendFailed bool
 
 	// window is how many records the mover takes home in about a second: a moment waits for them.
-	window  int
-	hurry   int  // so many wait for the log to be empty
-	lenient bool // the cache is slow, so the whole log is used
-	full    bool // writes wait for room
+	window       int
+	drainWaiters int  // so many wait for the log to be empty
+	unthrottled  bool // the cache is slow, so the whole log is used
+	full         bool // writes wait for room
 
 	// carrying: the mover appends. stuck is why it had to, until the log's start has reached carried.
 	carrying bool
@@ -108,9 +108,9 @@ func (l *log) kick() {
 // limit of the records in the log.
 func (l *log) limit() int {
 	switch {
-	case l.lenient:
+	case l.unthrottled:
 		return int(l.pages)
-	case l.hurry > 0:
+	case l.drainWaiters > 0:
 		return max(l.window/16, maxRecords)
 	}
 	return l.window
@@ -132,7 +132,7 @@ func (l *log) append() {
 	s := l.source
 	room := min(l.room(l.spare()), l.pages/4)
 	if room <= 0 || l.records >= l.limit() || s.closed != nil {
-		if err := cmp.Or(s.closed, s.trouble); err != nil { // the source's own disks fail
+		if err := cmp.Or(s.closed, s.workErr); err != nil { // the source's own disks fail
 			l.fail(len(l.waiting), err)
 		} else {
 			l.full = true
@@ -160,7 +160,7 @@ func (l *log) append() {
 	n := (b.end - b.at) * page
 	l.request = block.Request{Op: block.Write, Offset: l.offset(b.at), Length: n, Data: l.buffer[:n], Owner: l}
 	wantsFUA := func(o *op) bool { return o.user.Flags&block.FUA != 0 }
-	if l.doubtful || !l.unflushed() && slices.ContainsFunc(l.waiting[:l.taken], wantsFUA) {
+	if l.appendFailed || !l.unflushed() && slices.ContainsFunc(l.waiting[:l.taken], wantsFUA) {
 		l.request.Flags = block.FUA
 	}
 	s.toLog(&l.request)
@@ -196,7 +196,7 @@ func (l *log) Completed(r *block.Request) {
 	s.Loop.Free(l.buffer)
 	l.writing = nil
 	l.buffer = nil
-	l.doubtful = r.Err != nil
+	l.appendFailed = r.Err != nil
 	defer l.kick()
 	if r.Err != nil {
 		l.fail(max(l.taken, 1), r.Err)
@@ -292,7 +292,7 @@ func (l *log) flush() error {
 		return nil
 	}
 	s, head := l.source, l.head
-	if err := s.lapsed(s.flush(s.toLog)); err != nil {
+	if err := s.recordFlushResult(s.flush(s.toLog)); err != nil {
 		l.gap = l.head
 		if l.writing != nil {
 			l.gap++
@@ -300,7 +300,7 @@ func (l *log) flush() error {
 		return err
 	}
 	if l.start < l.gap {
-		return errLapsed
+		return errEarlierFlush
 	}
 	l.flushed = max(l.flushed, head)
 	return nil

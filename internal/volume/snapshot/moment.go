@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// decision is how long a moment that no table names waits for one that does (S2).
-const decision = time.Minute
+// decisionTimeout is how long a moment that no table names waits for one that does (S2).
+const decisionTimeout = time.Minute
 
 // ErrBroken is what requests to a snapshot get whose content is lost.
 var ErrBroken = fmt.Errorf("%w: the snapshot is broken", block.ErrIO)
@@ -47,10 +47,10 @@ func (r reason) Error() string {
 func (r reason) err() error { return fmt.Errorf("%w: %w", ErrBroken, r) }
 
 type moment struct {
-	noted
-	taking bool // it may have no row yet
-	own    bool // it stands for the volume itself, which is a snapshot with disks
-	doubts doubts
+	momentRecord
+	taking  bool // it may have no row yet
+	own     bool // it stands for the volume itself, which is a snapshot with disks
+	suspect suspectRanges
 	// It is kept although no table names it, until the time undecided or the table after during.
 	undecided time.Duration
 	during    *tablepb.Snapshots
@@ -90,26 +90,26 @@ func (s *source) breakOne(m *moment, why reason) {
 	if m.whole() {
 		m.Spared = s.fill.active()
 		m.Broken = why
-		s.review = true
+		s.needsReconcile = true
 		s.edits++
 	}
 }
 
-// tend keeps the moments in line with the table and the cache (S10).
-func (s *source) tend() {
+// maintainMoments keeps the moments in line with the table and the cache (S10).
+func (s *source) maintainMoments() {
 	for told := s.edits; ; told = s.edits {
-		s.until(func() bool { return s.over() || s.review })
-		if s.over() {
+		s.until(func() bool { return s.closing() || s.needsReconcile })
+		if s.closing() {
 			return
 		}
-		s.review = false
+		s.needsReconcile = false
 		s.reconcile()
-		if s.note() != nil {
-			s.review = true
+		if s.writeHeader() != nil {
+			s.needsReconcile = true
 			s.sleep(retry)
 		}
 		if c := s.cache(); c != nil {
-			c.review = true
+			c.needsReconcile = true
 		}
 		if told != s.edits {
 			s.Changed(s.volume.id)
@@ -131,7 +131,7 @@ func (s *source) reconcile() {
 		s.breakAll(s.moments, unknown)
 	}
 	s.moments = slices.DeleteFunc(s.moments, func(m *moment) (gone bool) {
-		was, wanted := m.noted, named(s.wanted, m.ID)
+		was, wanted := m.momentRecord, named(s.wanted, m.ID)
 		switch {
 		case m.taking:
 			return false
@@ -139,7 +139,7 @@ func (s *source) reconcile() {
 			m.Saved, m.undecided = m.Saved && wanted.Saved, 0
 			m.own = !wanted.Saved && wanted.Name == ""
 		case now < m.undecided && m.during == s.wanted:
-			s.fibers.After(m.undecided-now, func() { s.review = true })
+			s.fibers.After(m.undecided-now, func() { s.needsReconcile = true })
 		default:
 			m.Saved, gone = false, true
 			m.own = false
@@ -150,7 +150,7 @@ func (s *source) reconcile() {
 				s.breakOne(m, why)
 			}
 		}
-		if gone || m.noted != was {
+		if gone || m.momentRecord != was {
 			s.edits++
 		}
 		return gone
@@ -186,7 +186,7 @@ func (s *Set) checkFill(t *tablepb.Table) error {
 	}
 	v := s.served(t.Volume)
 	from := t.Snapshots.Fill.From
-	if err := cmp.Or(v.source.sendHome(), (&view{Point: from, volume: v}).intact(nil)); err != nil {
+	if err := cmp.Or(v.source.drainLog(), (&view{Point: from, volume: v}).intact(nil)); err != nil {
 		return fmt.Errorf("volume %s keeps its content: %w", t.Name, err)
 	}
 	return nil
@@ -248,10 +248,10 @@ func anySaved(moments []*tablepb.Moment) bool {
 // take the moments: S1. Most of the work is done once before the hold, so that the hold is short.
 func (t *Taking) take() error {
 	for _, s := range t.sources {
-		s.log.hurry++
-		defer func() { s.log.hurry--; s.log.kick() }()
+		s.log.drainWaiters++
+		defer func() { s.log.drainWaiters--; s.log.kick() }()
 	}
-	if err := t.each(t.approach); err != nil {
+	if err := t.each(t.prepareSource); err != nil {
 		return err
 	}
 	t.holding = true
@@ -281,15 +281,15 @@ func (t *Taking) each(step func(*source, []*tablepb.Moment) error) error {
 }
 
 func (t *Taking) wait(s *source, holds func() bool) error {
-	fault := func() error { return cmp.Or(s.trouble, s.log.stuck) }
-	s.until(func() bool { return t.released || s.over() || fault() != nil || holds() })
-	if t.released || s.over() {
+	fault := func() error { return cmp.Or(s.workErr, s.log.stuck) }
+	s.until(func() bool { return t.released || s.closing() || fault() != nil || holds() })
+	if t.released || s.closing() {
 		return errReleased
 	}
 	return fault()
 }
 
-func (t *Taking) approach(s *source, moments []*tablepb.Moment) error {
+func (t *Taking) prepareSource(s *source, moments []*tablepb.Moment) error {
 	if err := t.wait(s, func() bool { return s.loaded && (s.fill.planned() || s.fill.failure() != nil) }); err != nil {
 		return err
 	}
@@ -297,7 +297,7 @@ func (t *Taking) approach(s *source, moments []*tablepb.Moment) error {
 		return errors.New("it is still being filled or restored: wait for that")
 	}
 	if anySaved(moments) {
-		c, err := s.awaitCache(patience)
+		c, err := s.awaitCache(cachePatience)
 		if err != nil {
 			return err
 		}
@@ -334,14 +334,14 @@ func (t *Taking) begin(s *source, moments []*tablepb.Moment) error {
 			return err
 		}
 		m.taking = true
-		m.undecided = s.Loop.Now() + decision
+		m.undecided = s.Loop.Now() + decisionTimeout
 		m.during = s.wanted
-		defer func() { m.taking, s.review = false, true }()
+		defer func() { m.taking, s.needsReconcile = false, true }()
 		if m.Saved {
 			rows = append(rows, row{ID: m.ID, Family: s.header.Family, Number: m.Number})
 		}
 	}
-	if err := s.note(); err != nil || rows == nil {
+	if err := s.writeHeader(); err != nil || rows == nil {
 		return err
 	}
 	c, err := s.awaitCache(0)
@@ -353,7 +353,7 @@ func (t *Taking) begin(s *source, moments []*tablepb.Moment) error {
 
 // awaitBypassed waits for requests that the layer has not seen.
 func (s *source) awaitBypassed() {
-	for s.volume.body.Bypassed() && !s.over() {
+	for s.volume.body.Bypassed() && !s.closing() {
 		s.sleep(time.Millisecond)
 	}
 }
@@ -361,7 +361,7 @@ func (s *source) awaitBypassed() {
 func (s *source) awaitCache(limit time.Duration) (*cache, error) {
 	fault := func() error {
 		if v := s.served(s.wanted.Cache); v != nil && v.cache != nil {
-			return v.cache.trouble
+			return v.cache.workErr
 		}
 		return nil
 	}
@@ -378,7 +378,7 @@ func (s *source) add(id uint64, saved bool) (*moment, error) {
 	switch {
 	case s.moment(id) != nil:
 		return nil, errors.New("this moment has been taken before")
-	case len(s.moments) == maxNoted:
+	case len(s.moments) == maxMomentRecords:
 		return nil, errTooMany
 	case saved && !s.keeps(): // nothing that the cache may still have is of use
 		h.Family = id
@@ -389,7 +389,7 @@ func (s *source) add(id uint64, saved bool) (*moment, error) {
 	h.Current++
 	h.Shift = s.changes.shift
 	h.Regions = uint32(len(s.changes.values))
-	m := &moment{noted: noted{ID: id, Length: s.volume.length(), Number: h.Current, Saved: saved}}
+	m := &moment{momentRecord: momentRecord{ID: id, Length: s.volume.length(), Number: h.Current, Saved: saved}}
 	s.moments, s.tracking = append(s.moments, m), true
 	s.edits++
 	return m, nil

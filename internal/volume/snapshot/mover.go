@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	// gather is how long a few records wait for more.
-	gather = 200 * time.Millisecond
+	// roundDelay is how long a few records wait for more.
+	roundDelay = 200 * time.Millisecond
 	// slowCache is the time after which a source uses its whole log rather than wait.
 	slowCache = 100 * time.Millisecond
-	// patience of users who wait for the cache, before the snapshots break (S5).
-	patience = 5 * time.Second
+	// cachePatience is how long users wait for the cache before the snapshots break (S5). Other waits of users have the
+	// same bound.
+	cachePatience = 5 * time.Second
 )
 
 // round is how many pages a mover takes at a time.
@@ -26,16 +27,16 @@ func (l *log) due() bool { return l.ready > 0 || l.enough(l.start, l.records) }
 
 // enough: so many records from a position on are worth a round.
 func (l *log) enough(from int64, records int) bool {
-	return l.hurry > 0 || l.full || records >= l.window/2 || l.head-from >= min(l.pages/4, int64(l.source.round()))
+	return l.drainWaiters > 0 || l.full || records >= l.window/2 || l.head-from >= min(l.pages/4, int64(l.source.round()))
 }
 
 // mover empties the log, for as long as the source lives.
 func (s *source) mover() {
 	l := &s.log
 	for {
-		s.until(func() bool { return s.over() || len(l.batches) > 0 })
-		s.within(gather, func() bool { return s.over() || l.due() || !s.tracking })
-		if s.over() {
+		s.until(func() bool { return s.closing() || len(l.batches) > 0 })
+		s.within(roundDelay, func() bool { return s.closing() || l.due() || !s.tracking })
+		if s.closing() {
 			return
 		}
 		s.report(s.move())
@@ -43,19 +44,19 @@ func (s *source) mover() {
 			s.Changed(s.volume.id)
 		}
 		if l.stuck != nil { // not again at once, if it is all that is left
-			s.within(time.Second, func() bool { return s.over() || l.head > l.carried || len(l.batches) > 2 })
+			s.within(time.Second, func() bool { return s.closing() || l.head > l.carried || len(l.batches) > 2 })
 		}
 	}
 }
 
-// sendHome what the log has now.
-func (s *source) sendHome() error {
+// drainLog waits until all that the log has now is home.
+func (s *source) drainLog() error {
 	l, head := &s.log, s.log.head
-	l.hurry++
-	s.until(func() bool { return l.start >= head || s.trouble != nil || s.over() })
-	l.hurry--
+	l.drainWaiters++
+	s.until(func() bool { return l.start >= head || s.workErr != nil || s.closing() })
+	l.drainWaiters--
 	if l.start < head {
-		return cmp.Or(s.trouble, block.ErrGone)
+		return cmp.Or(s.workErr, block.ErrGone)
 	}
 	return nil
 }
@@ -84,7 +85,7 @@ func (s *source) move() error {
 	}
 	now := lastRecords(l.batches[:n])
 	later := lastRecords(l.batches[n : n+next])
-	err := s.all(func() error { return s.goHome(n, now) }, func() error {
+	err := s.all(func() error { return s.writeBack(n, now) }, func() error {
 		if s.save(later) != nil {
 			next = 0 // the next round meets the error again
 		}
@@ -101,9 +102,9 @@ func (s *source) move() error {
 	return nil
 }
 
-// goHome writes the records of the first n batches, whose old blocks are saved, and retires them.
-func (s *source) goHome(n int, records []*record) error {
-	if err := s.all(s.changes.write, s.note); err != nil { // S7, S5
+// writeBack writes the records of the first n batches, whose old blocks are saved, and retires them.
+func (s *source) writeBack(n int, records []*record) error {
+	if err := s.all(s.changes.write, s.writeHeader); err != nil { // S7, S5
 		return err
 	}
 	s.checkHome(n, records)
@@ -113,7 +114,7 @@ func (s *source) goHome(n int, records []*record) error {
 	}
 	s.header.Start, s.header.Previous = last.end, last.sum
 	s.edits++
-	if err := s.note(); err != nil {
+	if err := s.writeHeader(); err != nil {
 		return err
 	}
 	for i := 0; s.saving && i < len(records); i++ {
@@ -181,7 +182,7 @@ func (s *source) save(records []*record) error {
 	}
 	// The cache may never answer, so another fiber asks it, and owns the buffer.
 	moments, stored := slices.Clone(s.moments), false
-	ended := func() bool { return stored || s.over() || !slices.ContainsFunc(moments, (*moment).whole) }
+	ended := func() bool { return stored || s.closing() || !slices.ContainsFunc(moments, (*moment).whole) }
 	s.spawn(func() {
 		defer s.Loop.Free(b)
 		for !ended() {
@@ -190,20 +191,20 @@ func (s *source) save(records []*record) error {
 	})
 	l := &s.log
 	if !s.within(slowCache, ended) {
-		l.lenient, l.full = true, false
+		l.unthrottled, l.full = true, false
 		l.kick()
 		for !ended() {
 			relieved := func() bool { return ended() || !s.stalled() }
 			s.until(func() bool { return ended() || s.stalled() })
-			s.urgent = !s.within(patience/2, relieved)
-			if !s.within(patience/2, relieved) {
+			s.urgent = !s.within(cachePatience/2, relieved)
+			if !s.within(cachePatience/2, relieved) {
 				s.breakAll(moments, cacheSilent)
 			}
 			s.urgent = false
 		}
-		l.lenient = false
+		l.unthrottled = false
 	}
-	if s.over() {
+	if s.closing() {
 		return block.ErrGone
 	}
 	s.noteHoles(items)
@@ -217,8 +218,8 @@ func (s *source) noteHoles(items []item) {
 			continue
 		}
 		for _, m := range s.moments {
-			s.doubt(m, it.block*page, (it.block+1)*page)
-			s.remember(m, len(m.doubts.ranges) > 0)
+			s.markSuspect(m, it.block*page, (it.block+1)*page)
+			s.persistSuspect(m, len(m.suspect.ranges) > 0)
 		}
 	}
 }
@@ -285,9 +286,9 @@ func (s *source) store(moments []*moment, items []item) bool {
 		s.breakAll(moments, cacheLost)
 	case !errors.Is(err, errFull):
 		s.sleep(retry)
-	case c.header.Sweeping || c.review || c.volume.table.Cache.Grows && !s.urgent:
+	case c.header.Sweeping || c.needsReconcile || c.volume.table.Cache.Grows && !s.urgent:
 		c.awaitRoom()
-	case errors.Is(c.sacrifice(), errFull):
+	case errors.Is(c.evictMoment(), errFull):
 		s.breakAll(moments, cacheFull)
 	}
 	return false

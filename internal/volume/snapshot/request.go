@@ -22,8 +22,8 @@ func (s *source) submit(r *block.Request) {
 	switch {
 	case s.closed != nil:
 		s.Loop.Complete(r, s.closed)
-	case !s.loaded && s.trouble != nil:
-		s.Loop.Complete(r, s.trouble)
+	case !s.loaded && s.workErr != nil:
+		s.Loop.Complete(r, s.workErr)
 	case !s.fill.planned() && s.fill.failure() != nil:
 		s.Loop.Complete(r, s.fill.failure())
 	case !s.loaded || s.holds > 0 || !s.fill.planned():
@@ -50,11 +50,11 @@ func (s *source) admit() {
 func (s *source) inner(r *block.Request) { s.newOp(r, true).begin() }
 
 func (s *source) newOp(r *block.Request, own bool) *op {
-	o := s.ops
+	o := s.freeOps
 	if o == nil {
 		o = &op{source: s}
 	}
-	s.ops = o.next
+	s.freeOps = o.next
 	o.user = r
 	o.own = own
 	o.awaited = false
@@ -64,7 +64,7 @@ func (s *source) newOp(r *block.Request, own bool) *op {
 func (o *op) begin() {
 	s, r := o.source, o.user
 	if r.Op == block.Write && r.Length >= s.bulk && s.saving && !o.own {
-		s.ahead.follow(r)
+		s.presaver.follow(r)
 	}
 	switch {
 	case r.Op == block.Write || r.Op == block.Zero:
@@ -76,7 +76,7 @@ func (o *op) begin() {
 	case r.Op == block.Status && s.log.has(r):
 		o.allData()
 	default:
-		o.goHome()
+		o.submitHome()
 	}
 }
 
@@ -89,7 +89,7 @@ func (o *op) allData() {
 func (o *op) write() {
 	s, r := o.source, o.user
 	s.writes++
-	direct := !s.log.doubtful && !s.log.has(r) // S6
+	direct := !s.log.appendFailed && !s.log.has(r) // S6
 	for b := r.Offset / page; direct && s.saving && b*page < r.End(); b++ {
 		direct = s.saved.has(b) // S3
 	}
@@ -100,7 +100,7 @@ func (o *op) write() {
 	marked := o.own || !s.tracking || s.changes.raise(r.Offset, r.End(), s.header.Current) // S7
 	switch {
 	case direct && marked:
-		o.goHome()
+		o.submitHome()
 	case direct && (r.Op == block.Zero || r.Length >= s.bulk):
 		s.spawn(func() {
 			if err := s.changes.write(); err != nil {
@@ -109,8 +109,8 @@ func (o *op) write() {
 				o.write()
 			}
 		})
-	case !direct && !o.awaited && r.Length >= s.bulk && s.ahead.coming(r):
-		s.ahead.await(o)
+	case !direct && !o.awaited && r.Length >= s.bulk && s.presaver.coming(r):
+		s.presaver.await(o)
 	default:
 		o.logged = r.Offset
 		s.log.waiting = append(s.log.waiting, o)
@@ -118,7 +118,7 @@ func (o *op) write() {
 	}
 }
 
-func (o *op) goHome() {
+func (o *op) submitHome() {
 	o.Request = *o.user
 	o.Owner = o
 	o.source.volume.home(&o.Request)
@@ -127,7 +127,7 @@ func (o *op) goHome() {
 // Completed implements [block.Owner].
 func (o *op) Completed(*block.Request) {
 	if o.Op == block.Flush {
-		_ = o.source.lapsed(o.Err)
+		_ = o.source.recordFlushResult(o.Err)
 	}
 	o.user.Extents = o.Extents
 	o.Data = nil
@@ -139,10 +139,10 @@ func (o *op) end(err error) {
 	s, r := o.source, o.user
 	if !o.own {
 		if err != nil && r.Op == block.Read {
-			s.doubtOwn(r)
+			s.markOwnSuspect(r)
 		}
-		if r.Op == block.Flush && s.lapse != nil {
-			err, s.lapse = cmp.Or(err, s.lapse), nil
+		if r.Op == block.Flush && s.flushErr != nil {
+			err, s.flushErr = cmp.Or(err, s.flushErr), nil
 			if s.idle() {
 				s.Changed(s.volume.id)
 			}
@@ -153,31 +153,32 @@ func (o *op) end(err error) {
 		}
 	}
 	o.user = nil
-	o.next = s.ops
-	s.ops = o
+	o.next = s.freeOps
+	s.freeOps = o
 	s.Loop.Complete(r, err)
 }
 
-func (s *source) flushHome() error { return s.lapsed(s.flush(s.volume.home)) }
+func (s *source) flushHome() error { return s.recordFlushResult(s.flush(s.volume.home)) }
 
-// lapsed passes on the outcome of a flush. One that fails may lose the writes of anybody, and only one caller is told.
-func (s *source) lapsed(err error) error {
+// recordFlushResult passes on the outcome of a flush. One that fails may lose the writes of anybody, and only one
+// caller is told.
+func (s *source) recordFlushResult(err error) error {
 	if err != nil {
-		s.lapses++
-		s.lapse = err
+		s.flushFailures++
+		s.flushErr = err
 	}
 	return err
 }
 
 // durably runs write, and flushes what it has written.
 func (s *source) durably(write, flush func() error) error {
-	lapses := s.lapses
+	lapses := s.flushFailures
 	err := write()
 	if err == nil {
 		err = flush()
 	}
-	if err == nil && lapses != s.lapses {
-		err = errLapsed
+	if err == nil && lapses != s.flushFailures {
+		err = errEarlierFlush
 	}
 	return err
 }

@@ -15,8 +15,8 @@ import (
 type Above interface {
 	// Submit a request as a user does.
 	Submit(r *block.Request)
-	// Settle calls done when they have passed on all writes that they have acknowledged.
-	Settle(done func(error))
+	// Drain calls done when they have passed on all writes that they have acknowledged.
+	Drain(done func(error))
 	// EachLost tells the blocks that they lack.
 	EachLost(func(offset int64))
 }
@@ -46,8 +46,8 @@ func (w *rewriter) work() {
 	s := w.source
 	due := func() bool { return s.wanted.Rewrite != nil && (s.wanted.Rewrite.Id != w.id || !w.done) }
 	for {
-		s.until(func() bool { return s.over() || due() })
-		if s.over() {
+		s.until(func() bool { return s.closing() || due() })
+		if s.closing() {
 			return
 		}
 		wanted := s.wanted.Rewrite
@@ -58,7 +58,7 @@ func (w *rewriter) work() {
 		w.done = w.err == nil
 		s.Changed(s.volume.id)
 		if !w.done {
-			s.within(time.Second, s.over)
+			s.within(time.Second, s.closing)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func (w *rewriter) run(wanted *tablepb.Fill) error {
 	if err != nil {
 		return err
 	}
-	if err := w.settle(); err != nil { // until then the change map lacks the last writes
+	if err := w.drainAbove(); err != nil { // until then the change map lacks the last writes
 		return err
 	}
 	ranges, err := w.differences(wanted, min(from.length(), s.volume.length()))
@@ -91,13 +91,13 @@ func (w *rewriter) run(wanted *tablepb.Fill) error {
 	return cmp.Or(s.together(copiers, copier), s.flush(s.volume.Above.Submit))
 }
 
-func (w *rewriter) settle() (err error) {
+func (w *rewriter) drainAbove() (err error) {
 	s, settled := w.source, false
-	s.volume.Above.Settle(func(failure error) {
+	s.volume.Above.Drain(func(failure error) {
 		err, settled = failure, true
 		s.wake()
 	})
-	s.until(func() bool { return settled || s.over() })
+	s.until(func() bool { return settled || s.closing() })
 	if !settled {
 		return block.ErrGone
 	}
@@ -138,7 +138,7 @@ func (w *rewriter) differences(wanted *tablepb.Fill, length int64) (ranges []Ran
 // copy the blocks of a piece that differ: each write costs room in the log, in the cache and on the links.
 func (w *rewriter) copy(from *Volume, piece Range) error {
 	s, above := w.source, w.source.volume.Above.Submit
-	withdrawn := func() bool { return s.over() || s.wanted.Rewrite.GetId() != w.id }
+	withdrawn := func() bool { return s.closing() || s.wanted.Rewrite.GetId() != w.id }
 	s.until(func() bool { return withdrawn() || !s.wanted.Rewrite.Paused })
 	if withdrawn() {
 		return errWithdrawn

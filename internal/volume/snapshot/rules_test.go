@@ -27,7 +27,7 @@ func (w *world) expectBroken(name string, id uint64, why reason) {
 
 // S2.
 func TestMomentOutlivesAnAbort(t *testing.T) {
-	for _, late := range []time.Duration{time.Second, 2 * decision} {
+	for _, late := range []time.Duration{time.Second, 2 * decisionTimeout} {
 		w := newWorld(t, 1, mib, 2*mib)
 		then := w.content("v")
 		id, taking, decide, err := w.prepare("v", true)
@@ -37,7 +37,7 @@ func TestMomentOutlivesAnAbort(t *testing.T) {
 		w.loop.RunFor(late)
 		decide()
 		w.crash(true)
-		if w.show("s", "v", id); late < decision {
+		if w.show("s", "v", id); late < decisionTimeout {
 			w.expect("s", then)
 		} else {
 			w.expectBroken("s", id, unknown)
@@ -137,7 +137,7 @@ func TestSourceOutlivesItsCache(t *testing.T) {
 	begun := w.loop.Now()
 	now := w.write("v", 0, mib)
 	w.must(w.do("v", block.Request{Op: block.Flush}))
-	if took := w.loop.Now() - begun; took > patience+time.Second {
+	if took := w.loop.Now() - begun; took > cachePatience+time.Second {
 		t.Errorf("the source has waited for %v", took)
 	}
 	w.crash(true) // the cache is back, and knows nothing

@@ -14,7 +14,7 @@ type scrub struct {
 }
 
 // CanScrub reports whether the volume is a cache, or the log of a source that is served.
-func (v *Volume) CanScrub() bool { return v.cache != nil || v.writer != nil && !v.writer.over() }
+func (v *Volume) CanScrub() bool { return v.cache != nil || v.writer != nil && !v.writer.closing() }
 
 // Scrub a cache or a log in the background, or stop that. It goes by the index, so it can only start at the beginning.
 func (v *Volume) Scrub(stop bool) {
@@ -51,13 +51,13 @@ func (s *source) checkLog(check *scrub, length int64) bool {
 	if err != nil {
 		check.bad++
 	}
-	if check.bad > 0 && !s.over() {
+	if check.bad > 0 && !s.closing() {
 		s.edits++
 		s.changes.writeAgain()
 		s.fill.plan.writeAgain()
-		err = cmp.Or(s.note(), s.changes.write(), s.fill.plan.write())
+		err = cmp.Or(s.writeHeader(), s.changes.write(), s.fill.plan.write())
 	}
-	return err == nil && !s.over()
+	return err == nil && !s.closing()
 }
 
 // checkPages reports whether it came to an end. If not, the manager asks again.
@@ -81,7 +81,7 @@ func (c *cache) checkPages(s *scrub) bool {
 		s.bad = max(s.bad, 1)
 	}
 	if s.bad > 0 && c.loaded {
-		c.doubtAll() // reading the moments shows which of them need these pages
+		c.markAllSuspect() // reading the moments shows which of them need these pages
 	}
 	return wanted()
 }

@@ -15,8 +15,8 @@ const (
 	// page is the unit of logs and caches, sector the smallest write.
 	page   = 4096
 	sector = 512
-	// arrival is how long requests wait for a volume that they need: tables come in any order.
-	arrival = 30 * time.Second
+	// volumeWaitTimeout is how long requests wait for a volume that they need: tables come in any order.
+	volumeWaitTimeout = 30 * time.Second
 	// retry is the pause after background work has failed.
 	retry = 250 * time.Millisecond
 )
@@ -124,7 +124,7 @@ func (s *Set) ready(id []byte) bool {
 // await another volume.
 func (v *Volume) await(id []byte) (other *Volume, err error) {
 	s := v.set
-	s.within(arrival, func() bool { return v.closed != nil || s.ready(id) })
+	s.within(volumeWaitTimeout, func() bool { return v.closed != nil || s.ready(id) })
 	if !s.ready(id) {
 		return nil, absent(id)
 	}

@@ -22,63 +22,63 @@ type source struct {
 	loaded  bool
 	stopped bool  // it begins no more work
 	closed  error // what requests get
-	trouble error // with loading or moving
+	workErr error // with loading or moving
 
 	header  logHeader
 	moments []*moment // oldest first
-	twins   twins
+	headers doubleHeader
 	// edits of header and moments, and how many of them are durable.
-	edits, durable   int
-	noting, covering fiber.Lock
+	edits, durableEdits  int
+	headerLock, covering fiber.Lock
 	// saving and tracking: some moment needs old blocks, or changes. They end only when the header says so (S5).
 	saving, tracking bool
-	review           bool // the table or the cache has changed
+	needsReconcile   bool // the table or the cache has changed
 	urgent           bool // users have waited half their patience
 
-	log     log
-	changes regions // the number of the last moment before each region's last write
-	saved   savedBits
-	ahead   ahead
-	fill    fill
-	rewrite rewriter
-	writes  int // so far
+	log      log
+	changes  regions // the number of the last moment before each region's last write
+	saved    savedBits
+	presaver presaver
+	fill     fill
+	rewrite  rewriter
+	writes   int // so far
 
-	holds   int
-	held    []*block.Request
-	active  int // requests of users that have begun
-	passing int // requests at the log's volume
-	ops     *op // not in use
-	// lapses counts the flushes that have failed. lapse is what the next flush of a user is told.
-	lapses int
-	lapse  error
+	holds       int
+	held        []*block.Request
+	active      int // requests of users that have begun
+	logRequests int // requests at the log's volume
+	freeOps     *op // not in use
+	// flushFailures counts the flushes that have failed. lapse is what the next flush of a user is told.
+	flushFailures int
+	flushErr      error
 }
 
 func newSource(v *Volume) *source {
 	s := &source{Set: v.set, volume: v}
 	s.log.source = s
-	s.ahead.source = s
+	s.presaver.source = s
 	s.fill.source = s
 	s.rewrite.source = s
 	s.log.timer.Fire = s.log.append
 	s.sources = append(s.sources, s)
 	s.spawn(func() {
-		for !s.loaded && !s.over() {
+		for !s.loaded && !s.closing() {
 			s.report(s.load())
 		}
 		s.spawn(s.fill.work)
 		s.spawn(s.rewrite.work)
 		s.spawn(s.mover)
-		s.tend()
+		s.maintainMoments()
 	})
 	return s
 }
 
 func (s *source) apply(wanted *tablepb.Snapshots) {
-	s.wanted, s.review = wanted, true
+	s.wanted, s.needsReconcile = wanted, true
 	s.admit()
 }
 
-func (s *source) over() bool { return s.stopped || s.closed != nil }
+func (s *source) closing() bool { return s.stopped || s.closed != nil }
 
 func (s *source) close(err error) {
 	s.closed = err
@@ -90,46 +90,46 @@ func (s *source) close(err error) {
 
 // report the outcome of background work, and pause after a failure.
 func (s *source) report(err error) {
-	if (err == nil) != (s.trouble == nil) && !s.over() {
+	if (err == nil) != (s.workErr == nil) && !s.closing() {
 		s.Changed(s.volume.id)
 	}
-	s.trouble = err
+	s.workErr = err
 	s.admit()
 	s.log.kick()
 	if err != nil {
-		s.within(retry, s.over)
+		s.within(retry, s.closing)
 	}
 }
 
 // idle: nothing needs the log.
 func (s *source) idle() bool {
 	return s.loaded && !s.tracking && s.log.empty() && len(s.held) == 0 && s.fill.planned() && !s.fill.active() &&
-		s.lapse == nil
+		s.flushErr == nil
 }
 
 // toLog submits a request to the log's volume.
 func (s *source) toLog(r *block.Request) {
 	v := s.served(s.wanted.Log)
-	if v == nil || s.over() {
+	if v == nil || s.closing() {
 		s.Loop.Complete(r, cmp.Or(s.closed, absent(s.wanted.Log)))
 		return
 	}
 	v.writer = s
-	s.passing++
-	r.Owner = &passage{s, r.Owner}
+	s.logRequests++
+	r.Owner = &logRequest{s, r.Owner}
 	v.home(r)
 }
 
-// passage counts a request at the log's volume, which may outlive its source.
-type passage struct {
+// logRequest counts a request at the log's volume, which may outlive its source.
+type logRequest struct {
 	source *source
 	owner  block.Owner
 }
 
 // Completed implements [block.Owner].
-func (p *passage) Completed(r *block.Request) {
-	p.source.passing--
-	if p.source.over() {
+func (p *logRequest) Completed(r *block.Request) {
+	p.source.logRequests--
+	if p.source.closing() {
 		p.source.wake()
 	}
 	r.Owner = p.owner
@@ -140,10 +140,10 @@ func (p *passage) Completed(r *block.Request) {
 func (s *source) load() error {
 	free := func() bool {
 		v := s.served(s.wanted.Log)
-		return v != nil && (v.writer == nil || v.writer == s || v.writer.over() && v.writer.passing == 0)
+		return v != nil && (v.writer == nil || v.writer == s || v.writer.closing() && v.writer.logRequests == 0)
 	}
 	err := absent(s.wanted.Log)
-	s.within(arrival, func() bool { return s.over() || free() })
+	s.within(volumeWaitTimeout, func() bool { return s.closing() || free() })
 	if free() {
 		err = s.loadFrom(s.served(s.wanted.Log))
 	}
@@ -153,7 +153,7 @@ func (s *source) load() error {
 	s.loaded = true
 	for _, m := range s.moments {
 		if m.Doubted {
-			s.doubt(m, 0, m.Length)
+			s.markSuspect(m, 0, m.Length)
 		}
 	}
 	s.Changed(s.volume.id)
@@ -161,10 +161,10 @@ func (s *source) load() error {
 }
 
 func (s *source) loadFrom(v *Volume) error {
-	s.twins = twins{envelope{Magic: logMagic, Volume: v.id}, s.Set, s.toLog, 0, headerPages * page}
-	body, err := s.twins.read()
+	s.headers = doubleHeader{envelope{Magic: logMagic, Volume: v.id}, s.Set, s.toLog, 0, headerPages * page}
+	body, err := s.headers.read()
 	h := logHeader{Pages: v.length() / page}
-	moments := []noted(nil)
+	moments := []momentRecord(nil)
 	if body != nil {
 		h, moments, err = decodeLog(body)
 	}
@@ -176,7 +176,7 @@ func (s *source) loadFrom(v *Volume) error {
 	}
 	s.header, s.moments = h, nil
 	for _, m := range moments {
-		s.moments = append(s.moments, &moment{noted: m})
+		s.moments = append(s.moments, &moment{momentRecord: m})
 	}
 	salt, at := sum(v.id[:]), int64(2*headerPages)
 	area := func(pages int64, shift uint8) regions {
@@ -199,25 +199,25 @@ func (s *source) loadFrom(v *Volume) error {
 	}
 	s.header.Run, s.header.RunFrom = h.Run+1, s.log.head
 	s.edits++
-	return s.note()
+	return s.writeHeader()
 }
 
-// note the header and the moments durably, if they have changed.
-func (s *source) note() error {
-	defer s.fibers.Lock(&s.noting)()
-	for s.durable != s.edits {
+// writeHeader makes the header and the moments durable, if they have changed.
+func (s *source) writeHeader() error {
+	defer s.fibers.Lock(&s.headerLock)()
+	for s.durableEdits != s.edits {
 		edits := s.edits
 		s.header.Moments = uint16(len(s.moments))
 		s.header.RunFrom = max(s.header.RunFrom, s.log.flushed)
 		s.checkHeader()
 		body := pack(s.header)
 		for _, m := range s.moments {
-			body = append(body, pack(m.noted)...)
+			body = append(body, pack(m.momentRecord)...)
 		}
-		if err := s.twins.write(body); err != nil {
+		if err := s.headers.write(body); err != nil {
 			return err
 		}
-		s.durable = edits
+		s.durableEdits = edits
 	}
 	s.saving = s.keeps()
 	s.tracking = len(s.moments) > 0

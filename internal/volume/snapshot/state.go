@@ -22,7 +22,7 @@ func (v *Volume) State() *iodpb.SnapshotsState {
 	if s == nil {
 		return nil
 	}
-	state := &iodpb.SnapshotsState{Ready: s.loaded, Error: text(cmp.Or(s.trouble, s.log.stuck))}
+	state := &iodpb.SnapshotsState{Ready: s.loaded, Error: text(cmp.Or(s.workErr, s.log.stuck))}
 	if !s.loaded {
 		return state
 	}
@@ -67,13 +67,13 @@ func (s *source) momentState(wanted *tablepb.Moment) *iodpb.MomentState {
 		state.Written = int64(r.Written) * page
 	}
 	switch {
-	case m == nil || !m.readable() || len(m.doubts.ranges) == 0:
-	case m.doubts.failure == nil:
+	case m == nil || !m.readable() || len(m.suspect.ranges) == 0:
+	case m.suspect.failure == nil:
 		state.Doubt = "some of its blocks may be unreadable, and are being checked"
-	case errors.Is(m.doubts.failure, block.ErrIO):
-		state.Damaged = m.doubts.failure.Error()
+	case errors.Is(m.suspect.failure, block.ErrIO):
+		state.Damaged = m.suspect.failure.Error()
 	default:
-		state.Doubt = m.doubts.failure.Error()
+		state.Doubt = m.suspect.failure.Error()
 	}
 	return state
 }
@@ -92,11 +92,11 @@ func (v *Volume) CacheState() *iodpb.CacheState {
 	if c == nil {
 		return nil
 	}
-	state := &iodpb.CacheState{Ready: c.loaded, Error: text(c.trouble)}
+	state := &iodpb.CacheState{Ready: c.loaded, Error: text(c.workErr)}
 	if c.loaded {
 		state.Size = v.length()
 		state.Used = c.usedBytes()
-		state.Full = c.cramped > 0
+		state.Full = c.roomWaiters > 0
 		state.Fits = c.fits
 	}
 	return state

@@ -68,7 +68,7 @@ func (w *view) origin() (o origin, err error) {
 		return o, unknown.err()
 	}
 	if o.moment.needed() {
-		if o.cache, err = o.source.awaitCache(arrival); err != nil {
+		if o.cache, err = o.source.awaitCache(volumeWaitTimeout); err != nil {
 			return o, err
 		}
 	}
@@ -126,7 +126,7 @@ func (w *view) read(b []byte, at int64) error {
 		return block.ErrInvalid
 	}
 	if err = w.readAt(o, b, at); err != nil {
-		o.source.doubt(o.moment, at, at+int64(len(b)))
+		o.source.markSuspect(o.moment, at, at+int64(len(b)))
 	}
 	return err
 }
@@ -218,7 +218,7 @@ func (w *view) collect(b []byte) (items []item, n int, err error) {
 // store written blocks. In a full cache they break nobody, and fail unless room is coming. But a view with a log has
 // acknowledged them already, so they take room as old blocks do.
 func (w *view) store(items []item) error {
-	for limit := w.volume.set.Loop.Now() + arrival; ; {
+	for limit := w.volume.set.Loop.Now() + volumeWaitTimeout; ; {
 		o, err := w.origin()
 		if err != nil {
 			return err
@@ -238,7 +238,7 @@ func (w *view) store(items []item) error {
 			return err
 		case (c.header.Sweeping || c.volume.table.Cache.Grows) && c.Loop.Now() <= limit:
 			c.awaitRoom()
-		case w.volume.Logged() == 0 || c.header.Sweeping || c.sacrifice() != nil:
+		case w.volume.Logged() == 0 || c.header.Sweeping || c.evictMoment() != nil:
 			return err
 		}
 	}

@@ -14,12 +14,12 @@ import (
 
 // Limits of the formats.
 const (
-	maxMoments = 128 // of a source
-	maxNoted   = 250 // with those that are undecided, or being replaced
-	maxRows    = 500 // moments in a cache
-	minLog     = 256 << 10
-	minCache   = 512 << 10
-	maxCache   = 1 << 40
+	maxMoments       = 128 // of a source
+	maxMomentRecords = 250 // with those that are undecided, or being replaced
+	maxRows          = 500 // moments in a cache
+	minLog           = 256 << 10
+	minCache         = 512 << 10
+	maxCache         = 1 << 40
 )
 
 // Body is what a volume's table makes of disks.
@@ -164,7 +164,7 @@ func (v *Volume) Apply(t *tablepb.Table) (layered bool) {
 		v.source.apply(t.Snapshots)
 	}
 	if v.cache != nil {
-		v.cache.review = true
+		v.cache.needsReconcile = true
 		v.cache.retable(t.Cache.Goal)
 	}
 	if len(v.set.sources) > 0 || v.cache != nil {
@@ -217,11 +217,11 @@ func (v *Volume) Stop(done func(error)) {
 		if s != nil {
 			s.holds++
 			s.until(func() bool { return s.active == 0 })
-			if s.lapsed(s.log.flush()) == nil && s.loaded && !s.log.empty() {
+			if s.recordFlushResult(s.log.flush()) == nil && s.loaded && !s.log.empty() {
 				s.edits++
-				_ = s.note() // it only lets the next start tell damage from the log's end
+				_ = s.writeHeader() // it only lets the next start tell damage from the log's end
 			}
-			err = s.lapse
+			err = s.flushErr
 			s.stopped = true
 		}
 		v.set.until(func() bool { return w == nil || w.active == 0 })

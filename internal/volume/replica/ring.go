@@ -2,11 +2,11 @@ package replica
 
 import "github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 
-// A circle maps the endless offsets of a log to the space that it has.
-type circle struct{ *replicapb.Circle }
+// A ringLayout maps the endless offsets of a log to the space that it has.
+type ringLayout struct{ *replicapb.Circle }
 
-// place returns where an offset lies, and how many bytes follow it there.
-func (c circle) place(offset int64) (at, run int64) {
+// locate returns where an offset lies in the ring, and how many bytes follow it before the ring wraps.
+func (c ringLayout) locate(offset int64) (at, run int64) {
 	if offset < c.Lap {
 		return offset - c.Lap + c.Former, c.Lap - offset
 	}
@@ -15,7 +15,7 @@ func (c circle) place(offset int64) (at, run int64) {
 }
 
 // limit is how far the log may grow without overwriting an offset.
-func (c circle) limit(offset int64) int64 {
+func (c ringLayout) limit(offset int64) int64 {
 	if offset < c.Lap {
 		return offset + c.Former
 	}
@@ -23,7 +23,7 @@ func (c circle) limit(offset int64) int64 {
 }
 
 // oldest offset that a log with this end has not overwritten.
-func (c circle) oldest(end int64) int64 {
+func (c ringLayout) oldest(end int64) int64 {
 	if end <= c.Lap+c.Former {
 		return max(c.Floor, end-c.Former)
 	}
@@ -31,7 +31,7 @@ func (c circle) oldest(end int64) int64 {
 }
 
 // grown lets the present lap run on into new space. Nothing that the log has moves.
-func (c circle) grown(end, size int64) *replicapb.Circle {
+func (c ringLayout) grown(end, size int64) *replicapb.Circle {
 	next := &replicapb.Circle{Lap: c.Lap, Size: size, Former: c.Former, Salt: c.Salt}
 	if laps := (end - c.Lap) / c.Size; laps > 0 {
 		next.Lap, next.Former = c.Lap+laps*c.Size, c.Size

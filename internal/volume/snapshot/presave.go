@@ -10,9 +10,9 @@ import (
 // aheadPatience is how long a write waits for blocks that are being saved, before it takes the log (S5).
 const aheadPatience = 250 * time.Millisecond
 
-// ahead saves the blocks in front of a user who writes long requests in order. Those then go straight home, which
+// presaver saves the blocks in front of a user who writes long requests in order. Those then go straight home, which
 // spares the disks a write to the log and a read from it. Whenever that fails, the writes take the log as usual.
-type ahead struct {
+type presaver struct {
 	source *source
 	// The run of writes, and how many of its bytes they have.
 	start, end, written int64
@@ -23,12 +23,12 @@ type ahead struct {
 }
 
 // least is the bytes that are worth a commit of the cache, most the longest lead.
-func (a *ahead) least() int64 { return int64(a.source.Memory) / 32 }
-func (a *ahead) most() int64  { return int64(a.source.Memory) / 4 }
+func (a *presaver) least() int64 { return int64(a.source.Memory) / 32 }
+func (a *presaver) most() int64  { return int64(a.source.Memory) / 4 }
 
 // goal is the offset up to which blocks are to be saved; 0: the run is too short. Nobody may ever write what lies
 // beyond the run, so that is at most a quarter of it.
-func (a *ahead) goal() int64 {
+func (a *presaver) goal() int64 {
 	if a.written/4 < a.least() {
 		return 0
 	}
@@ -36,7 +36,7 @@ func (a *ahead) goal() int64 {
 }
 
 // follow a long write of a user.
-func (a *ahead) follow(r *block.Request) {
+func (a *presaver) follow(r *block.Request) {
 	if disorder := 4 * r.Length; r.Offset < max(a.start, a.end-disorder) || r.Offset > a.end+disorder {
 		a.start = r.Offset
 		a.end = r.Offset
@@ -59,24 +59,24 @@ func (a *ahead) follow(r *block.Request) {
 
 // possible: no moment is being taken, and the cache has plenty of room. So blocks that nobody writes break nothing,
 // and take no room from a restore.
-func (a *ahead) possible() bool {
+func (a *presaver) possible() bool {
 	s := a.source
 	c := s.cache()
-	return c != nil && s.keeps() && s.holds == 0 && !s.over() && s.wanted.Fill == nil &&
+	return c != nil && s.keeps() && s.holds == 0 && !s.closing() && s.wanted.Fill == nil &&
 		c.usedBytes()+a.most() <= c.volume.length()/4*3
 }
 
-func (a *ahead) due() bool {
+func (a *presaver) due() bool {
 	return a.goal() > a.next && (a.goal()-a.next >= a.least() || a.next < a.end) && a.possible()
 }
 
 // coming: the blocks of a write are about to be saved.
-func (a *ahead) coming(r *block.Request) bool {
+func (a *presaver) coming(r *block.Request) bool {
 	return a.busy && !a.late && r.End() > a.from && (r.Offset < a.to || r.Offset >= a.start && r.End() <= a.goal())
 }
 
 // await the blocks of a write for a short time, and try it again.
-func (a *ahead) await(o *op) {
+func (a *presaver) await(o *op) {
 	o.awaited = true
 	a.source.spawn(func() {
 		_ = a.source.changes.write() // the next try meets an error again
@@ -87,7 +87,7 @@ func (a *ahead) await(o *op) {
 	})
 }
 
-func (a *ahead) work() {
+func (a *presaver) work() {
 	for a.due() {
 		a.from, a.to = a.next, min(a.goal(), a.next+a.most())
 		a.next = a.to
@@ -101,7 +101,7 @@ func (a *ahead) work() {
 
 // save the blocks between from and to. No hold waits for this, so it serves only the moments that it began with. If a
 // home is overwritten meanwhile, the cache has the old block already and ignores this one.
-func (a *ahead) save() error {
+func (a *presaver) save() error {
 	s := a.source
 	c := s.cache()
 	moments := slices.Clone(s.moments)
@@ -123,7 +123,7 @@ func (a *ahead) save() error {
 	if err := c.save(s, moments, items); err != nil { // S3
 		return err
 	}
-	if err := s.note(); err != nil { // S5
+	if err := s.writeHeader(); err != nil { // S5
 		return err
 	}
 	for i := 0; s.saving && s.header.Current == current && i < len(items); i++ {

@@ -30,8 +30,8 @@ func (r *replica) noteLacking(number uint32) {
 	})
 }
 
-// carryHarm gives a volume of a new configuration the marks that it had before, unless a restore has just ended.
-func (r *replica) carryHarm(v, was *replicapb.Volume) {
+// carryDamageMarks gives a volume of a new configuration the marks that it had before, unless a restore has just ended.
+func (r *replica) carryDamageMarks(v, was *replicapb.Volume) {
 	givenUp := v.Torn // as the volume manager says of its last restore
 	v.Torn = was.GetTorn()
 	v.Lacking = was.GetLacking()
@@ -44,23 +44,23 @@ func (r *replica) carryHarm(v, was *replicapb.Volume) {
 	case givenUp, was.Restorer != r.table.Member: // or this member has taken over in the middle
 		v.Torn = true
 	case !v.Restoring:
-		clearHarm(v)
+		clearDamageMarks(v)
 	}
 }
 
-func clearHarm(v *replicapb.Volume) {
+func clearDamageMarks(v *replicapb.Volume) {
 	v.Torn = false
 	v.Lacking = 0
 }
 
-// acceptHarm of a volume, because a person says so.
-func (r *replica) acceptHarm(number uint32) error {
+// acceptDamage clears the damage marks of a volume, because a person says so.
+func (r *replica) acceptDamage(number uint32) error {
 	if !r.waitFor(openPatience, func() bool { return r.leading && len(r.notes) == 0 }) {
 		return fmt.Errorf("this site is not the Primary, or its log takes nothing now: see holdfast replica status %s",
 			r.ref())
 	}
-	r.noteVolume(number, clearHarm)
-	if !r.primary() || !r.secure(r.head.offset) {
+	r.noteVolume(number, clearDamageMarks)
+	if !r.primary() || !r.makeDurable(r.head.offset) {
 		return cmp.Or(r.failure, errSecondary)
 	}
 	return nil

@@ -8,9 +8,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// twins are the two copies of a header. Each change is written to both, one after the other, before anything relies on
-// it. So a crash tears one at most, and either is enough.
-type twins struct {
+// A doubleHeader is the two copies of a header. Each change is written to both, one after the other, before anything
+// relies on it. So a crash tears one at most, and either is enough.
+type doubleHeader struct {
 	envelope
 	set      *Set
 	device   device
@@ -18,7 +18,7 @@ type twins struct {
 }
 
 // read the newer copy; nil: the volume is new.
-func (t *twins) read() (body []byte, err error) {
+func (t *doubleHeader) read() (body []byte, err error) {
 	// A killed predecessor may have left writes that can be read and are not durable.
 	if err := t.set.flush(t.device); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (t *twins) read() (body []byte, err error) {
 	return body, nil
 }
 
-func (t *twins) write(body []byte) error {
+func (t *doubleHeader) write(body []byte) error {
 	b := t.set.Loop.Alloc(int(t.each))
 	defer t.set.Loop.Free(b)
 	for range 2 {
@@ -65,7 +65,7 @@ func (t *twins) write(body []byte) error {
 }
 
 // checked is one of the two, to be read into b.
-func (t *twins) checked(i int64, b []byte) block.Checked {
+func (t *doubleHeader) checked(i int64, b []byte) block.Checked {
 	return t.set.checked(t.device, b, t.at+i*t.each, func() bool {
 		_, _, err := t.open(b)
 		return err == nil || errors.Is(err, errVersion)
@@ -73,7 +73,7 @@ func (t *twins) checked(i int64, b []byte) block.Checked {
 }
 
 // repair the copies that mirrors have of both, and return the pages that stay damaged.
-func (t *twins) repair(pages []int64) (lost []int64, _ error) {
+func (t *doubleHeader) repair(pages []int64) (lost []int64, _ error) {
 	b := t.set.Loop.Alloc(int(t.each))
 	defer t.set.Loop.Free(b)
 	for i := range int64(2) {

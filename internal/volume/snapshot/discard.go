@@ -10,12 +10,13 @@ import (
 // leastDiscard is the fewest pages that are worth a request.
 const leastDiscard = 16
 
-// noteLoose remembers where a commit frees the pages of deleted snapshots. A crash forgets that, and loses only a hint.
-func (t *commit) noteLoose() {
+// noteDiscardable remembers where a commit frees the pages of deleted snapshots. A crash forgets that, and loses only a
+// hint.
+func (t *commit) noteDiscardable() {
 	c := t.cache
 	note := func(group int64) {
-		if i, known := slices.BinarySearch(c.loose, group); !known {
-			c.loose = slices.Insert(c.loose, i, group)
+		if i, known := slices.BinarySearch(c.discardGroups, group); !known {
+			c.discardGroups = slices.Insert(c.discardGroups, i, group)
 		}
 	}
 	for i := 0; c.header.Sweeping && i < len(t.freed); i++ {
@@ -26,10 +27,10 @@ func (t *commit) noteLoose() {
 	}
 }
 
-// giveBack discards the free pages of one group. It runs as a commit, so nobody reads or takes them meanwhile (S8).
-func (c *cache) giveBack(*commit) error {
-	first := c.loose[0] * groupSlots
-	c.loose = c.loose[1:]
+// discardFree discards the free pages of one group. It runs as a commit, so nobody reads or takes them meanwhile (S8).
+func (c *cache) discardFree(*commit) error {
+	first := c.discardGroups[0] * groupSlots
+	c.discardGroups = c.discardGroups[1:]
 	var t transfer
 	from := max(first+2, 2+2*cacheHeaderPages)
 	end := min(first+groupSlots, c.slots())
@@ -43,7 +44,7 @@ func (c *cache) giveBack(*commit) error {
 		from = slot + 1
 	}
 	if errors.Is(c.run(c.volume.home, &t), block.ErrNotFast) { // the next commit meets any other error again
-		c.loose = nil
+		c.discardGroups = nil
 	}
 	return nil
 }

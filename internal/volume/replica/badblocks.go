@@ -25,8 +25,8 @@ const (
 
 var errLost = fmt.Errorf("%w: this copy lacks a block, and no other site has given it", block.ErrIO)
 
-// A place is a block of 4 KiB.
-type place struct {
+// A blockAddress is a block of 4 KiB.
+type blockAddress struct {
 	volume uint32
 	offset int64
 }
@@ -34,9 +34,9 @@ type place struct {
 // A mender is the part of a replica that gets bad blocks from other members: L13.
 type mender struct {
 	// bad blocks. True says that one is lost: the volume lacks a write there, whatever it reads as.
-	bad map[place]bool
-	// lostMoved: the header has other lost blocks. freshlyLost: nobody has tried to get one of them yet.
-	lostMoved, freshlyLost bool
+	bad map[blockAddress]bool
+	// lostChanged: the header has other lost blocks. freshlyLost: nobody has tried to get one of them yet.
+	lostChanged, freshlyLost bool
 	// suspects are ranges that somebody wants to be read.
 	suspects []*replicapb.Range
 	// loans that have no answer, by their numbers; mending counts the blocks in work.
@@ -49,14 +49,14 @@ type mender struct {
 	toldUntil map[string]time.Duration
 }
 
-// halt is the offset beyond which nothing is applied now.
-func (r *replica) halt() int64 { return cmp.Or(r.haltAt, maxOffset) }
+// applyLimit is the offset beyond which nothing is applied now.
+func (r *replica) applyLimit() int64 { return cmp.Or(r.haltAt, maxOffset) }
 
-func (r *replica) badPlaces() []place {
+func (r *replica) badPlaces() []blockAddress {
 	if len(r.bad) == 0 {
 		return nil
 	}
-	return slices.SortedFunc(maps.Keys(r.bad), func(a, b place) int {
+	return slices.SortedFunc(maps.Keys(r.bad), func(a, b blockAddress) int {
 		return cmp.Or(cmp.Compare(a.volume, b.volume), cmp.Compare(a.offset, b.offset))
 	})
 }
@@ -73,7 +73,7 @@ func (r *replica) badRanges() (all []*replicapb.Range) {
 }
 
 // primaryLacks reports whether this member's Primary could not read a block either, when it last spoke.
-func (r *replica) primaryLacks(p place) bool {
+func (r *replica) primaryLacks(p blockAddress) bool {
 	l := r.link(r.header.Primary)
 	return l != nil && slices.ContainsFunc(l.condition.GetBad(), func(x *replicapb.Range) bool {
 		return x.GetVolume() == p.volume && x.GetOffset() <= p.offset && p.offset-x.GetOffset() < x.GetLength()
@@ -123,15 +123,15 @@ func (v *Volume) EachLost(f func(offset int64)) {
 }
 
 func (r *replica) setLost(all []*replicapb.Cursor) {
-	r.bad = map[place]bool{}
+	r.bad = map[blockAddress]bool{}
 	for _, c := range all {
-		r.bad[place{c.Volume, c.Offset}] = true
+		r.bad[blockAddress{c.Volume, c.Offset}] = true
 	}
 }
 
 // noteLost reports whether there is room to remember the block.
 func (r *replica) noteLost(v *Volume, offset int64) bool {
-	p := place{v.number(), offset}
+	p := blockAddress{v.number(), offset}
 	if r.bad[p] {
 		return true
 	}
@@ -139,13 +139,13 @@ func (r *replica) noteLost(v *Volume, offset int64) bool {
 		return false
 	}
 	r.bad[p] = true
-	r.lostMoved, r.freshlyLost = true, true
+	r.lostChanged, r.freshlyLost = true, true
 	return true
 }
 
 // noteUnmended: no member has given a block.
 func (r *replica) noteUnmended(v *Volume, offset int64) {
-	p := place{v.number(), offset}
+	p := blockAddress{v.number(), offset}
 	if _, known := r.bad[p]; !known && len(r.bad) < maxLost {
 		r.bad[p] = false
 	}
@@ -153,8 +153,8 @@ func (r *replica) noteUnmended(v *Volume, offset int64) {
 		"the block at byte %d of volume %s is bad, and no other site has given it", offset, v.table.Name)
 }
 
-func (r *replica) noteSound(p place) {
-	r.lostMoved = r.lostMoved || r.bad[p]
+func (r *replica) noteSound(p blockAddress) {
+	r.lostChanged = r.lostChanged || r.bad[p]
 	delete(r.bad, p)
 }
 
@@ -176,7 +176,7 @@ func (v *Volume) blockLength(offset int64) int64 { return min(page, v.length()-o
 // overwritten: the whole blocks of a range are sound again.
 func (r *replica) overwritten(v *Volume, from, to int64) {
 	for at := roundUpToPage(from); len(r.bad) > 0 && at < to && at+v.blockLength(at) <= to; at += page {
-		r.noteSound(place{v.number(), at})
+		r.noteSound(blockAddress{v.number(), at})
 	}
 }
 
@@ -224,7 +224,7 @@ func (r *replica) writeAround(v *Volume, q *block.Request) bool {
 	var skipped []int64
 	for _, at := range slices.Compact([]int64{from / page * page, (to - 1) / page * page}) {
 		end := at + v.blockLength(at)
-		if at >= q.Offset && end <= q.End() || !r.rotten(v, at) {
+		if at >= q.Offset && end <= q.End() || !r.isBadBlock(v, at) {
 			continue
 		}
 		skipped = append(skipped, at)
@@ -251,15 +251,15 @@ func (r *replica) writeAround(v *Volume, q *block.Request) bool {
 	return !slices.ContainsFunc(skipped, func(at int64) bool { return !r.noteLost(v, at) })
 }
 
-// rotten: a block can't be read, before and after others could.
-func (r *replica) rotten(v *Volume, offset int64) bool {
+// isBadBlock reports whether a block is lost, or fails to read both before and after other blocks could be read.
+func (r *replica) isBadBlock(v *Volume, offset int64) bool {
 	fails := func() bool { return errors.Is(r.readBelow(v, offset), block.ErrIO) }
-	return r.bad[place{v.number(), offset}] || fails() && r.responds(v) && fails()
+	return r.bad[blockAddress{v.number(), offset}] || fails() && r.responds(v) && fails()
 }
 
 // suspectBlock that this member could not lend. So it learns that it lacks the block, too, and tells the others.
 func (r *replica) suspectBlock(v *Volume, offset int64) {
-	_, known := r.bad[place{v.number(), offset}]
+	_, known := r.bad[blockAddress{v.number(), offset}]
 	if !known && r.usable() && len(r.bad) < maxLost { // else two members would ask each other without a pause
 		_ = r.suspect(&replicapb.Range{Volume: v.number(), Offset: offset, Length: page}) // the other one asks again
 	}
@@ -300,9 +300,9 @@ func (r *replica) keepMending() {
 	}
 }
 
-func (r *replica) mendKnown(p place) error {
+func (r *replica) mendKnown(p blockAddress) error {
 	switch v := r.volume(p.volume); {
-	case r.over():
+	case r.closing():
 	case r.usable() && volumeIn(r.applied.config, p.volume) == nil:
 		r.noteSound(p) // it has left the replica
 	case v != nil && p.offset < v.length():
@@ -323,7 +323,7 @@ func (r *replica) mendRange(x *replicapb.Range) {
 	buffer := r.Loop.Alloc(int(r.chunkSize()))
 	defer r.Loop.Free(buffer)
 	end := min(roundUpToPage(x.Offset+x.Length), v.length())
-	for at := x.Offset; at < end && !r.over() && r.volume(x.Volume) == v; at += r.chunkSize() {
+	for at := x.Offset; at < end && !r.closing() && r.volume(x.Volume) == v; at += r.chunkSize() {
 		data := buffer[:min(r.chunkSize(), end-at)]
 		if r.do(v.below, request(block.Read, 0, at, data)) == nil {
 			continue

@@ -7,32 +7,32 @@ import (
 	"slices"
 )
 
-// A Settling keeps replicated volumes between two batches while their snapshots are taken: L7.
-type Settling struct {
+// A Quiescence keeps replicated volumes between two batches while their snapshots are taken: L7.
+type Quiescence struct {
 	drains   bool
 	host     *Host
 	released bool
 }
 
 // Release the volumes. After that done is not called.
-func (s *Settling) Release() {
+func (s *Quiescence) Release() {
 	s.released = true
 	s.host.wake()
 }
 
-// Settle brings the volumes that are replicated to one position, and calls done; nil: none of them is. On a Primary
+// Quiesce brings the volumes that are replicated to one position, and calls done; nil: none of them is. On a Primary
 // they then have all that was acknowledged before. Users go on writing to the log, unless the volumes belong to
 // several replicas or some to none. With a label they must stand where their replica asks for that snapshot.
-func (h *Host) Settle(volumes []ID, label string, done func(error)) *Settling {
-	return h.settle(&Settling{host: h}, volumes, label, done)
+func (h *Host) Quiesce(volumes []ID, label string, done func(error)) *Quiescence {
+	return h.quiesce(&Quiescence{host: h}, volumes, label, done)
 }
 
-// Drain is [Host.Settle] for a restore of a volume. It takes no snapshot, so lost blocks do not matter.
-func (h *Host) Drain(volume ID, done func(error)) *Settling {
-	return h.settle(&Settling{host: h, drains: true}, []ID{volume}, "", done)
+// Drain is [Host.Quiesce] for a restore of a volume. It takes no snapshot, so lost blocks do not matter.
+func (h *Host) Drain(volume ID, done func(error)) *Quiescence {
+	return h.quiesce(&Quiescence{host: h, drains: true}, []ID{volume}, "", done)
 }
 
-func (h *Host) settle(s *Settling, volumes []ID, label string, done func(error)) *Settling {
+func (h *Host) quiesce(s *Quiescence, volumes []ID, label string, done func(error)) *Quiescence {
 	var replicas []*replica
 	var unserved error
 	mixed := false
@@ -55,7 +55,7 @@ func (h *Host) settle(s *Settling, volumes []ID, label string, done func(error))
 		var undo []func()
 		err := unserved
 		for i := 0; err == nil && i < len(replicas); i++ {
-			if err = s.settle(replicas[i], label, mixed || len(replicas) > 1, &undo); err != nil {
+			if err = s.quiesceReplica(replicas[i], label, mixed || len(replicas) > 1, &undo); err != nil {
 				err = fmt.Errorf("no snapshot of replica %s: %w", replicas[i].name(), err)
 			}
 		}
@@ -70,8 +70,8 @@ func (h *Host) settle(s *Settling, volumes []ID, label string, done func(error))
 	return s
 }
 
-func (s *Settling) settle(r *replica, label string, hold bool, undo *[]func()) error {
-	if !r.open || r.over() {
+func (s *Quiescence) quiesceReplica(r *replica, label string, hold bool, undo *[]func()) error {
+	if !r.open || r.closing() {
 		return errors.New("its log has not been read")
 	}
 	r.workers++
@@ -80,23 +80,23 @@ func (s *Settling) settle(r *replica, label string, hold bool, undo *[]func()) e
 		return r.wait(func() bool { return s.released || holds() }) && !s.released
 	}
 	if label == "" {
-		r.hurry++
+		r.applyWaiters++
 		target := r.visible()
 		reached := wait(func() bool {
 			return r.applied.offset >= target || r.atMessage && r.batches[0].end.offset >= target
 		})
 		if reached && hold && r.primary() {
-			r.holds++
-			*undo = append(*undo, func() { r.holds-- })
+			r.appendHolds++
+			*undo = append(*undo, func() { r.appendHolds-- })
 			reached = wait(func() bool { return r.applied.offset >= r.head.offset })
 		}
-		r.hurry--
+		r.applyWaiters--
 		if !reached {
 			return errStopped
 		}
 	}
-	r.pauses++
-	*undo = append(*undo, func() { r.pauses-- })
+	r.applyPauses++
+	*undo = append(*undo, func() { r.applyPauses-- })
 	switch {
 	case !wait(func() bool { return !r.applying }):
 		return errStopped
@@ -104,8 +104,8 @@ func (s *Settling) settle(r *replica, label string, hold bool, undo *[]func()) e
 		return fmt.Errorf("it no longer waits for snapshot %s", label)
 	case !r.usable() && (label == "" || !r.header.Repair.GetUnique()):
 		return errors.New("this copy is being resynchronised: wait for that")
-	case r.trouble != "":
-		return errors.New(r.trouble)
+	case r.applyError != "":
+		return errors.New(r.applyError)
 	case r.wouldMislead(label) && !s.drains:
 		return errors.New("this copy lacks blocks: holdfast replica status names them; a restore needs --no-undo")
 	case !r.checkpoint(nil): // a later flush that fails could take writes back from under the snapshots

@@ -19,8 +19,8 @@ const (
 	forcePatience = 500 * time.Millisecond
 )
 
-// A candidacy is what a takeover has found out before it decides. A dry run ends with that decision.
-type candidacy struct {
+// A takeoverCheck is what a takeover has found out before it decides. A dry run ends with that decision.
+type takeoverCheck struct {
 	replica *replica
 	force   bool
 	// wasPrimary: the member had the role when it got the order.
@@ -34,8 +34,8 @@ type candidacy struct {
 }
 
 // prepareTakeover asks all connected members how they stand, and examines this one meanwhile.
-func (r *replica) prepareTakeover(force bool) *candidacy {
-	t := &candidacy{replica: r, force: force, wasPrimary: r.primary(), before: map[*link]*replicapb.Hello{}}
+func (r *replica) prepareTakeover(force bool) *takeoverCheck {
+	t := &takeoverCheck{replica: r, force: force, wasPrimary: r.primary(), before: map[*link]*replicapb.Hello{}}
 	if r.primary() || r.header.Repair.GetReverting() {
 		return t
 	}
@@ -55,7 +55,7 @@ func (r *replica) prepareTakeover(force bool) *candidacy {
 }
 
 // pending: the member looks connected, and has not said since the probe what its log has.
-func (t *candidacy) pending(l *link) bool {
+func (t *takeoverCheck) pending(l *link) bool {
 	if l.end == nil {
 		return false
 	}
@@ -74,10 +74,10 @@ func (l *link) logFailed() bool {
 
 // decide whether this member takes over, and say what that costs. If the answer names a source, the takeover fetches
 // from that member first, and decides again.
-func (t *candidacy) decide() (*replicapb.Answer, error) {
+func (t *takeoverCheck) decide() (*replicapb.Answer, error) {
 	r := t.replica
 	switch {
-	case r.over():
+	case r.closing():
 		return nil, cmp.Or(r.failure, errStopped)
 	case r.primary() && !t.force && (t.wasPrimary || !r.seamless):
 		// It may have waited behind a forced takeover, whose success says nothing about this copy.
@@ -109,8 +109,8 @@ func (t *candidacy) decide() (*replicapb.Answer, error) {
 	return answer, nil
 }
 
-func (t *candidacy) refuseToPassOver(l *link) error {
-	if harm := t.harmOfFetch(l); harm != "" {
+func (t *takeoverCheck) refuseToPassOver(l *link) error {
+	if harm := t.fetchHazard(l); harm != "" {
 		return fmt.Errorf("%s has newer writes, but they would leave this copy unusable: there, %s; with --force this "+
 			"site takes over as it is, without these writes", l.name, harm)
 	}
@@ -123,9 +123,9 @@ func (t *candidacy) refuseToPassOver(l *link) error {
 		"with --force", l.name)
 }
 
-// harmOfFetch says why another member's log would spoil this member's whole volumes; empty: it would not. That log
+// fetchHazard says why another member's log would spoil this member's whole volumes; empty: it would not. That log
 // may end in the middle of a restore, and this member may have the last whole copy.
-func (t *candidacy) harmOfFetch(l *link) string {
+func (t *takeoverCheck) fetchHazard(l *link) string {
 	if slices.ContainsFunc(t.replica.facts().Flaws, ofHistory) {
 		return ""
 	}
@@ -138,7 +138,7 @@ func (t *candidacy) harmOfFetch(l *link) string {
 }
 
 // checkNoPrimary refuses while a connected member has the role, is about to get it, or may have it.
-func (t *candidacy) checkNoPrimary() error {
+func (t *takeoverCheck) checkNoPrimary() error {
 	r := t.replica
 	for _, l := range r.links {
 		if l.end != nil && t.isPrimary(l) {
@@ -176,7 +176,7 @@ func (t *candidacy) checkNoPrimary() error {
 }
 
 // isPrimary reports whether a connected member is Primary, by its own word or by newer news of another member.
-func (t *candidacy) isPrimary(l *link) bool {
+func (t *takeoverCheck) isPrimary(l *link) bool {
 	r := t.replica
 	if l.hello.GetRole() == primary || l.hello.GetRole() == 0 && l.hello.GetPrimary() == l.name {
 		return true
@@ -189,7 +189,7 @@ func (t *candidacy) isPrimary(l *link) bool {
 }
 
 // openOffer reports whether a connected member can still accept an offer that was made in a term.
-func (t *candidacy) openOffer(offer *replicapb.Offer, made term, to *link) bool {
+func (t *takeoverCheck) openOffer(offer *replicapb.Offer, made term, to *link) bool {
 	if offer.GetTo() != to.name || to.end == nil || termOf(to.hello).succeeds(made) {
 		return false
 	}
@@ -198,7 +198,7 @@ func (t *candidacy) openOffer(offer *replicapb.Offer, made term, to *link) bool 
 
 // newerMembers compares the connected Secondaries with the state that this member would begin with. It returns the
 // one with the most writes that can be fetched (nil: none), and the names of those whose writes can't.
-func (t *candidacy) newerMembers() (source *link, passedOver []string) {
+func (t *takeoverCheck) newerMembers() (source *link, passedOver []string) {
 	r, own := t.replica, t.replica.fallback()
 	for _, l := range r.links {
 		hello := l.hello
@@ -209,10 +209,10 @@ func (t *candidacy) newerMembers() (source *link, passedOver []string) {
 		if common >= hello.End || t.abandoned(l) {
 			continue
 		}
-		_, diverged := r.meet(hello)
+		_, diverged := r.commonOffset(hello)
 		switch {
 		case diverged || !r.usable() || common < hello.Oldest || slices.Contains(t.silent, l),
-			l.logFailed(), t.harmOfFetch(l) != "":
+			l.logFailed(), t.fetchHazard(l) != "":
 			passedOver = append(passedOver, l.name)
 		case source == nil || isNewer(hello, source.hello):
 			source = l
@@ -223,7 +223,7 @@ func (t *candidacy) newerMembers() (source *link, passedOver []string) {
 
 // abandoned reports whether this member's history has gone on without the last writes of another member, by an
 // earlier takeover or restart.
-func (t *candidacy) abandoned(l *link) bool {
+func (t *takeoverCheck) abandoned(l *link) bool {
 	own := t.replica.fallback()
 	if l.conflicts() {
 		return false
@@ -243,7 +243,7 @@ func isNewer(one, other *replicapb.Hello) bool {
 }
 
 // answer judges this member as it will be when it has the log of a source; nil: as it is.
-func (t *candidacy) answer(source *link) *replicapb.Answer {
+func (t *takeoverCheck) answer(source *link) *replicapb.Answer {
 	r := t.replica
 	state := r.fallback()
 	facts := r.facts()
@@ -288,7 +288,7 @@ func flawsAfterFetch(own, theirs []*replicapb.Flaw) (all []*replicapb.Flaw) {
 }
 
 // nextTerm succeeds the terms of the members that were asked. With force it ends all that this member has heard of.
-func (t *candidacy) nextTerm() term {
+func (t *takeoverCheck) nextTerm() term {
 	var ended []term
 	for _, l := range t.replica.links {
 		ended = append(ended, termOf(l.hello))

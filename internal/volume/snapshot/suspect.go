@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// maxDoubts of a moment. More make all of it doubtful.
-	maxDoubts = 1024
+	// maxSuspectRanges limits the list of one moment. With more, all of the moment is suspect.
+	maxSuspectRanges = 1024
 	// longestPause between two reads of a range that fails.
 	longestPause = 10 * time.Second
 )
 
-// doubts are the ranges of a moment that may be unreadable. It is not ready until all of them have been read: S14.
-type doubts struct {
+// suspectRanges are the ranges of a moment that may be unreadable. The moment is not ready until all have been read:
+// S14.
+type suspectRanges struct {
 	ranges []Range
 	// failure of the last read of the first one.
 	failure error
@@ -28,7 +29,7 @@ type doubts struct {
 func (v *Volume) Doubt(from, to int64) {
 	if s := v.source; s != nil {
 		for _, m := range s.moments {
-			s.doubt(m, from, to)
+			s.markSuspect(m, from, to)
 		}
 	}
 }
@@ -44,36 +45,36 @@ func (v *Volume) MomentsTaken() uint32 {
 	return v.source.header.Current
 }
 
-func (s *source) doubt(m *moment, from, to int64) {
-	d := &m.doubts
+func (s *source) markSuspect(m *moment, from, to int64) {
+	d := &m.suspect
 	from, to = from/page*page, min(pageCount(to)*page, m.Length)
 	known := func(r Range) bool { return r.Offset <= from && to <= r.Offset+r.Length }
 	if !m.readable() || from >= to || slices.ContainsFunc(d.ranges, known) {
 		return
 	}
-	if len(d.ranges) >= maxDoubts {
+	if len(d.ranges) >= maxSuspectRanges {
 		d.ranges = append(d.ranges[:1], Range{0, m.Length})
 		return
 	}
 	d.ranges = append(d.ranges, Range{from, to - from})
 	if len(d.ranges) == 1 {
 		s.Changed(s.volume.id)
-		s.spawn(func() { s.examine(m) })
+		s.spawn(func() { s.verifySuspect(m) })
 	}
 }
 
-// remember in the log whether a moment is in doubt, so that a start does not forget it.
-func (s *source) remember(m *moment, doubted bool) {
+// persistSuspect has the log record whether a moment is suspect, so that a start does not forget it.
+func (s *source) persistSuspect(m *moment, doubted bool) {
 	if m.Doubted != doubted {
-		m.Doubted, s.review = doubted, true
+		m.Doubted, s.needsReconcile = doubted, true
 		s.edits++
 	}
 }
 
-// examine the doubts of a moment, until none is left.
-func (s *source) examine(m *moment) {
-	d, pause := &m.doubts, retry
-	over := func() bool { return s.over() || !m.readable() }
+// verifySuspect reads the suspect ranges of a moment until none is left.
+func (s *source) verifySuspect(m *moment) {
+	d, pause := &m.suspect, retry
+	over := func() bool { return s.closing() || !m.readable() }
 	for len(d.ranges) > 0 && !over() {
 		at := d.ranges[0].Offset
 		length := min(d.ranges[0].Length, int64(min(longest, s.Memory/16))/page*page)
@@ -83,7 +84,7 @@ func (s *source) examine(m *moment) {
 		}
 		d.failure = err
 		if err != nil {
-			s.remember(m, m.Doubted || m.whole() && errors.Is(err, block.ErrIO))
+			s.persistSuspect(m, m.Doubted || m.whole() && errors.Is(err, block.ErrIO))
 			s.within(pause, over)
 			pause = min(2*pause, longestPause)
 			continue
@@ -94,7 +95,7 @@ func (s *source) examine(m *moment) {
 		}
 	}
 	if !over() {
-		s.remember(m, false)
+		s.persistSuspect(m, false)
 		s.Changed(s.volume.id)
 	}
 }
@@ -123,21 +124,21 @@ func (s *source) readMoment(m *moment, b []byte, at int64) error {
 // readable: some snapshot reads as this moment, unless it is in doubt.
 func (m *moment) readable() bool { return m.whole() || m.own }
 
-// doubtOwn notes a read that has failed, if the volume is a snapshot with disks of its own.
-func (s *source) doubtOwn(r *block.Request) {
+// markOwnSuspect notes a read that has failed, if the volume is a snapshot with disks of its own.
+func (s *source) markOwnSuspect(r *block.Request) {
 	for _, m := range s.moments {
 		if m.own {
-			s.doubt(m, r.Offset, r.End())
+			s.markSuspect(m, r.Offset, r.End())
 		}
 	}
 }
 
-// doubtAll moments of a cache that has lost pages.
-func (c *cache) doubtAll() {
+// markAllSuspect marks all moments of a cache that has lost pages.
+func (c *cache) markAllSuspect() {
 	for _, r := range c.rows {
 		if s, m := c.holder(r.ID); m != nil {
-			s.doubt(m, 0, m.Length)
-			s.remember(m, m.whole())
+			s.markSuspect(m, 0, m.Length)
+			s.persistSuspect(m, m.whole())
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 // countPatience limits the search for the moment that frees the most: users may be waiting.
 const countPatience = 500 * time.Millisecond
 
-// sacrifice one moment for the others. It fails with errFull if none may be broken.
-func (c *cache) sacrifice() error {
+// evictMoment breaks one moment to make room for the others. It fails with errFull if none may be broken.
+func (c *cache) evictMoment() error {
 	return c.commit(func(t *commit) error {
 		if t.header.Sweeping { // somebody else has just done it
 			return nil

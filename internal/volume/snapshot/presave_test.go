@@ -61,11 +61,11 @@ func TestMomentOvertakesSavingAhead(t *testing.T) {
 			v.Latency = time.Second
 		}
 	}
-	for at := int64(4 * mib); !w.volume("v").source.ahead.busy; at += long {
+	for at := int64(4 * mib); !w.volume("v").source.presaver.busy; at += long {
 		w.write("v", at, long)
 	}
 	w.snapshot("second", "v")
-	if v.Log, v.Latency = nil, usual; !w.volume("v").source.ahead.busy {
+	if v.Log, v.Latency = nil, usual; !w.volume("v").source.presaver.busy {
 		t.Fatal("the moment has not overtaken anything")
 	}
 	then := bytes.Clone(v.Bytes())
@@ -89,7 +89,7 @@ func TestCrashAtEveryWriteOfALongRun(t *testing.T) {
 				}
 				m.quiet()
 			})
-			if whole && m.volume("v").source.ahead.to == 0 {
+			if whole && m.volume("v").source.presaver.to == 0 {
 				t.Error("nothing was saved ahead")
 			}
 			m.fuse = 0

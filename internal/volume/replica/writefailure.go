@@ -16,9 +16,9 @@ var errUnwritable = errors.New("can't be written")
 
 func longerPause(pause time.Duration) time.Duration { return min(max(2*pause, retry), longestRetry) }
 
-// A setback is a failed write that has ended a Secondary's life. A disk that is full still gives the log back, so
-// the next life proves nothing: the setback lasts until the member has got beyond the place of the failure.
-type setback struct {
+// A writeFailure is a failed write that has closed a Secondary's log. A full disk can still be read, so opening the log
+// again proves nothing: the failure counts until the member has got beyond its offset.
+type writeFailure struct {
 	cause error
 	// ofLog: the log has refused a batch. Otherwise a checkpoint has failed.
 	ofLog bool
@@ -31,27 +31,27 @@ type setback struct {
 	pause time.Duration
 }
 
-// noteSetback at the end of a life, and report whether it only repeats the last one.
-func (r *replica) noteSetback() (repeated bool) {
-	if r.role != secondary || !r.unlogged && !r.uncheckpointed {
+// recordWriteFailure remembers why a Secondary's log has closed, and reports whether the last failure still counted.
+func (r *replica) recordWriteFailure() (repeated bool) {
+	if r.role != secondary || !r.logWriteFailed && !r.checkpointFailed {
 		return false
 	}
-	next := &setback{cause: r.failure, ofLog: r.unlogged, until: r.applied.offset, salt: r.circle().Salt}
+	next := &writeFailure{cause: r.failure, ofLog: r.logWriteFailed, until: r.applied.offset, salt: r.ring().Salt}
 	if next.ofLog {
 		next.until = r.head.offset + r.unit // a write that fails may have arrived all the same
 	}
-	repeated = r.isSetBack()
+	repeated = r.hasWriteFailure()
 	if repeated {
-		next.pause = longerPause(r.setback.pause)
+		next.pause = longerPause(r.writeFailure.pause)
 	}
-	r.setback = next
+	r.writeFailure = next
 	return repeated
 }
 
-func (r *replica) isSetBack() bool {
-	s := r.setback
+func (r *replica) hasWriteFailure() bool {
+	s := r.writeFailure
 	switch {
-	case s == nil || r.primary() || s.salt != r.circle().Salt:
+	case s == nil || r.primary() || s.salt != r.ring().Salt:
 		return false
 	case s.ofLog:
 		return r.durable < s.until
@@ -59,26 +59,29 @@ func (r *replica) isSetBack() bool {
 	return r.header.Applied.Offset < s.until
 }
 
-// logRefuses: the member asks for no batches, since they would only end this life, too.
-func (r *replica) logRefuses() bool { return r.isSetBack() && r.setback.ofLog && !r.setback.probed }
+// logRefuses reports whether the log has refused a batch and has taken no test write since. The member then asks for no
+// batches, since they would only close the log again.
+func (r *replica) logRefuses() bool {
+	return r.hasWriteFailure() && r.writeFailure.ofLog && !r.writeFailure.probed
+}
 
-func (r *replica) setbackFlaws() []*replicapb.Flaw {
+func (r *replica) writeFailureFlaws() []*replicapb.Flaw {
 	switch {
 	case r.logRefuses():
-		return []*replicapb.Flaw{flaw(replicapb.Flaw_KIND_LOG_FAILED, "%v", r.setback.cause)}
-	case r.isSetBack() && !r.setback.ofLog:
-		return []*replicapb.Flaw{flaw(replicapb.Flaw_KIND_VOLUME_FAILED, "%v", r.setback.cause)}
+		return []*replicapb.Flaw{flaw(replicapb.Flaw_KIND_LOG_FAILED, "%v", r.writeFailure.cause)}
+	case r.hasWriteFailure() && !r.writeFailure.ofLog:
+		return []*replicapb.Flaw{flaw(replicapb.Flaw_KIND_VOLUME_FAILED, "%v", r.writeFailure.cause)}
 	}
 	return nil
 }
 
 // keepProbing a log that has refused a batch, until it takes writes again.
 func (r *replica) keepProbing() {
-	for !r.over() && r.logRefuses() {
-		r.waitFor(r.setback.pause, func() bool { return !r.logRefuses() })
+	for !r.closing() && r.logRefuses() {
+		r.waitFor(r.writeFailure.pause, func() bool { return !r.logRefuses() })
 		r.probeLog()
 		if r.logRefuses() {
-			r.setback.pause = longerPause(r.setback.pause)
+			r.writeFailure.pause = longerPause(r.writeFailure.pause)
 		}
 	}
 }
@@ -86,17 +89,17 @@ func (r *replica) keepProbing() {
 // probeLog writes the place of the refused batches again, with the bytes that it has. So a crash changes nothing.
 func (r *replica) probeLog() {
 	defer r.fibers.Lock(&r.probing)()
-	if r.over() || !r.logRefuses() || len(r.writing) > 0 {
+	if r.closing() || !r.logRefuses() || len(r.writing) > 0 {
 		return
 	}
-	r.holds++
-	defer func() { r.holds-- }()
+	r.appendHolds++
+	defer func() { r.appendHolds-- }()
 	buffer := r.Loop.Alloc(int(r.unit))
 	defer r.Loop.Free(buffer)
-	end := min(r.setback.until, r.circle().limit(r.header.Applied.Offset))
+	end := min(r.writeFailure.until, r.ring().limit(r.header.Applied.Offset))
 	for from := r.head.offset; from < end; from += r.unit {
 		for _, q := range r.requests(block.Read, 0, from, buffer[:min(r.unit, end-from)]) {
-			if r.do(r.log.below, q) != nil || r.over() {
+			if r.do(r.log.below, q) != nil || r.closing() {
 				return
 			}
 			if r.do(r.log.below, request(block.Write, block.FUA, q.Offset, q.Data)) != nil {
@@ -104,24 +107,24 @@ func (r *replica) probeLog() {
 			}
 		}
 	}
-	r.setback.probed = true
+	r.writeFailure.probed = true
 }
 
-// insist repeats a step for as long as a volume refuses its writes and goesOn holds. That is the member's trouble
-// meanwhile.
-func (r *replica) insist(goesOn func() bool, step func() error) error {
+// retryWrites repeats a step for as long as a volume refuses its writes and goesOn holds. Meanwhile the member reports
+// the error.
+func (r *replica) retryWrites(goesOn func() bool, step func() error) error {
 	err := step()
 	if !errors.Is(err, errUnwritable) {
 		return err
 	}
-	if r.trouble == "" {
+	if r.applyError == "" {
 		r.announce("replica.failed", "%v", err)
 	}
-	defer func() { r.trouble = "" }()
+	defer func() { r.applyError = "" }()
 	for pause := retry; errors.Is(err, errUnwritable); pause = longerPause(pause) {
-		r.trouble = err.Error()
+		r.applyError = err.Error()
 		r.waitFor(pause, func() bool { return !goesOn() })
-		if !r.wait(func() bool { return r.pauses == 0 || !goesOn() }) || !goesOn() {
+		if !r.wait(func() bool { return r.applyPauses == 0 || !goesOn() }) || !goesOn() {
 			return errStopped
 		}
 		err = step()
