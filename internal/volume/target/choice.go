@@ -19,8 +19,8 @@ type comparison struct {
 	asked, matching uint32
 }
 
-// blind: checksums of the mirror can't tell which plex is right.
-func (m *mirror) blind(from, to int64) bool { return m.sums == nil || m.doubtful(from, to) }
+// cannotVerify reports whether the mirror's checksums can't tell which plex is right.
+func (m *mirror) cannotVerify(from, to int64) bool { return m.sums == nil || m.inRecovery(from, to) }
 
 // sources are the plexes that a range can be read from.
 func (m *mirror) sources(from, to int64) (all uint32) {
@@ -36,7 +36,7 @@ func (m *mirror) sources(from, to int64) (all uint32) {
 func (r *read) noteChoice() {
 	m, u := r.m, r.user
 	r.choice = nil
-	if u.Choice != nil && m.blind(u.Offset, u.End()) {
+	if u.Choice != nil && m.cannotVerify(u.Offset, u.End()) {
 		r.choice = u.Choice
 		r.choice.Copies = max(r.choice.Copies, bits.OnesCount32(m.sources(u.Offset, u.End())))
 	}
@@ -52,7 +52,7 @@ func (r *read) raw() bool {
 	if r.choice == nil || r.stage != plain {
 		return false
 	}
-	if r.m.doubtful(r.user.Offset, r.user.End()) {
+	if r.m.inRecovery(r.user.Offset, r.user.End()) {
 		r.choice.Doubtful = true
 		return true
 	}
@@ -90,7 +90,7 @@ func (r *read) compare(err error) {
 		r.matching |= bit
 	} else {
 		r.noteDiffering(err != nil)
-		r.m.gone(r.plex, err)
+		r.m.failIfGone(r.plex, err)
 	}
 	r.resume()
 }
@@ -114,7 +114,7 @@ func (r *read) compared() {
 		r.done(nil)
 		return
 	}
-	if !r.m.doubtful(r.user.Offset, r.user.End()) { // else no disk is to blame, and all get it anyway
+	if !r.m.inRecovery(r.user.Offset, r.user.End()) { // else no disk is to blame, and all get it anyway
 		r.tried = r.asked &^ r.matching
 	}
 	r.mixed = true
@@ -199,8 +199,8 @@ type disputes struct {
 	unanswered bool
 }
 
-// doubts: a piece needs a comparison of its sources before it is copied.
-func (d *disputes) doubts(c *core, piece int64) bool {
+// needsComparison reports whether the sources of a piece must be compared before it is copied.
+func (d *disputes) needsComparison(c *core, piece int64) bool {
 	return c.reviewable() && !d.unanswered && !d.reviewed[piece]
 }
 
@@ -226,7 +226,7 @@ type crosscheck struct {
 // crosscheck the piece if that is due. False: it may be sent.
 func (j *copyJob) crosscheck() bool {
 	m := j.c.m
-	if !j.c.disputes.doubts(m.core, j.from) || !m.blind(j.from, j.to) || bits.OnesCount32(m.sources(j.from, j.to)) < 2 {
+	if !j.c.disputes.needsComparison(m.core, j.from) || !m.cannotVerify(j.from, j.to) || bits.OnesCount32(m.sources(j.from, j.to)) < 2 {
 		return false
 	}
 	x := &crosscheck{j: j, choice: block.Choice{Mode: block.Compare}}
@@ -270,7 +270,7 @@ func (j *windowJob) disputed() {
 	from := j.from
 	pages := j.choice.Differing
 	c.disputes.open++
-	c.setbacks++
+	c.rewinds++
 	c.next = min(c.next, from)
 	j.end(nil)
 	v.Review(pages, func(_ []int64, err error) {

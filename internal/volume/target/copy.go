@@ -185,7 +185,7 @@ func (c *copier) start() {
 		return
 	}
 	most := copyJobs
-	if m.inside > 0 || m.conf.GetCopyGently() && m.core.inUse() {
+	if m.inFlight > 0 || m.conf.GetCopyGently() && m.core.inUse() {
 		most = 1 // users first
 	}
 	for c.busy < most {
@@ -235,7 +235,7 @@ func (c *copier) start() {
 		}
 	}
 	if c.busy == 0 {
-		c.settle()
+		c.persistProgress()
 		if len(c.failed) > 0 {
 			c.retryFailed()
 			c.next = now + copyRetry
@@ -266,7 +266,7 @@ func (j *copyJob) locked() {
 		}
 	}
 	j.plex = m.choose(j.from, j.to-j.from, j.tried)
-	if j.plex == nil || m.forgetful(j.plex, j.from, j.to) {
+	if j.plex == nil || m.mayHaveLostWrites(j.plex, j.from, j.to) {
 		j.end(false)
 		return
 	}
@@ -284,10 +284,10 @@ func (j *copyJob) locked() {
 		j.buffer = m.core.Loop.Alloc(copyPiece)
 	}
 	j.plex.reading++
-	j.lapses = j.plex.lapses
+	j.lapses = j.plex.flushFailures
 	j.until = 0
 	if m.choose(j.from, j.to-j.from, j.tried|1<<j.plex.number) != nil {
-		j.until = m.due()
+		j.until = m.deadline()
 	}
 	s := &j.source
 	s.Op = block.Read
@@ -312,13 +312,13 @@ func (j *copyJob) Completed(*block.Request) {
 	m := j.c.m
 	j.plex.reading--
 	switch {
-	case j.source.Err == nil && j.lapses != j.plex.lapses:
+	case j.source.Err == nil && j.lapses != j.plex.flushFailures:
 		j.locked() // it may have forgotten meanwhile what others have
 	case j.source.Err == nil && !m.suspended:
 		m.mend(j.from, j.source.Data, j.plex, m.recovery.has(j.region), j.mended)
-	case j.source.Err != nil && !final(j.source.Err):
+	case j.source.Err != nil && !isFinal(j.source.Err):
 		j.tried |= 1 << j.plex.number
-		m.gone(j.plex, j.source.Err)
+		m.failIfGone(j.plex, j.source.Err)
 		j.locked()
 	default:
 		j.end(false)
@@ -351,9 +351,9 @@ func (j *copyJob) send() {
 		j.backs = make([]copyLeg, len(m.plexes))
 	}
 	j.backs = j.backs[:0]
-	j.reached = 1<<j.plex.number | m.having(j.from, j.to)
+	j.reached = 1<<j.plex.number | m.plexesWith(j.from, j.to)
 	j.missed = 0
-	j.until = m.due()
+	j.until = m.deadline()
 	for _, p := range m.plexes {
 		if p != j.plex && j.wants(p) || j.rotten&(1<<p.number) != 0 && p.inService() {
 			j.backs = j.backs[:len(j.backs)+1]
@@ -392,7 +392,7 @@ func (l *copyLeg) Completed(*block.Request) {
 	}
 	j.left--
 	if j.left == 0 {
-		if err := j.c.m.settle(j.reached, j.missed, j.err); err == nil && j.missed == 0 {
+		if err := j.c.m.resolveOutcome(j.reached, j.missed, j.err); err == nil && j.missed == 0 {
 			j.copied()
 		} else {
 			j.end(false)
@@ -443,13 +443,13 @@ func (j *copyJob) end(ok bool) {
 		}
 	}
 	if len(c.copied) > 0 && (c.bytes >= copyFlush || c.m.core.Loop.Now() >= c.flushed+copyOften) {
-		c.settle()
+		c.persistProgress()
 	}
 	c.kick()
 }
 
-// settle what was copied: a flush first.
-func (c *copier) settle() {
+// persistProgress makes durable what was copied: first the data, then the checksums, then the maps.
+func (c *copier) persistProgress() {
 	if len(c.copied) > 0 && !c.flush && !c.m.suspended {
 		c.flush = true
 		c.bytes = 0

@@ -11,8 +11,8 @@ type wrongBlock struct {
 	plexes uint32
 }
 
-// lied notes that a plex has a wrong block.
-func lied(all []wrongBlock, at int64, plex uint32) []wrongBlock {
+// addWrongBlock notes that a plex has a wrong block.
+func addWrongBlock(all []wrongBlock, at int64, plex uint32) []wrongBlock {
 	i := slices.IndexFunc(all, func(w wrongBlock) bool { return w.at == at })
 	if i < 0 {
 		i = len(all)
@@ -31,7 +31,7 @@ func (m *mirror) mended(p *plex, wrong []wrongBlock, from, length int64) {
 			continue
 		}
 		m.healed++
-		m.sound(w.at, w.at+page)
+		m.clearDamage(w.at, w.at+page)
 		if e.Length > 0 && w.at == e.Offset+e.Length {
 			e.Length += page
 			continue
@@ -67,7 +67,7 @@ type Damaged struct {
 	Plexes uint32
 }
 
-func (m *mirror) damaged(at int64, plexes uint32) {
+func (m *mirror) recordDamage(at int64, plexes uint32) {
 	b := at / page
 	had, known := m.damage[b]
 	if had|plexes == had && known || !known && len(m.damage) >= mostDamage {
@@ -82,8 +82,8 @@ func (m *mirror) damaged(at int64, plexes uint32) {
 	m.maps.kick()
 }
 
-// sound: the blocks of a range are right now.
-func (m *mirror) sound(from, to int64) {
+// clearDamage notes that the blocks of a range are right now.
+func (m *mirror) clearDamage(from, to int64) {
 	for _, b := range m.damage.within(from, to) {
 		delete(m.damage, b)
 		m.maps.repairs.made++

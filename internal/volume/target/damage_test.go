@@ -37,7 +37,7 @@ func TestDamageIsCountedOnce(t *testing.T) {
 	}
 	all := make([]byte, lackSize)
 	for range 3 {
-		if err := b.do(block.Read, 0, lackSize, all); !errors.Is(err, errRotten) {
+		if err := b.do(block.Read, 0, lackSize, all); !errors.Is(err, errChecksum) {
 			t.Fatal(err)
 		}
 		scrub()

@@ -23,7 +23,7 @@ type dirty struct {
 
 	// epoch counts flushes that were begun; flushed is that of the last one that every plex has done.
 	epoch, flushed uint64
-	wanting        queue // writes that wait for a slot
+	slotWaiters    queue // writes that wait for a slot
 	cleaning       bool
 	leaving        []int32 // what the image on its way leaves out
 	timer          block.Timer
@@ -141,7 +141,7 @@ func (d *dirty) put(first, last int64) {
 	if d.timer.Index == 0 {
 		d.m.core.Loop.Set(&d.timer, d.lastWrite+idle)
 	}
-	if d.pressed() {
+	if d.nearlyFull() {
 		d.clean()
 	}
 }
@@ -163,7 +163,8 @@ func (d *dirty) beside(b bitmap) (n int64) {
 	return n
 }
 
-func (d *dirty) pressed() bool { return d.wanting.any() || d.limit()-d.used < d.usual/8 }
+// nearlyFull reports whether writes wait for a slot, or few slots are left.
+func (d *dirty) nearlyFull() bool { return d.slotWaiters.any() || d.limit()-d.used < d.usual/8 }
 
 func (d *dirty) quiet() bool { return d.m.core.Loop.Now() >= d.lastWrite+idle }
 
@@ -187,8 +188,8 @@ func (d *dirty) clean() {
 	if d.cleaning || d.m.suspended || d.m.failing() || d.used == 0 {
 		return
 	}
-	if d.pressed() && d.m.maps.closing == nil && d.adapt() {
-		d.wanting.resume()
+	if d.nearlyFull() && d.m.maps.closing == nil && d.adapt() {
+		d.slotWaiters.resume()
 		return
 	}
 	d.cleaning = true
@@ -220,7 +221,7 @@ func (d *dirty) flushEnded(err error) {
 		if d.m.copy.news {
 			d.m.copy.kick()
 		}
-		if d.wanting.any() && d.resting() {
+		if d.slotWaiters.any() && d.hasIdleRegion() {
 			d.clean()
 		}
 		return
@@ -240,8 +241,8 @@ func (d *dirty) flushEnded(err error) {
 	d.m.maps.kick()
 }
 
-// resting: a flush would let some region go.
-func (d *dirty) resting() bool {
+// hasIdleRegion reports whether a flush would let some region become clean.
+func (d *dirty) hasIdleRegion() bool {
 	for i := d.oldest; i != none; i = d.slots[i].newer {
 		if d.slots[i].writes == 0 {
 			return true
@@ -274,8 +275,8 @@ func (d *dirty) cleaned() {
 
 // resume writes that wait for slots, in order.
 func (d *dirty) resume() {
-	d.wanting.resume()
-	if d.pressed() {
+	d.slotWaiters.resume()
+	if d.nearlyFull() {
 		d.clean()
 	}
 }

@@ -39,11 +39,11 @@ type flushLeg struct {
 }
 
 func (m *mirror) newFlush() *flush {
-	f := m.flushes
+	f := m.freeFlushes
 	if f == nil {
 		f = &flush{m: m}
 	} else {
-		m.flushes = f.next
+		m.freeFlushes = f.next
 	}
 	f.next = nil
 	f.user = nil
@@ -101,7 +101,7 @@ func (f *flush) send() {
 			f.legs = f.legs[:len(f.legs)+1]
 			l := &f.legs[len(f.legs)-1]
 			l.plex = p
-			l.lapses = p.lapses
+			l.lapses = p.flushFailures
 			l.Owner = l
 			l.Op = block.Flush
 			l.Until = &f.until
@@ -118,45 +118,45 @@ func (f *flush) send() {
 // Completed implements [block.Owner].
 func (l *flushLeg) Completed(*block.Request) {
 	f := l.f
-	f.m.answered(&f.until, l.plex, l.Err)
+	f.m.startDeadline(&f.until, l.plex, l.Err)
 	if l.Err == nil {
 		f.reached |= 1 << l.plex.number
 	} else {
 		f.missed |= 1 << l.plex.number
-		l.plex.lapses++
-		l.plex.lapsed++
-		if f.err == nil || final(l.Err) {
+		l.plex.flushFailures++
+		l.plex.openFlushFailures++
+		if f.err == nil || isFinal(l.Err) {
 			f.err = l.Err
 		}
 	}
 	f.left--
 	if f.left == 0 {
-		f.settle()
+		f.legsDone()
 	}
 	f.m.core.release()
 }
 
-var errForgotten = fmt.Errorf("%w: another flush has failed meanwhile", block.ErrIO)
+var errConcurrentFlush = fmt.Errorf("%w: another flush has failed meanwhile", block.ErrIO)
 
-func (f *flush) settle() {
+func (f *flush) legsDone() {
 	m := f.m
 	for i := range f.legs {
 		switch l := &f.legs[i]; {
 		case l.Err != nil:
-			l.plex.lapsed--
-		case l.plex.lapses != l.lapses:
+			l.plex.openFlushFailures--
+		case l.plex.flushFailures != l.lapses:
 			// another flush has failed there meanwhile: the disk may have forgotten what this one was to keep
 			f.reached &^= 1 << l.plex.number
 			f.missed |= 1 << l.plex.number
 			if f.err == nil {
-				f.err = errForgotten
+				f.err = errConcurrentFlush
 			}
 		}
 	}
-	if err := m.settle(f.reached, f.missed, f.err); err != nil {
-		m.doubtDirty()
+	if err := m.resolveOutcome(f.reached, f.missed, f.err); err != nil {
+		m.markDirtyForRecovery()
 		if f.user == nil {
-			m.core.lapsed(err)
+			m.core.recordPossibleLoss(err)
 		}
 		f.end(err)
 		return
@@ -176,10 +176,11 @@ func (f *flush) settle() {
 	f.end(nil)
 }
 
-// doubtDirty regions: no plex is known to have anything since the last good flush, nor to have the same (M6).
-func (m *mirror) doubtDirty() {
+// markDirtyForRecovery puts all dirty regions in recovery: no plex is known to have anything since the last good flush,
+// nor to have the same (M6).
+func (m *mirror) markDirtyForRecovery() {
 	for i := m.dirty.oldest; i != none; i = m.dirty.slots[i].newer {
-		m.doubt(m.dirty.slots[i].region, m.dirty.slots[i].region)
+		m.markForRecovery(m.dirty.slots[i].region, m.dirty.slots[i].region)
 	}
 }
 
@@ -198,8 +199,8 @@ func (f *flush) end(err error) {
 	f.user = nil
 	f.own = nil
 	f.err = nil
-	f.next = m.flushes
-	m.flushes = f
+	f.next = m.freeFlushes
+	m.freeFlushes = f
 	if own != nil {
 		own.flushEnded(err)
 		return

@@ -61,8 +61,8 @@ func TestForgetfulHealer(t *testing.T) {
 	}
 }
 
-// doubtful serves a mirror of disks 0 and 1 after a crash of its process: the checksum of the first block is older than what is in
-// it on some disks. Reads go to the preferred plex first, and nothing is made alike.
+// doubtful serves a mirror of disks 0 and 1 after a crash of its process: the checksum of the first block is older than
+// what is in it on some disks. Reads go to the preferred plex first, and nothing is made alike.
 func doubtful(t *testing.T, preferred uint32, newer ...int) (b *bench, table *tablepb.Table, older, newest []byte) {
 	t.Helper()
 	b = newBench(t, 3, 2, 8<<20, 512)
@@ -143,8 +143,8 @@ func TestForgottenBlock(t *testing.T) {
 	}
 }
 
-// TestIncompleteSources: two plexes lack a region each, as the maps may say after a start, and are quicker than the whole one. Each is a
-// source for the other.
+// TestIncompleteSources: two plexes lack a region each, as the maps may say after a start, and are quicker than the
+// whole one. Each is a source for the other.
 func TestIncompleteSources(t *testing.T) {
 	b := newBench(t, 1, 3, 4<<20, 512)
 	b.load(tableOf(mirrorOf(1, region, mirrorSize, 0, 1, 2)))

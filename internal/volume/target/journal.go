@@ -186,8 +186,8 @@ func (j *journal) pages(all bool, end func(error)) {
 		return
 	}
 	some := j.wanted[j.at:min(int(j.at)+journalBuffer/page, len(j.wanted))]
-	t := &turn{j: j, pages: some}
-	t.go_ = func() {
+	t := &pageWait{j: j, pages: some}
+	t.proceed = func() {
 		j.at += int64(len(some))
 		j.room()
 		for i, n := range some {
@@ -232,7 +232,7 @@ func (j *journal) places(p *plex, some []int64) {
 // mark the plexes before pages are sent: if one fails a flush until they are durable, it may have forgotten them.
 func (j *journal) mark() {
 	for _, p := range j.s.m.plexes {
-		j.lapses[p.number] = p.lapses
+		j.lapses[p.number] = p.flushFailures
 	}
 }
 
@@ -248,15 +248,15 @@ func (j *journal) unpin(durable bool) {
 	j.sent = j.sent[:0]
 }
 
-// turn waits until some pages are in memory.
-type turn struct {
-	j     *journal
-	pages []int64
-	go_   func()
-	fail  func(error)
+// pageWait waits until some pages are in memory.
+type pageWait struct {
+	j       *journal
+	pages   []int64
+	proceed func()
+	fail    func(error)
 }
 
-func (t *turn) resume() {
+func (t *pageWait) resume() {
 	s := t.j.s
 	if s.m.suspended || t.j.round != s.m.copy.round {
 		t.fail(errSuspended)
@@ -280,10 +280,10 @@ func (t *turn) resume() {
 	for _, n := range t.pages {
 		s.pages[n].pins++
 	}
-	t.go_()
+	t.proceed()
 }
 
-func (t *turn) abandon(err error) { t.fail(err) }
+func (t *pageWait) abandon(err error) { t.fail(err) }
 
 func (j *journal) leg(p *plex, at int64, data []byte) {
 	j.legs = append(j.legs, journalLeg{j: j, plex: p})
@@ -323,17 +323,17 @@ func (j *journal) send(fua bool, each func(p *plex), then func(error)) {
 			switch l := &j.legs[i]; {
 			case l.Op != block.Flush:
 			case l.Err != nil:
-				l.plex.lapsed--
+				l.plex.openFlushFailures--
 				forgot = true
-			case l.plex.lapses != j.lapses[l.plex.number]: // another flush has failed there since pages were sent
+			case l.plex.flushFailures != j.lapses[l.plex.number]: // another flush has failed there since pages were sent
 				j.missed |= 1 << l.plex.number
-				j.err = errForgotten
+				j.err = errConcurrentFlush
 			}
 		}
-		err := m.settle(j.reached, j.missed, j.err)
+		err := m.resolveOutcome(j.reached, j.missed, j.err)
 		if err != nil && forgot { // data, too, perhaps
-			m.doubtDirty()
-			m.core.lapsed(err)
+			m.markDirtyForRecovery()
+			m.core.recordPossibleLoss(err)
 		}
 		if err == nil && m.suspended {
 			err = errSuspended
@@ -362,13 +362,13 @@ func (j *journal) send(fua bool, each func(p *plex), then func(error)) {
 
 func (l *journalLeg) Completed(*block.Request) {
 	j := l.j
-	j.s.m.answered(&j.until, l.plex, l.Err)
+	j.s.m.startDeadline(&j.until, l.plex, l.Err)
 	if l.Err != nil {
 		j.missed |= 1 << l.plex.number
 		j.err = l.Err
 		if l.Op == block.Flush { // its disk may have forgotten data, too
-			l.plex.lapses++
-			l.plex.lapsed++
+			l.plex.flushFailures++
+			l.plex.openFlushFailures++
 		}
 	}
 	j.left--

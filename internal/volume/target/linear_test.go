@@ -472,8 +472,8 @@ func TestChecked(t *testing.T) {
 	}
 }
 
-// TestLastDiskIsBack: what has no other copy goes on with the disk when it is back, as another device. It may have forgotten what was not flushed:
-// whoever flushes next is told.
+// TestLastDiskIsBack: what has no other copy goes on with the disk when it is back, as another device. It may have
+// forgotten what was not flushed: whoever flushes next is told.
 func TestLastDiskIsBack(t *testing.T) {
 	for name, table := range map[string]*tablepb.Table{
 		"extent": tableOf(extentOf(0, 0, mirrorSize)), "mirror": summedOf(region, mirrorSize, 0), "two plexes": summedOf(region, mirrorSize, 0, 1),

@@ -66,8 +66,8 @@ var register = porcupine.Model{
 	DescribeOperation: func(input, _ any) string { return fmt.Sprintf("%+v", input) },
 }
 
-// TestLinearizable: for its users a block of a mirror is one register, whatever becomes of disks and processes. (What a power cut
-// may take away, the model of the other runs knows.)
+// TestLinearizable: for its users a block of a mirror is one register, whatever becomes of disks and processes. (What a
+// power cut may take away, the model of the other runs knows.)
 func TestLinearizable(t *testing.T) {
 	seeds := fixedseed.Seeds(3)
 	if *seedFlag != 0 {

@@ -88,10 +88,10 @@ func (im *image) length() int64 {
 	return (n + page - 1) &^ (page - 1)
 }
 
-// leap over the numbers of images that could not be read: the time of day is higher than all of them, as no disk takes
-// an image each 16 µs for long. The lowest bit stays, so that the last image that is known stays until the next one is
-// whole.
-func (w *mapWriter) leap() {
+// skipSequence jumps over the numbers of images that could not be read: the time of day is higher than all of them, as
+// no disk takes an image each 16 µs for long. The lowest bit stays, so that the last known image stays until the next
+// one is whole.
+func (w *mapWriter) skipSequence() {
 	w.seq = max(w.seq+2, uint64(w.m.core.Epoch+w.m.core.Loop.Now())>>14&^1|w.seq&1)
 }
 

@@ -72,7 +72,7 @@ func (a *areaReader) left() int { return min(a.used(a.all), int(a.from.Info().Si
 func (a *areaReader) next() {
 	m := a.plex.mirror
 	if a.plex.state != tablepb.PlexState_PLEX_STATE_ACTIVE { // the volume is held, and can do without this plex
-		a.until, a.Until = m.due(), &a.until
+		a.until, a.Until = m.deadline(), &a.until
 	}
 	if a.Data == nil {
 		a.Data = m.core.Loop.Alloc(imageChunk)

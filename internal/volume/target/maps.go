@@ -206,7 +206,7 @@ func (m *mirror) snapshot() *image {
 			im.known |= 1 << p.number
 		}
 		if p.state != tablepb.PlexState_PLEX_STATE_ACTIVE && p.inService() {
-			im.copying[p.number] = whereabouts(p.table)
+			im.copying[p.number] = locationHash(p.table)
 		}
 		if p.inService() && p.maps != nil {
 			im.written |= 1 << p.number
@@ -221,8 +221,8 @@ func (m *mirror) snapshot() *image {
 	return im
 }
 
-// whereabouts of a plex as a number, never 0.
-func whereabouts(p *tablepb.Plex) uint32 {
+// locationHash identifies a plex by its extents and its beginning. It is 0 only if the plex can't be encoded.
+func locationHash(p *tablepb.Plex) uint32 {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(&tablepb.Plex{Data: p.GetData(), Begun: p.GetBegun()})
 	if err != nil {
 		return 0 // never equal to anything that was noted
@@ -274,7 +274,7 @@ func (o *mapWrite) send(each func(p *plex)) {
 func (l *mapLeg) Completed(*block.Request) {
 	o := l.of
 	m := o.w.m
-	m.answered(&o.until, l.plex, l.Err)
+	m.startDeadline(&o.until, l.plex, l.Err)
 	if l.Err != nil {
 		o.failed |= 1 << l.plex.number
 		o.why = l.Err
@@ -289,7 +289,7 @@ func (l *mapLeg) Completed(*block.Request) {
 // logged: every map has the regions on their way, or its plex has failed (M3).
 func (s *segment) logged() {
 	w := s.w
-	if s.failed != 0 && !w.lost(&s.mapWrite) {
+	if s.failed != 0 && !w.handleFailure(&s.mapWrite) {
 		return
 	}
 	for _, r := range s.regions[len(s.regions)-s.flight:] {
@@ -312,7 +312,7 @@ func (s *segment) logged() {
 // imaged: every map has the image, or its plex has failed.
 func (w *mapWriter) imaged() {
 	o := &w.image
-	if o.failed != 0 && !w.lost(o) {
+	if o.failed != 0 && !w.handleFailure(o) {
 		return
 	}
 	if w.err != nil { // a log write may have failed since
@@ -340,8 +340,9 @@ func (w *mapWriter) imaged() {
 	w.kick()
 }
 
-// lost maps: their plexes have failed, but for the last; false: nothing can go on.
-func (w *mapWriter) lost(o *mapWrite) (ok bool) {
+// handleFailure fails the plexes whose map could not be written, except the last whole one. It returns false if nothing
+// can go on.
+func (w *mapWriter) handleFailure(o *mapWrite) (ok bool) {
 	if o == &w.image {
 		// The image may be torn. The next one goes into the same place, not over the last good one.
 		defer func(seq uint64) {
@@ -351,7 +352,7 @@ func (w *mapWriter) lost(o *mapWrite) (ok bool) {
 		}(w.seq)
 		if then := w.then; then != nil && w.refuses(o.failed) {
 			w.then = nil
-			then(w.m.spoiler(o.failed, o.why))
+			then(w.m.blameFailedPlex(o.failed, o.why))
 			return false
 		}
 	}
@@ -363,7 +364,7 @@ func (w *mapWriter) lost(o *mapWrite) (ok bool) {
 			w.m.fail(p, o.why)
 			continue
 		}
-		if w.m.wholes() > 1 || w.m.wholes() == 1 && !p.whole() {
+		if w.m.countWhole() > 1 || w.m.countWhole() == 1 && !p.whole() {
 			w.m.fail(p, o.why)
 			continue
 		}
@@ -374,7 +375,7 @@ func (w *mapWriter) lost(o *mapWrite) (ok bool) {
 		}
 		w.m.core.Loop.Set(&w.timer, w.m.core.Loop.Now()+mapRetry)
 		if w.m.core.table.GetReplica() != nil { // only a write that fails lets a Primary save what it has in memory
-			w.m.dirty.wanting.abandon(o.why)
+			w.m.dirty.slotWaiters.abandon(o.why)
 			w.waiting.abandon(o.why)
 		}
 		return false
@@ -391,7 +392,7 @@ func (w *mapWriter) refuses(failed uint32) bool {
 		lost = lost || !got && p.active()
 		kept = kept || got && p.whole() && p.maps != nil
 	}
-	return lost && !(w.first && kept && !final(w.image.why))
+	return lost && !(w.first && kept && !isFinal(w.image.why))
 }
 
 // change of the table, or not after all.

@@ -44,7 +44,7 @@ func (m *mirror) mend(
 // compare what the plex has said with the checksums.
 func (h *mend) compare(data []byte) {
 	for at := h.m.sums.wrong(h.from, h.from, data); at >= 0; at = h.m.sums.wrong(at+page, h.from, data) {
-		h.wrong = lied(h.wrong, at, h.plex.number)
+		h.wrong = addWrongBlock(h.wrong, at, h.plex.number)
 	}
 }
 
@@ -68,7 +68,7 @@ func (h *mend) next() {
 		return
 	}
 	h.tried |= 1 << h.plex.number
-	h.lapses = h.plex.lapses - h.plex.lapsed
+	h.lapses = h.plex.flushFailures - h.plex.openFlushFailures
 	if h.Data == nil {
 		h.Data = m.core.Loop.Alloc(len(h.data))
 	}
@@ -76,7 +76,7 @@ func (h *mend) next() {
 	h.Offset = h.from
 	h.Length = int64(len(h.data))
 	h.Owner = h
-	h.until, h.Until = m.due(), &h.until
+	h.until, h.Until = m.deadline(), &h.until
 	m.core.busy++
 	h.plex.data.Submit(&h.Request)
 }
@@ -85,11 +85,11 @@ func (h *mend) Completed(*block.Request) {
 	s := h.m.sums
 	switch {
 	case h.Err != nil:
-		h.m.gone(h.plex, h.Err)
+		h.m.failIfGone(h.plex, h.Err)
 		if !h.salvage {
 			h.unread = h.Err
 		}
-	case h.tolerant && h.plex.lapses != h.lapses:
+	case h.tolerant && h.plex.flushFailures != h.lapses:
 		// Its disk may have forgotten what others have, and what it had before is what an old checksum says.
 	default:
 		if !h.salvage {
@@ -120,13 +120,13 @@ func (h *mend) end() {
 	h.free()
 	var err error
 	for at := m.sums.wrong(h.from, h.from, h.data); at >= 0; at = m.sums.wrong(at+page, h.from, h.data) {
-		if h.tolerant && m.doubtful(at, at+page) && !m.damage.has(at) { // the range may have clean regions, too
+		if h.tolerant && m.inRecovery(at, at+page) && !m.damage.has(at) { // the range may have clean regions, too
 			continue
 		}
 		i := slices.IndexFunc(h.wrong, func(w wrongBlock) bool { return w.at == at })
 		if err = h.unread; err == nil {
-			err = fmt.Errorf("%w: 4096 bytes at %d of mirror %s", errRotten, at, m.id)
-			m.damaged(at, h.wrong[i].plexes)
+			err = fmt.Errorf("%w: 4096 bytes at %d of mirror %s", errChecksum, at, m.id)
+			m.recordDamage(at, h.wrong[i].plexes)
 		}
 		h.wrong = slices.Delete(h.wrong, i, i+1) // rewriting it repairs nothing
 	}

@@ -38,8 +38,8 @@ type mirror struct {
 	sums   *sums
 	summed uint32
 
-	// inside counts requests that the mirror has. They have no token: only what a disk has counts as busy.
-	inside int
+	// inFlight counts requests that the mirror has. They have no token: only what a disk has counts as busy.
+	inFlight int
 	// suspended: nothing is sent to disks but what Prepare sends.
 	suspended bool
 	// leaving: the next table has no such mirror, so what is inside counts as busy.
@@ -48,10 +48,10 @@ type mirror struct {
 	deferred queue // what went on while it was suspended
 	held     queue // done, but a plex lacks it whose detach is not durable yet
 
-	writes  *write // not in use
-	reads   *read
-	parts   *part
-	flushes *flush
+	freeWrites  *write // not in use
+	freeReads   *read
+	freeParts   *part
+	freeFlushes *flush
 
 	turns     int64         // reads so far
 	probing   int           // plexes whose pace is asked for
@@ -104,9 +104,9 @@ type plex struct {
 	// ready was told.
 	ready bool
 
-	// lapses counts flushes that it has failed: it may have forgotten what it had acknowledged. Until a flush with an
-	// open lapse is settled, nothing is read there that others have.
-	lapses, lapsed int
+	// flushFailures counts flushes that it has failed: it may have forgotten what it had acknowledged. Until a flush
+	// with an open lapse is settled, nothing is read there that others have.
+	flushFailures, openFlushFailures int
 
 	// For the choice of reads.
 	reading int
@@ -140,7 +140,7 @@ func (d *mirrored) Info() block.Info { return d.info }
 func (d *mirrored) Submit(r *block.Request) { d.m.submit(r) }
 
 func (m *mirror) submit(r *block.Request) {
-	switch most := m.most(); {
+	switch most := m.maxRequestRegions(); {
 	case r.Op == block.Status:
 		m.status(r)
 		return
@@ -151,7 +151,7 @@ func (m *mirror) submit(r *block.Request) {
 		m.readPieces(r, most<<m.shift)
 		return
 	}
-	m.inside++
+	m.inFlight++
 	switch r.Op {
 	case block.Read:
 		m.read(r)
@@ -167,7 +167,7 @@ func (m *mirror) submit(r *block.Request) {
 
 // finish a request of the layer above.
 func (m *mirror) finish(r *block.Request, err error) {
-	m.inside--
+	m.inFlight--
 	if !m.leaving {
 		m.core.busy++
 	}
@@ -187,8 +187,8 @@ func (m *mirror) failing() bool {
 // readable: some plex takes reads.
 func (m *mirror) readable() bool { return slices.ContainsFunc(m.plexes, (*plex).active) }
 
-// wholes counts plexes that have everything.
-func (m *mirror) wholes() (n int) {
+// countWhole counts plexes that have everything.
+func (m *mirror) countWhole() (n int) {
 	for _, p := range m.plexes {
 		if p.whole() {
 			n++
@@ -204,7 +204,7 @@ func (m *mirror) fail(p *plex, err error) {
 		return
 	}
 	p.failed = err
-	m.lacks(p.number)
+	m.markUnflushedMissing(p.number)
 	m.summed &^= 1 << p.number
 	// The other maps say it at once: if this process dies before vold has decided, the plex is not read there.
 	m.maps.due = true
@@ -212,15 +212,16 @@ func (m *mirror) fail(p *plex, err error) {
 	m.core.Event(m.failure(p))
 }
 
-// gone: a plex whose disk can't be reached need not be rewritten to know that it has failed.
-func (m *mirror) gone(p *plex, err error) {
-	if errors.Is(err, block.ErrGone) && !final(err) && (m.wholes() > 1 || m.wholes() == 1 && !p.whole()) {
+// failIfGone fails a plex whose disk can't be reached, if another one is whole. No write is needed to prove that
+// failure.
+func (m *mirror) failIfGone(p *plex, err error) {
+	if errors.Is(err, block.ErrGone) && !isFinal(err) && (m.countWhole() > 1 || m.countWhole() == 1 && !p.whole()) {
 		m.fail(p, err)
 	}
 }
 
-// lacks notes that a plex may miss what is not known to be on its medium.
-func (m *mirror) lacks(number uint32) {
+// markUnflushedMissing notes that a plex may miss what is not known to be on its medium.
+func (m *mirror) markUnflushedMissing(number uint32) {
 	lack := m.missing[number]
 	if lack == nil {
 		lack = newBitmap(m.regions)
@@ -253,13 +254,13 @@ func (m *mirror) waiting(all []Event) []Event {
 // leave: what is inside must end before the next table, which has no such mirror.
 func (m *mirror) leave() {
 	m.leaving = true
-	m.core.busy += m.inside
+	m.core.busy += m.inFlight
 }
 
 func (m *mirror) resume() {
 	if m.leaving {
 		m.leaving = false
-		m.core.busy -= m.inside
+		m.core.busy -= m.inFlight
 	}
 	m.suspended = false
 	if !m.failing() {
@@ -291,7 +292,7 @@ func (m *mirror) wait(q *queue, s step) {
 
 func (m *mirror) refuse(err error) {
 	m.refusal = err
-	for _, q := range []*queue{&m.held, &m.deferred, &m.dirty.wanting, &m.maps.waiting} {
+	for _, q := range []*queue{&m.held, &m.deferred, &m.dirty.slotWaiters, &m.maps.waiting} {
 		q.abandon(err)
 	}
 }
@@ -324,7 +325,7 @@ func (m *mirror) state() MirrorState {
 
 func (m *mirror) status(r *block.Request) {
 	// What is not known to be alike has no kind yet.
-	if p := m.choose(r.Offset, r.Length, 0); p != nil && !m.doubtful(r.Offset, r.End()) && !m.suspended {
+	if p := m.choose(r.Offset, r.Length, 0); p != nil && !m.inRecovery(r.Offset, r.End()) && !m.suspended {
 		p.data.Submit(r)
 		return
 	}
@@ -332,8 +333,8 @@ func (m *mirror) status(r *block.Request) {
 	m.core.Loop.Complete(r, nil)
 }
 
-// doubtful: plexes may differ in a part of the range.
-func (m *mirror) doubtful(from, to int64) bool {
+// inRecovery reports whether the plexes may differ in a part of the range.
+func (m *mirror) inRecovery(from, to int64) bool {
 	last := (to - 1) >> m.shift
 	if first := from >> m.shift; first == last {
 		return m.recovery.has(first)
@@ -353,7 +354,7 @@ func (m *mirror) choose(offset, length int64, not uint32) *plex {
 		score := int64(p.reading+1) * max(p.latency, 1000)
 		switch m.conf.GetReadPolicy() {
 		case tablepb.ReadPolicy_READ_POLICY_PREFER:
-			if p.number == m.conf.GetPreferred() && p.lapsed == 0 && !p.pace.slow {
+			if p.number == m.conf.GetPreferred() && p.openFlushFailures == 0 && !p.pace.slow {
 				return p
 			}
 		case tablepb.ReadPolicy_READ_POLICY_ROUND:
@@ -366,7 +367,7 @@ func (m *mirror) choose(offset, length int64, not uint32) *plex {
 				score /= 2 // its heads or its read-ahead are there
 			}
 		}
-		if p.lapsed > 0 {
+		if p.openFlushFailures > 0 {
 			score += 1 << 60
 		}
 		if p.pace.slow {
@@ -379,16 +380,16 @@ func (m *mirror) choose(offset, length int64, not uint32) *plex {
 	return best
 }
 
-// forgetful: while a failed flush is not settled, a plex may lack what another one has. That one may have a read error
-// there; what is read here must not be taken for its data, let alone heal it.
-func (m *mirror) forgetful(p *plex, from, to int64) bool {
-	return p.lapsed > 0 && slices.ContainsFunc(m.plexes, func(q *plex) bool { return q.active() && q.lapsed == 0 && !m.lacking(q, from, to) })
+// mayHaveLostWrites reports whether a plex has an unresolved failed flush while another one has the range. That one may
+// have a read error there; what is read here must not be taken for its data, let alone heal it.
+func (m *mirror) mayHaveLostWrites(p *plex, from, to int64) bool {
+	return p.openFlushFailures > 0 && slices.ContainsFunc(m.plexes, func(q *plex) bool { return q.active() && q.openFlushFailures == 0 && !m.lacking(q, from, to) })
 }
 
-// having a range all along: where plexes can't differ, those that lack nothing there.
-func (m *mirror) having(from, to int64) (all uint32) {
+// plexesWith returns a bit for each ACTIVE plex that lacks nothing in a range, and none if the range is in recovery.
+func (m *mirror) plexesWith(from, to int64) (all uint32) {
 	for _, p := range m.plexes {
-		if p.active() && !m.lacking(p, from, to) && !m.doubtful(from, to) {
+		if p.active() && !m.lacking(p, from, to) && !m.inRecovery(from, to) {
 			all |= 1 << p.number
 		}
 	}
@@ -418,19 +419,19 @@ func (m *mirror) lacking(p *plex, from, to int64) bool {
 	return next >= 0 && next <= (to-1)>>m.shift
 }
 
-// answered: an operation has waited for its plexes for as long as they take, until a whole one has done it.
-func (m *mirror) answered(until *time.Duration, p *plex, err error) {
-	if *until == 0 && err == nil && p.whole() && p.lapsed == 0 {
-		*until = m.due()
+// startDeadline starts the time-out of an operation's other plexes once a whole plex has done it.
+func (m *mirror) startDeadline(until *time.Duration, p *plex, err error) {
+	if *until == 0 && err == nil && p.whole() && p.openFlushFailures == 0 {
+		*until = m.deadline()
 	}
 }
 
-// due is when a plex has failed that does not answer.
-func (m *mirror) due() time.Duration { return m.core.Loop.Now() + m.core.Patience }
+// deadline is when a plex has failed that does not answer.
+func (m *mirror) deadline() time.Duration { return m.core.Loop.Now() + m.core.Patience }
 
 var errNoPlex = fmt.Errorf("%w: no plex is in service", block.ErrGone)
 
-// final errors are not the fault of a plex.
-func final(err error) bool {
+// isFinal reports whether an error is not the fault of a plex.
+func isFinal(err error) bool {
 	return errors.Is(err, block.ErrFenced) || errors.Is(err, block.ErrNotFast)
 }

@@ -455,8 +455,8 @@ func TestFirstMirror(t *testing.T) {
 	}
 }
 
-// TestHungDisk: a mirror waits for a disk that does not answer for a while, and goes on without it. What the disk does later
-// harms nobody.
+// TestHungDisk: a mirror waits for a disk that does not answer for a while, and goes on without it. What the disk does
+// later harms nobody.
 func TestHungDisk(t *testing.T) {
 	for _, op := range []block.Op{block.Read, block.Write, block.Flush} {
 		b, table := mirrorBench(t)
@@ -557,8 +557,8 @@ func TestUnreadMap(t *testing.T) {
 	}
 }
 
-// TestUnreadMapOfTheWholePlex: plex 1 has forgotten a write, and only plex 0 can give it back. That its disk can't be read
-// for a moment does not make the old data of plex 1 right.
+// TestUnreadMapOfTheWholePlex: plex 1 has forgotten a write, and only plex 0 can give it back. That its disk can't be
+// read for a moment does not make the old data of plex 1 right.
 //
 // R: 3.10, 3.14
 func TestUnreadMapOfTheWholePlex(t *testing.T) {

@@ -22,7 +22,7 @@ func (r *read) takeOffer() bool {
 	m := r.m
 	from := r.user.Offset
 	to := r.user.End()
-	if r.stage != alone || m.sums == nil || m.sums.unsure || m.doubtful(from, to) || (from|to)%page != 0 {
+	if r.stage != alone || m.sums == nil || m.sums.unsure || m.inRecovery(from, to) || (from|to)%page != 0 {
 		return false
 	}
 	for at := from; at < to; at += page {
@@ -31,10 +31,10 @@ func (r *read) takeOffer() bool {
 			return false
 		}
 	}
-	if m.having(from, to) == 0 {
+	if m.plexesWith(from, to) == 0 {
 		return false
 	}
-	r.tried, r.mixed = m.having(from, to), true
+	r.tried, r.mixed = m.plexesWith(from, to), true
 	r.writeBack()
 	return true
 }

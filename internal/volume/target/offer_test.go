@@ -36,7 +36,7 @@ func TestOfferIsTakenOnlyWithItsChecksum(t *testing.T) {
 		}
 		return o.Err
 	}
-	if err := offer(other); !errors.Is(err, errRotten) || b.do(block.Read, 5*page, page, got) == nil {
+	if err := offer(other); !errors.Is(err, errChecksum) || b.do(block.Read, 5*page, page, got) == nil {
 		t.Fatalf("UNSAFE: another block is taken: %v", err)
 	}
 	if err := errors.Join(offer(right), b.do(block.Read, 5*page, page, got)); err != nil || !bytes.Equal(got, right) {

@@ -54,8 +54,8 @@ func (m *mirror) behind(p *plex, times int64) bool {
 	return read > 0 && p.pace.read > max(times*read, least) || write > 0 && p.pace.write > max(times*write, least)
 }
 
-// judge a plex that has just done something in its time.
-func (m *mirror) judge(p *plex, took time.Duration) {
+// updateSlow decides whether a plex is slow, after it has answered a request.
+func (m *mirror) updateSlow(p *plex, took time.Duration) {
 	x := &p.pace
 	if took < slowLeast && !x.slow && x.since == 0 || !p.active() {
 		return
@@ -96,7 +96,7 @@ func (m *mirror) probe() {
 		if !p.active() {
 			continue
 		}
-		r := &paceRead{m: m, plex: p, until: m.due()}
+		r := &paceRead{m: m, plex: p, until: m.deadline()}
 		r.Op = block.Read
 		r.Offset = at
 		r.Length = min(page, m.size-at)
@@ -121,7 +121,7 @@ func (r *paceRead) Completed(*block.Request) {
 	m, p := r.m, r.plex
 	m.probing--
 	m.core.Loop.Free(r.Data[:page])
-	m.gone(p, r.Err)
+	m.failIfGone(p, r.Err)
 	if r.Err == nil {
 		took := m.core.Loop.Now() - m.probed
 		smooth(&p.pace.read, took)
@@ -129,7 +129,7 @@ func (r *paceRead) Completed(*block.Request) {
 			smooth(&p.pace.read, took)
 		}
 		p.latency += (int64(took) - p.latency) / 8
-		m.judge(p, took)
+		m.updateSlow(p, took)
 		if p.pace.slow || p.active() && m.behind(p, 2) {
 			m.probeNext = m.probed + probeSoon
 		}

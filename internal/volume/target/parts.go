@@ -45,11 +45,11 @@ type part struct {
 }
 
 func (m *mirror) readPart(user *block.Request) {
-	p := m.parts
+	p := m.freeParts
 	if p == nil {
 		p = &part{m: m}
 	} else {
-		m.parts = p.next
+		m.freeParts = p.next
 	}
 	p.next, p.user = nil, user
 	p.Op = block.Read
@@ -74,8 +74,8 @@ func (p *part) Completed(*block.Request) {
 	p.Data = nil
 	p.user = nil
 	p.Err = nil
-	p.next = m.parts
-	m.parts = p
+	p.next = m.freeParts
+	m.freeParts = p
 	m.core.Loop.Complete(user, err)
 }
 
@@ -96,7 +96,7 @@ func (w *write) rests() bool {
 		last := (w.to - 1) &^ (page - 1)
 		for i, at := range [2]int64{w.from &^ (page - 1), last} {
 			// Where plexes may differ the checksum is made when they are alike again.
-			if i == 1 && at == w.from&^(page-1) || !m.partial(max(at, w.from), min(at+page, w.to)) || at+page > m.size || m.doubtful(at, at+page) {
+			if i == 1 && at == w.from&^(page-1) || !m.partial(max(at, w.from), min(at+page, w.to)) || at+page > m.size || m.inRecovery(at, at+page) {
 				continue
 			}
 			e := &w.ends[i]

@@ -23,10 +23,10 @@ type mirrorPlan struct {
 	// filled: a relayout writes so many bytes of a new mirror before anybody reads them.
 	filled int64
 	// before is what an abort goes back to.
-	before *mirrorPast
+	before *mirrorUndo
 }
 
-type mirrorPast struct {
+type mirrorUndo struct {
 	conf                *tablepb.Mirror
 	size, regions       int64
 	plexes              []*plex
@@ -100,7 +100,7 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 		b.uses = p.disks
 		b.lapsed = &plan.lapsed
 		if old := plan.mirror.plex(p.number); old != nil {
-			b.had, b.keep = old.disks, !old.whole() || plan.mirror.wholes() > 1
+			b.had, b.keep = old.disks, !old.whole() || plan.mirror.countWhole() > 1
 		}
 		var err error
 		if p.data, err = b.target(t.GetData(), depth+1); err != nil {
@@ -158,11 +158,11 @@ func (p *plan) readyFrom(i int, done func(error)) {
 func (p *mirrorPlan) prepare(done func(error)) {
 	m := p.mirror
 	m.suspended = true
-	p.before = &mirrorPast{m.conf, m.size, m.regions, m.plexes, m.recovery, m.unwritten, m.missing, m.summed, m.maps.had}
+	p.before = &mirrorUndo{m.conf, m.size, m.regions, m.plexes, m.recovery, m.unwritten, m.missing, m.summed, m.maps.had}
 	// Maps of plexes that come into service: the truth at a start, and otherwise what a returning one knows.
 	var unknown []*plex
 	for _, q := range p.plexes {
-		if q.maps != nil && (!p.begun || q.state != tablepb.PlexState_PLEX_STATE_NEW) && p.comes(q) {
+		if q.maps != nil && (!p.begun || q.state != tablepb.PlexState_PLEX_STATE_NEW) && p.entersService(q) {
 			unknown = append(unknown, q)
 		}
 	}
@@ -181,16 +181,16 @@ func (p *mirrorPlan) prepare(done func(error)) {
 			old := slices.ContainsFunc(p.before.plexes, func(o *plex) bool { return o.number == q.number && o.maps != nil })
 			known := slices.ContainsFunc(found, func(f foundMap) bool { return f.plex == q && f.image != nil })
 			if q.maps != nil && !old && !known { // what stands there may be newer than any that is known
-				m.maps.leap()
+				m.maps.skipSequence()
 				break
 			}
 		}
 		if m.sums == nil {
-			p.note(done)
+			p.writeMaps(done)
 			return
 		}
-		m.readJournals(slices.DeleteFunc(slices.Clone(p.plexes), func(q *plex) bool { return !p.comes(q) }),
-			func() { p.note(done) })
+		m.readJournals(slices.DeleteFunc(slices.Clone(p.plexes), func(q *plex) bool { return !p.entersService(q) }),
+			func() { p.writeMaps(done) })
 	})
 }
 
@@ -199,14 +199,14 @@ func (p *mirrorPlan) allActive() bool {
 	return !slices.ContainsFunc(p.plexes, func(q *plex) bool { return q.state != tablepb.PlexState_PLEX_STATE_ACTIVE })
 }
 
-// comes says whether a plex was not in service until now.
-func (p *mirrorPlan) comes(q *plex) bool {
+// entersService says whether a plex was not in service until now.
+func (p *mirrorPlan) entersService(q *plex) bool {
 	i := slices.IndexFunc(p.before.plexes, func(o *plex) bool { return o.number == q.number })
 	return q.data != nil && (i < 0 || p.before.plexes[i].data == nil)
 }
 
-// note in the maps of the new table what it needs.
-func (p *mirrorPlan) note(done func(error)) {
+// writeMaps writes what the new table needs to its maps.
+func (p *mirrorPlan) writeMaps(done func(error)) {
 	if p.before == nil {
 		return // aborted
 	}
@@ -273,27 +273,27 @@ func (p *mirrorPlan) apply(found []foundMap) error {
 			if q.state == tablepb.PlexState_PLEX_STATE_ACTIVE {
 				return fmt.Errorf("plex %d is ACTIVE and was never copied to", q.number)
 			}
-			m.lacksAll(q.number)
+			m.markAllMissing(q.number)
 			continue
 		}
 		if err := m.change(old[i], q); err != nil {
 			return err
 		}
 	}
-	m.older(found)
-	p.unproved()
+	m.markStalePlexes(found)
+	p.markMaplessPlexes()
 	for _, f := range found { // what the returning one knows
 		if f.image != nil {
 			m.maps.seq = max(m.maps.seq, f.image.seq)
 		}
-		m.says(f)
+		m.mergeReturningMap(f)
 	}
-	m.forget()
-	m.sound(m.size, math.MaxInt64)
+	m.forgetRemovedPlexes()
+	m.clearDamage(m.size, math.MaxInt64)
 	if m.sums != nil {
 		m.sums.resize()
 	}
-	if m.wholes() == 0 && slices.ContainsFunc(old, func(q *plex) bool { return q.active() && whole&(1<<q.number) != 0 }) {
+	if m.countWhole() == 0 && slices.ContainsFunc(old, func(q *plex) bool { return q.active() && whole&(1<<q.number) != 0 }) {
 		return errors.New("none of the ACTIVE plexes has everything yet: wait for the copy, or keep the one that has")
 	}
 	return nil
@@ -320,14 +320,14 @@ func (m *mirror) change(old, q *plex) error {
 	switch {
 	// What was copied there since has been given up.
 	case q.state != fresh && old.table.GetBegun() != q.table.GetBegun():
-		m.lacksAll(q.number)
+		m.markAllMissing(q.number)
 	case q.state == fresh:
-		if old.state != fresh || whereabouts(old.table) != whereabouts(q.table) {
-			m.lacksAll(q.number)
+		if old.state != fresh || locationHash(old.table) != locationHash(q.table) {
+			m.markAllMissing(q.number)
 			q.failed = nil
 		}
 	case q.state == detached, old.state == detached:
-		m.lacks(q.number)
+		m.markUnflushedMissing(q.number)
 		if q.state == active && !m.missing[q.number].empty() {
 			return fmt.Errorf("plex %d was DETACHED and can't be ACTIVE at once: make it RETURNING", q.number)
 		}
@@ -340,14 +340,14 @@ func (m *mirror) change(old, q *plex) error {
 		}
 		m.missing[q.number] = nil
 	case q.state == returning && old.state == active:
-		m.lacks(q.number)
+		m.markUnflushedMissing(q.number)
 	}
 	return nil
 }
 
-// lacksAll, also what nobody has written: that may have been read, and must read the same from this plex. So those
-// regions are made alike like any others. Nothing that was known of its number is true.
-func (m *mirror) lacksAll(number uint32) {
+// markAllMissing notes that a plex lacks everything, and forgets all that was known of its number. That includes
+// unwritten regions: somebody may have read them, and must read the same from this plex.
+func (m *mirror) markAllMissing(number uint32) {
 	for _, p := range m.plexes {
 		if lack := m.missing[p.number]; lack != nil && p.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
 			lack.or(m.unwritten)
@@ -361,33 +361,33 @@ func (m *mirror) lacksAll(number uint32) {
 	m.summed &^= 1 << number
 }
 
-// unproved plexes come into service and have no map: nothing tells how old their disks are. Those that are ACTIVE count
-// all the same.
-func (p *mirrorPlan) unproved() {
+// markMaplessPlexes notes that plexes which enter service without a map lack everything: nothing tells how old their
+// disks are. Those that are ACTIVE count all the same.
+func (p *mirrorPlan) markMaplessPlexes() {
 	for _, q := range p.plexes {
-		if q.maps == nil && q.state != tablepb.PlexState_PLEX_STATE_ACTIVE && p.comes(q) {
-			p.mirror.lacksAll(q.number)
+		if q.maps == nil && q.state != tablepb.PlexState_PLEX_STATE_ACTIVE && p.entersService(q) {
+			p.mirror.markAllMissing(q.number)
 		}
 	}
 }
 
-// older maps than a plex had are those of a disk that was put back from a copy: nothing says what else it lacks.
-// One that can't be read may be such a map. But that is no reason to give up the last plex that was whole (M6).
-func (m *mirror) older(found []foundMap) {
+// markStalePlexes finds plexes whose map is older than one that they had. Such a disk was restored from a copy, so it
+// lacks everything. An unreadable map may be such a map, but is no reason to give up the last whole plex (M6).
+func (m *mirror) markStalePlexes(found []foundMap) {
 	for _, f := range found {
 		had := m.maps.had[f.plex.number]
 		if had == 0 || f.image != nil && f.image.seq >= had {
 			continue
 		}
-		if unread := f.image == nil && !errors.Is(f.err, errForeign); unread && f.plex.whole() && m.wholes() == 1 {
+		if unread := f.image == nil && !errors.Is(f.err, errForeign); unread && f.plex.whole() && m.countWhole() == 1 {
 			continue
 		}
-		m.lacksAll(f.plex.number)
+		m.markAllMissing(f.plex.number)
 	}
 }
 
-// forget what is known of plexes that are gone: others will have their numbers.
-func (m *mirror) forget() {
+// forgetRemovedPlexes drops what is known of plexes that the table no longer has: others will get their numbers.
+func (m *mirror) forgetRemovedPlexes() {
 	for i := range m.missing {
 		if m.plex(uint32(i)) == nil {
 			m.missing[i], m.maps.had[i] = nil, 0
@@ -410,7 +410,7 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 		m.sums = &sums{}
 		m.sums.init(m)
 	}
-	truth := p.truth(found)
+	truth := p.mergeActiveMaps(found)
 	m.maps.seq, m.maps.had = truth.seq, truth.had
 	m.recovery = truth.planes[planeRecovery]
 	m.unwritten = truth.planes[planeUnwritten]
@@ -419,7 +419,7 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 	}
 	m.summed, m.damage = truth.summed, truth.damage
 	m.core.damages += int64(len(m.damage))
-	m.sound(m.size, math.MaxInt64)
+	m.clearDamage(m.size, math.MaxInt64)
 	for _, q := range p.plexes {
 		n := q.number
 		if q.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
@@ -427,9 +427,9 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 		}
 		switch bit := uint32(1) << n; {
 		case truth.begun[n] != 0 && truth.begun[n] != q.table.GetBegun()+1: // another plex had its number
-			m.lacksAll(n)
-		case q.state == tablepb.PlexState_PLEX_STATE_NEW && (truth.copying[n] == 0 || truth.copying[n] != whereabouts(q.table)):
-			m.lacksAll(n)
+			m.markAllMissing(n)
+		case q.state == tablepb.PlexState_PLEX_STATE_NEW && (truth.copying[n] == 0 || truth.copying[n] != locationHash(q.table)):
+			m.markAllMissing(n)
 		case truth.known&bit != 0:
 			m.missing[n] = newBitmap(m.regions)
 			m.missing[n].or(truth.planes[n])
@@ -438,19 +438,19 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 			}
 		case truth.inService&bit != 0 || q.state == tablepb.PlexState_PLEX_STATE_ACTIVE:
 		default:
-			m.lacksAll(n)
+			m.markAllMissing(n)
 		}
 		if q.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
-			m.lacks(n) // recovery has the regions that were active
+			m.markUnflushedMissing(n) // recovery has the regions that were active
 		}
 	}
-	m.older(found)
-	p.unproved()
-	m.forget()
+	m.markStalePlexes(found)
+	p.markMaplessPlexes()
+	m.forgetRemovedPlexes()
 	if m.sums != nil {
 		m.sums.unsure = m.summed&^truth.checked != 0
 	}
-	if m.wholes() == 0 { // those that had more are away: what is here counts, and is made alike
+	if m.countWhole() == 0 { // those that had more are away: what is here counts, and is made alike
 		for _, q := range p.plexes {
 			if q.state == tablepb.PlexState_PLEX_STATE_ACTIVE {
 				m.recovery.or(m.missing[q.number])
@@ -460,19 +460,19 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 	}
 	for _, f := range found {
 		n := f.plex.number
-		if f.image != nil && truth.copying[n] == whereabouts(f.plex.table) && f.image.seq >= truth.had[n] {
+		if f.image != nil && truth.copying[n] == locationHash(f.plex.table) && f.image.seq >= truth.had[n] {
 			continue // it was on its way back already, and this was taken into account then
 		}
 		if f.plex.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
-			m.says(f)
+			m.mergeReturningMap(f)
 		}
 	}
 	return nil
 }
 
-// says: what differs on a plex that returns by its own map (M8): what was dirty when it left, and what it has got while
-// those that are ACTIVE now were away.
-func (m *mirror) says(f foundMap) {
+// mergeReturningMap adds to what a returning plex lacks by its own map (M8): what was dirty when it left, and what it
+// has got while those that are ACTIVE now were away.
+func (m *mirror) mergeReturningMap(f foundMap) {
 	lack := m.missing[f.plex.number]
 	if f.image == nil || lack == nil {
 		return
@@ -488,9 +488,9 @@ func (m *mirror) says(f foundMap) {
 	lack.trim(m.regions) // the mirror may have shrunk since
 }
 
-// truth is what the maps of the ACTIVE plexes say, with the regions that were
-// active moved to those that need recovery (M5).
-func (p *mirrorPlan) truth(found []foundMap) *image {
+// mergeActiveMaps returns what the maps of the ACTIVE plexes say, with the regions that were active moved to those that
+// need recovery (M5).
+func (p *mirrorPlan) mergeActiveMaps(found []foundMap) *image {
 	t := &image{regions: p.regions}
 	damaged := 0
 	foreign := uint32(0)
@@ -576,7 +576,7 @@ func (p *plan) drop() {
 			continue
 		}
 		for _, o := range q.plexes { // its map may be a new one by now, and no longer tells what it lacks
-			if lack := m.missing[o.number]; q.comes(o) && lack != nil && m.plex(o.number) == o {
+			if lack := m.missing[o.number]; q.entersService(o) && lack != nil && m.plex(o.number) == o {
 				past.missing[o.number] = lack.resized(past.regions)
 			}
 		}
@@ -611,7 +611,7 @@ func (p *plan) adopt(old []*mirror) (mirrors []*mirror) {
 		q.mirror.copy.reset()
 		if q.lapsed {
 			p.lapsed = true
-			q.mirror.doubtDirty()
+			q.mirror.markDirtyForRecovery()
 		}
 		mirrors = append(mirrors, q.mirror)
 	}
@@ -666,7 +666,7 @@ func closeAll(c *core, all []*mirror, done func(error)) {
 			}
 			done(err)
 		}
-		c.settle()
+		c.notifyIfIdle()
 	}
 	var settle func(left []*mirror)
 	settle = func(left []*mirror) {

@@ -54,11 +54,11 @@ type backLeg struct {
 }
 
 func (m *mirror) newRead(user *block.Request) *read {
-	r := m.reads
+	r := m.freeReads
 	if r == nil {
 		r = &read{m: m}
 	} else {
-		m.reads = r.next
+		m.freeReads = r.next
 	}
 	r.next = nil
 	r.user = user
@@ -75,7 +75,7 @@ func (m *mirror) newRead(user *block.Request) *read {
 func (m *mirror) readHeld(user *block.Request) {
 	r := m.newRead(user)
 	r.stage, r.held = alone, true
-	m.inside++
+	m.inFlight++
 	if m.leaving {
 		m.core.busy++
 	}
@@ -84,7 +84,7 @@ func (m *mirror) readHeld(user *block.Request) {
 
 func (m *mirror) read(user *block.Request) {
 	r := m.newRead(user)
-	if r.compares() || user.Flags&block.Offered != 0 || m.doubtful(user.Offset, user.End()) && !r.raw() {
+	if r.compares() || user.Flags&block.Offered != 0 || m.inRecovery(user.Offset, user.End()) && !r.raw() {
 		r.exclude()
 		return
 	}
@@ -102,7 +102,7 @@ func (r *read) exclude() {
 }
 
 func (r *read) locked() {
-	if r.stage == plain && r.m.doubtful(r.user.Offset, r.user.End()) && !r.raw() {
+	if r.stage == plain && r.m.inRecovery(r.user.Offset, r.user.End()) && !r.raw() {
 		r.exclude()
 		return
 	}
@@ -137,7 +137,7 @@ func (r *read) resume() {
 		return
 	}
 	r.plex = m.choose(r.user.Offset, r.user.Length, r.excluded())
-	if r.plex == nil || m.forgetful(r.plex, r.user.Offset, r.user.End()) {
+	if r.plex == nil || m.mayHaveLostWrites(r.plex, r.user.Offset, r.user.End()) {
 		if r.asked != 0 {
 			r.compared()
 			return
@@ -151,12 +151,12 @@ func (r *read) resume() {
 	r.begun = m.core.Loop.Now()
 	m.turns++
 	r.plex.turn = m.turns
-	r.lapses = r.plex.lapses
+	r.lapses = r.plex.flushFailures
 	r.plex.reading++
 	r.plex.nearEnd = r.user.End()
 	r.until = 0
 	if len(m.plexes) > 1 && m.choose(r.user.Offset, r.user.Length, r.tried|1<<r.plex.number) != nil {
-		r.until = m.due()
+		r.until = m.deadline()
 	}
 	l := &r.leg
 	l.Op = block.Read
@@ -183,7 +183,7 @@ func (r *read) claim() bool {
 			return true
 		}
 		if !m.dirty.take(first, last) {
-			m.wait(&m.dirty.wanting, r)
+			m.wait(&m.dirty.slotWaiters, r)
 			m.dirty.clean()
 			return false
 		}
@@ -195,7 +195,7 @@ func (r *read) claim() bool {
 		return false
 	}
 	r.stage = alone
-	m.used(first, last)
+	m.markWritten(first, last)
 	return true
 }
 
@@ -215,8 +215,8 @@ func (m *mirror) degraded() bool {
 	return false
 }
 
-// used regions are no longer unwritten.
-func (m *mirror) used(first, last int64) {
+// markWritten notes that some regions are no longer unwritten.
+func (m *mirror) markWritten(first, last int64) {
 	for r := first; r <= last; r++ {
 		if m.unwritten.has(r) {
 			m.unwritten.clear(r)
@@ -233,7 +233,7 @@ func (r *read) Completed(*block.Request) {
 	r.plex.reading--
 	r.plex.latency += (int64(r.m.core.Loop.Now()-r.begun) - r.plex.latency) / 8
 	err := r.leg.Err
-	if err == nil && r.lapses != r.plex.lapses && r.m.choose(r.user.Offset, r.user.Length, 1<<r.plex.number) != nil {
+	if err == nil && r.lapses != r.plex.flushFailures && r.m.choose(r.user.Offset, r.user.Length, 1<<r.plex.number) != nil {
 		r.resume() // it may have forgotten meanwhile what others have
 	} else {
 		r.answered(err)
@@ -244,7 +244,7 @@ func (r *read) Completed(*block.Request) {
 func (r *read) answered(err error) {
 	m := r.m
 	switch {
-	case r.compares() && !final(err):
+	case r.compares() && !isFinal(err):
 		r.compare(err)
 	case err == nil && r.raw():
 		r.done(nil)
@@ -255,13 +255,13 @@ func (r *read) answered(err error) {
 		}
 		r.done(nil)
 	case err == nil:
-		m.mend(r.user.Offset, r.user.Data, r.plex, m.doubtful(r.user.Offset, r.user.End()), r.mended)
-	case final(err):
+		m.mend(r.user.Offset, r.user.Data, r.plex, m.inRecovery(r.user.Offset, r.user.End()), r.mended)
+	case isFinal(err):
 		r.done(err)
 	default:
 		r.tried |= 1 << r.plex.number
 		r.err = err
-		m.gone(r.plex, err)
+		m.failIfGone(r.plex, err)
 		if r.stage == plain && !r.raw() && m.choose(r.user.Offset, r.user.Length, r.tried) != nil {
 			r.exclude()
 			return
@@ -277,7 +277,7 @@ func (r *read) mended(rotten uint32, wrong []wrongBlock, err error) {
 		return
 	}
 	r.mixed, r.wrong = rotten != 0, wrong
-	if !r.m.doubtful(r.user.Offset, r.user.End()) { // else a checksum may be older than the data, and all get it anyway
+	if !r.m.inRecovery(r.user.Offset, r.user.End()) { // else a checksum may be older than the data, and all get it anyway
 		r.tried |= rotten
 	}
 	if err != nil {
@@ -295,7 +295,7 @@ func (r *read) writeBack() {
 		m.wait(&m.deferred, r)
 		return
 	}
-	doubtful := m.doubtful(r.user.Offset, r.user.End())
+	doubtful := m.inRecovery(r.user.Offset, r.user.End())
 	if cap(r.backs) < len(m.plexes) {
 		r.backs = make([]backLeg, len(m.plexes))
 	}
@@ -314,7 +314,7 @@ func (r *read) writeBack() {
 		l.Until = &r.until
 		fill(&l.Request, block.FUA, r.user.Data, p.data)
 	}
-	r.stage, r.until = back, m.due() // what was read is on a plex
+	r.stage, r.until = back, m.deadline() // what was read is on a plex
 	r.left = len(r.backs)
 	if r.left == 0 || doubtful && r.left == 1 && r.backs[0].plex == r.plex && !r.mixed {
 		r.agreed(doubtful)
@@ -352,11 +352,11 @@ func (r *read) returned() {
 			}
 		}
 	}
-	if err := m.settle(reached|m.having(r.user.Offset, r.user.End()), r.failed, r.err); err != nil {
+	if err := m.resolveOutcome(reached|m.plexesWith(r.user.Offset, r.user.End()), r.failed, r.err); err != nil {
 		r.done(err)
 		return
 	}
-	r.agreed(m.doubtful(r.user.Offset, r.user.End()))
+	r.agreed(m.inRecovery(r.user.Offset, r.user.End()))
 }
 
 // agreed on what was read. While the detach of a plex is not durable, a crash would
@@ -387,7 +387,7 @@ func (r *read) done(err error) {
 		m.lock.release(r)
 	}
 	if err == nil && m.sums != nil && r.choice == nil {
-		m.sound(user.Offset, user.End())
+		m.clearDamage(user.Offset, user.End())
 	}
 	r.endComparison()
 	r.leg.Data = nil
@@ -395,8 +395,8 @@ func (r *read) done(err error) {
 	r.err = nil
 	r.plex = nil
 	r.wrong = nil
-	r.next = m.reads
-	m.reads = r
+	r.next = m.freeReads
+	m.freeReads = r
 	m.finish(user, err)
 }
 

@@ -31,7 +31,7 @@ type relayout struct {
 	flushes          int64 // so far
 	suspended        bool
 	deferred         queue
-	spare            *relaid
+	spare            *relayoutRequest
 }
 
 // Places in relayout.trees.
@@ -119,7 +119,7 @@ func (r *relayout) mayEnd(next *plan) error {
 		return nil
 	}
 	dropsBusy := func(m *mirror) bool {
-		return m.inside > 0 && !slices.ContainsFunc(next.mirrors, func(p *mirrorPlan) bool { return p.mirror == m })
+		return m.inFlight > 0 && !slices.ContainsFunc(next.mirrors, func(p *mirrorPlan) bool { return p.mirror == m })
 	}
 	if !r.ready() || !r.finished() || slices.ContainsFunc(r.volume.mirrors, dropsBusy) {
 		return errors.New("the relayout still uses both layouts")

@@ -20,8 +20,8 @@ type windowCopier struct {
 
 	next int64
 	// window counts windows, and setbacks also what is copied again: a flush proves nothing across either.
-	window, setbacks int
-	lapses           uint64 // of the volume, when the copy began
+	window, rewinds int
+	lapses          uint64 // of the volume, when the copy began
 	// complete: the trees are alike in the window, durably. proven: they have been, so a table may rely on it (L2).
 	complete, proven bool
 	// ordered: no write from before the relayout is left that a copy could overtake.
@@ -32,20 +32,20 @@ type windowCopier struct {
 	meter
 }
 
-// lookAgain is the pause of a copier that waits for something which sends no news.
-const lookAgain = 10 * time.Millisecond
+// pollInterval is the pause of a copier that waits for something which sends no news.
+const pollInterval = 10 * time.Millisecond
 
 // windowJob copies one piece, or flushes. It has its range for itself meanwhile: L4.
 type windowJob struct {
 	block.Request
-	c                *windowCopier
-	busy             bool
-	window, setbacks int
-	from, to         int64
-	source           int
-	began            time.Duration
-	buffer           []byte
-	choice           block.Choice
+	c               *windowCopier
+	busy            bool
+	window, rewinds int
+	from, to        int64
+	source          int
+	began           time.Duration
+	buffer          []byte
+	choice          block.Choice
 }
 
 func (c *windowCopier) init(r *relayout) {
@@ -62,7 +62,7 @@ func (c *windowCopier) begin() {
 	c.window++
 	c.disputes.forget()
 	c.next, _ = c.r.window()
-	c.lapses = c.r.volume.lapses
+	c.lapses = c.r.volume.possibleLosses
 	c.complete = false
 	c.proven = false
 	c.err = nil
@@ -71,7 +71,7 @@ func (c *windowCopier) begin() {
 // again: a range may differ between the trees. The copy goes back there after a pause.
 func (c *windowCopier) again(from, to int64, why error) {
 	if first, end := c.r.window(); from < end && first < to {
-		c.setbacks++
+		c.rewinds++
 		c.next = min(c.next, max(from, first))
 		c.complete = false
 		c.err = why
@@ -92,7 +92,7 @@ func (c *windowCopier) start() {
 	}
 	c.ordered = c.ordered || !slices.ContainsFunc(v.mirrors, (*mirror).writesInPieces)
 	if !c.ordered {
-		v.Loop.Set(&c.timer, now+lookAgain)
+		v.Loop.Set(&c.timer, now+pollInterval)
 		return
 	}
 	most := copyJobs
@@ -132,7 +132,7 @@ func (c *windowCopier) launch(op block.Op, from, to int64) {
 	r := c.r
 	first, _ := r.window()
 	j := &c.jobs[slices.IndexFunc(c.jobs[:], func(j windowJob) bool { return !j.busy })]
-	*j = windowJob{c: c, busy: true, window: c.window, setbacks: c.setbacks, from: from, to: to}
+	*j = windowJob{c: c, busy: true, window: c.window, rewinds: c.rewinds, from: from, to: to}
 	j.source = r.treeAt(first)
 	j.Op = op
 	j.Owner = j
@@ -162,7 +162,7 @@ func (j *windowJob) resume() {
 		j.Offset = j.from
 		j.Length = j.to - j.from
 		j.Data = j.buffer[:j.to-j.from]
-		if j.c.disputes.doubts(&r.volume.core, j.from) {
+		if j.c.disputes.needsComparison(&r.volume.core, j.from) {
 			j.Choice = &j.choice
 		}
 		r.send(j.source, &j.Request)
@@ -179,7 +179,7 @@ func (j *windowJob) resume() {
 func (j *windowJob) Completed(*block.Request) {
 	v := j.c.r.volume
 	if j.Op == block.Flush && j.Err != nil {
-		v.lapsed(j.Err) // users have written there, too
+		v.recordPossibleLoss(j.Err) // users have written there, too
 	}
 	switch {
 	case j.Op != block.Read || j.Err != nil:
@@ -206,7 +206,7 @@ func (j *windowJob) end(err error) {
 	switch {
 	case j.window != c.window:
 	case j.Op == block.Flush:
-		c.flushed(j.setbacks, err)
+		c.flushed(j.rewinds, err)
 	case err != nil:
 		c.again(j.from, j.to, fmt.Errorf("%v of %d bytes at %d: %w", j.Op, j.to-j.from, j.from, err))
 	default:
@@ -224,20 +224,20 @@ func (j *windowJob) end(err error) {
 	c.kick()
 	r.leave(true)
 	v.serving--
-	v.part()
+	v.stopIfIdle()
 }
 
 // flushed proves the window, unless something has gone wrong since its copy began: L3.
 func (c *windowCopier) flushed(setbacks int, err error) {
 	v := c.r.volume
-	if err == nil && c.lapses != v.lapses {
-		err = errForgotten
+	if err == nil && c.lapses != v.possibleLosses {
+		err = errConcurrentFlush
 	}
-	c.lapses = v.lapses
+	c.lapses = v.possibleLosses
 	switch {
 	case err != nil:
 		c.again(0, c.r.info.Size, err)
-	case setbacks == c.setbacks:
+	case setbacks == c.rewinds:
 		c.complete = true
 		c.proven = true
 		c.err = nil

@@ -2,28 +2,28 @@ package target
 
 import "github.com/holdfast-ha/holdfast/internal/volume/block"
 
-// relaid is a user's request in a relayout. It goes piece by piece, each by the table that is in force then.
-type relaid struct {
+// relayoutRequest is a user's request in a relayout. It goes piece by piece, each by the table that is in force then.
+type relayoutRequest struct {
 	r        *relayout
 	user     *block.Request
 	twoSided bool
 
 	from, to int64 // the piece
 	tree     int   // that the piece is read from
-	stage    relaidStage
+	stage    relayoutStage
 	legs     [2]block.Request
 	left     int
 	page     []byte
 	err      error
-	next     *relaid
+	next     *relayoutRequest
 }
 
 // A write to a part of a page in the window reaches the other tree as the whole page. That tree may have no valid rest
 // yet from which to compute a checksum.
-type relaidStage uint8
+type relayoutStage uint8
 
 const (
-	sendsPiece relaidStage = iota
+	sendsPiece relayoutStage = iota
 	readsPage
 	writesPage
 )
@@ -45,10 +45,10 @@ func (r *relayout) submit(q *block.Request) {
 	}
 	o := r.spare
 	if o == nil {
-		o = &relaid{}
+		o = &relayoutRequest{}
 	}
 	r.spare = o.next
-	*o = relaid{r: r, user: q, twoSided: r.enter(), to: q.Offset}
+	*o = relayoutRequest{r: r, user: q, twoSided: r.enter(), to: q.Offset}
 	from := q.Offset &^ (page - 1)
 	to := (q.End() + page - 1) &^ (page - 1)
 	if q.Op == block.Flush { // a byte of its own behind the end, for which only the copier's flush competes
@@ -62,10 +62,10 @@ func (r *relayout) submit(q *block.Request) {
 	r.volume.release()
 }
 
-func (o *relaid) locked() { o.resume() }
+func (o *relayoutRequest) locked() { o.resume() }
 
 // resume implements [step].
-func (o *relaid) resume() {
+func (o *relayoutRequest) resume() {
 	r := o.r
 	switch {
 	case !r.admits(o):
@@ -87,7 +87,7 @@ func (o *relaid) resume() {
 	}
 }
 
-func (o *relaid) sendPiece() {
+func (o *relayoutRequest) sendPiece() {
 	u := o.user
 	o.from = o.to
 	o.tree = o.r.treeAt(o.from)
@@ -116,7 +116,7 @@ func (o *relaid) sendPiece() {
 	o.send(o.tree, both, piece)
 }
 
-func (o *relaid) send(tree int, both bool, q block.Request) {
+func (o *relayoutRequest) send(tree int, both bool, q block.Request) {
 	q.Owner = o
 	o.legs[0], o.left = q, 1
 	o.r.send(tree, &o.legs[0])
@@ -127,7 +127,7 @@ func (o *relaid) send(tree int, both bool, q block.Request) {
 }
 
 // Completed implements [block.Owner].
-func (o *relaid) Completed(leg *block.Request) {
+func (o *relayoutRequest) Completed(leg *block.Request) {
 	v := o.r.volume
 	if leg.Err != nil && o.err == nil {
 		o.err, o.user.Disk = leg.Err, leg.Disk
@@ -144,9 +144,9 @@ func (o *relaid) Completed(leg *block.Request) {
 }
 
 // abandon implements [step].
-func (o *relaid) abandon(err error) { o.end(err) }
+func (o *relayoutRequest) abandon(err error) { o.end(err) }
 
-func (o *relaid) end(err error) {
+func (o *relayoutRequest) end(err error) {
 	r, u := o.r, o.user
 	switch {
 	case err == nil || u.Op == block.Read:
@@ -164,6 +164,6 @@ func (o *relaid) end(err error) {
 		r.lock.release(o)
 	}
 	r.leave(o.twoSided)
-	*o = relaid{next: r.spare}
+	*o = relayoutRequest{next: r.spare}
 	r.spare = o
 }

@@ -93,7 +93,7 @@ func TestDamageOutlastsRecovery(t *testing.T) {
 	b.load(table)
 	for _, when := range []string{"during", "after"} {
 		for _, op := range []block.Op{block.Write, block.Read} {
-			if err := b.do(op, 5*page, 512, make([]byte, 512)); !errors.Is(err, errRotten) {
+			if err := b.do(op, 5*page, 512, make([]byte, 512)); !errors.Is(err, errChecksum) {
 				t.Errorf("%s of a part %s recovery: %v", op, when, err)
 			}
 		}

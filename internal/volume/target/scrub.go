@@ -154,7 +154,7 @@ func (s *scrub) resume() {
 		if n == len(s.legs) {
 			s.legs = append(s.legs, scrubLeg{s: s, buffer: m.core.Loop.Alloc(scrubPiece)})
 		}
-		s.legs[n].plex, s.legs[n].lapses = p, p.lapses-p.lapsed
+		s.legs[n].plex, s.legs[n].lapses = p, p.flushFailures-p.openFlushFailures
 		n++
 	}
 	s.left = n
@@ -190,7 +190,7 @@ func (s *scrub) abandon(error) { s.end() }
 // Completed implements [block.Owner].
 func (l *scrubLeg) Completed(*block.Request) {
 	s := l.s
-	s.m.answered(&s.until, l.plex, l.Err)
+	s.m.startDeadline(&s.until, l.plex, l.Err)
 	s.left--
 	if s.left == 0 {
 		if l.Op == block.Read {
@@ -212,14 +212,14 @@ func (s *scrub) compare() {
 		case l.Err != nil:
 			s.bad |= 1 << l.plex.number
 			s.count()
-			m.gone(l.plex, l.Err)
+			m.failIfGone(l.plex, l.Err)
 		case s.good == nil:
 			s.good = l
 		}
 	}
 	// A disk that has failed a flush meanwhile may have forgotten what the others have.
-	outdated := func(l scrubLeg) bool { return l.plex != nil && (l.plex.lapses != l.lapses || !l.plex.active()) }
-	if m.suspended || m.refusal != nil || m.doubtful(s.from, s.to) || slices.ContainsFunc(s.legs, outdated) {
+	outdated := func(l scrubLeg) bool { return l.plex != nil && (l.plex.flushFailures != l.lapses || !l.plex.active()) }
+	if m.suspended || m.refusal != nil || m.inRecovery(s.from, s.to) || slices.ContainsFunc(s.legs, outdated) {
 		s.again()
 		return
 	}
@@ -253,7 +253,7 @@ func (s *scrub) compare() {
 		}
 	}
 	m.core.busy += s.left
-	s.until = m.due()
+	s.until = m.deadline()
 	if s.left == 0 {
 		s.end()
 		return
@@ -296,7 +296,7 @@ func (s *scrub) compareBlock(at, to int64) {
 				}
 			}
 			if s.spared == 0 {
-				m.damaged(at, all)
+				m.recordDamage(at, all)
 			}
 			return // nobody has it: whoever reads it is told
 		}
@@ -412,7 +412,7 @@ func (s *scrub) count() {
 func (s *scrub) differs(p *plex, at int64) {
 	s.bad |= 1 << p.number
 	s.count()
-	s.wrong = lied(s.wrong, at, p.number)
+	s.wrong = addWrongBlock(s.wrong, at, p.number)
 }
 
 func (s *scrub) written() {
@@ -434,7 +434,7 @@ func (s *scrub) written() {
 			}
 		}
 	}
-	_ = m.settle(reached, missed, err) // if nobody else is whole, it stays as it is
+	_ = m.resolveOutcome(reached, missed, err) // if nobody else is whole, it stays as it is
 	s.end()
 }
 
@@ -455,7 +455,7 @@ func (s *scrub) end() {
 	s.settled = nil
 	m.lock.release(s)
 	pause := time.Duration(0)
-	if m.inside > 0 {
+	if m.inFlight > 0 {
 		pause = m.core.Loop.Now() - s.begun // users first
 	}
 	if rate := m.conf.GetCopyRate(); rate > 0 {

@@ -442,7 +442,7 @@ func (u *user) Completed(*block.Request) {
 		w.model.end(u.first, u.n, u.begun, u.Err == nil, u.Flags&block.FUA != 0)
 	case block.Read:
 		defer w.model.answered(u.begun)
-		if errors.Is(u.Err, errRotten) {
+		if errors.Is(u.Err, errChecksum) {
 			w.fail("a block is rotten on sound disks: %v", u.Err)
 		}
 		if u.Err != nil {
@@ -466,9 +466,9 @@ func (u *user) Completed(*block.Request) {
 func (w *world) crash(power bool) {
 	w.say("crash; power lost: %t", power)
 	w.seen[fmt.Sprintf("crash.%t", power)]++
-	// A disk that fails a flush forgets what it had acknowledged. Until the other maps know, nothing tells which disk that is.
-	// So it is if their disk can't be read afterwards. A table that is being prepared may say DETACHED already; what counts is the
-	// one that was decided.
+	// A disk that fails a flush forgets what it had acknowledged. Until the other maps know, nothing tells which disk
+	// that is. So it is if their disk can't be read afterwards. A table that is being prepared may say DETACHED
+	// already; what counts is the one that was decided.
 	forgot := false
 	for _, m := range w.volume.mirrors {
 		w.seen[fmt.Sprintf("crash.spread.%t", m.dirty.wide)]++
@@ -476,7 +476,7 @@ func (w *world) crash(power bool) {
 		failing := slices.ContainsFunc(w.table.Root.GetMirror().Plexes, func(p *tablepb.Plex) bool {
 			return p.State == tablepb.PlexState_PLEX_STATE_ACTIVE && m.missing[p.Number] != nil
 		})
-		unsettled := slices.ContainsFunc(m.plexes, func(p *plex) bool { return p.lapsed > 0 })
+		unsettled := slices.ContainsFunc(m.plexes, func(p *plex) bool { return p.openFlushFailures > 0 })
 		forgot = forgot || unsettled || failing && (m.maps.due || m.maps.image.busy > 0 || unreadable)
 	}
 	whole := w.whole()
@@ -579,7 +579,7 @@ func (w *world) heal() {
 	if !w.loop.RunUntil(quiet, 2*time.Minute) {
 		for _, m := range w.volume.mirrors {
 			w.say("suspended %t, inside %d, lock %d, dirty: cleaning %t, wanting %d; maps: busy %d, due %t, waiting %d, pending %d; copier: busy %d, flush %t, region %d, copied %d, open %v, timer %d",
-				m.suspended, m.inside, len(m.lock.entries), m.dirty.cleaning, len(m.dirty.wanting.steps), m.maps.image.busy, m.maps.due, len(m.maps.waiting.steps), len(m.maps.pending),
+				m.suspended, m.inFlight, len(m.lock.entries), m.dirty.cleaning, len(m.dirty.slotWaiters.steps), m.maps.image.busy, m.maps.due, len(m.maps.waiting.steps), len(m.maps.pending),
 				m.copy.busy, m.copy.flush, m.copy.region, len(m.copy.copied), m.copy.open, m.copy.timer.Index)
 		}
 		w.fail("it does not come to rest: preparing %t, %s, %+v", w.preparing, states(w.table), w.volume.State().Mirrors)

@@ -16,8 +16,8 @@ type spread struct {
 }
 
 const (
-	// briskly is the time in which the load must use up a whole budget. A slower one has time for its second trips.
-	briskly = 5 * time.Second
+	// widenWithin is the time in which the load must use up a whole budget. A slower one has time for its second trips.
+	widenWithin = 5 * time.Second
 	// usualSweep is the time between sweeps.
 	usualSweep = 30 * time.Second
 	// zoneProof is how many regions of a zone are dirty before the rest of it is expected.
@@ -38,7 +38,7 @@ func (d *dirty) limit() int {
 // adapt a budget that is nearly used up. True: it is wide now, and nothing has to be cleaned.
 func (d *dirty) adapt() bool {
 	now := d.m.core.Loop.Now()
-	brisk := d.jumps >= d.usual/16 && now-d.since <= briskly*time.Duration(d.jumps)/time.Duration(d.usual)
+	brisk := d.jumps >= d.usual/16 && now-d.since <= widenWithin*time.Duration(d.jumps)/time.Duration(d.usual)
 	d.spread = spread{wide: !d.wide && brisk && d.fits(), since: now, sweepAt: now + d.m.core.sweep, swept: d.epoch}
 	d.grow()
 	return d.wide
@@ -68,7 +68,7 @@ func (d *dirty) missed(region int64) {
 			dirty++
 		}
 	}
-	for r := from; r < to && dirty >= zoneProof && !d.pressed(); r++ {
+	for r := from; r < to && dirty >= zoneProof && !d.nearlyFull(); r++ {
 		if d.slotOf[r] == 0 && !d.m.unwritten.has(r) {
 			d.link(d.add(r))
 		}

@@ -70,7 +70,7 @@ func (w *world) whole() (all []int) {
 		return nil
 	}
 	for _, p := range w.volume.mirrors[0].plexes {
-		if p.whole() && p.lapsed == 0 {
+		if p.whole() && p.openFlushFailures == 0 {
 			all = append(all, int(p.number))
 		}
 	}

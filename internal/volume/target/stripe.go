@@ -12,8 +12,8 @@ type stripe struct {
 
 func (s *stripe) Info() block.Info { return s.info }
 
-// deal finds the column that holds an offset, and the place there.
-func deal(offset int64, columns, shift int) (column int, at int64) {
+// locateInStripe finds the column that holds an offset, and the place there.
+func locateInStripe(offset int64, columns, shift int) (column int, at int64) {
 	unit := offset >> shift
 	row := unit / int64(columns)
 	return int(unit - row*int64(columns)), row<<shift + offset&(1<<shift-1)
@@ -33,7 +33,7 @@ func (s *stripe) Submit(r *block.Request) {
 		return
 	}
 	if first == last {
-		column, at := deal(r.Offset, len(s.columns), s.shift)
+		column, at := locateInStripe(r.Offset, len(s.columns), s.shift)
 		r.Offset = at
 		s.columns[column].Submit(r)
 		return
@@ -43,11 +43,11 @@ func (s *stripe) Submit(r *block.Request) {
 		return
 	}
 	p := s.core.split(r, int(last-first+1))
-	column, _ := deal(r.Offset, len(s.columns), s.shift)
+	column, _ := locateInStripe(r.Offset, len(s.columns), s.shift)
 	for i := range p.parts {
 		from := max(r.Offset, (first+int64(i))<<s.shift)
 		p.cut(i, from-r.Offset, min(r.End(), (first+int64(i)+1)<<s.shift)-from)
-		_, p.parts[i].Offset = deal(from, len(s.columns), s.shift)
+		_, p.parts[i].Offset = locateInStripe(from, len(s.columns), s.shift)
 	}
 	for i := range p.parts {
 		s.columns[column].Submit(&p.parts[i])
@@ -66,11 +66,11 @@ func (s *stripe) zero(r *block.Request, first, last int64) {
 		// Units first+i, first+i+n ... up to last are one run of this column.
 		begin := max(r.Offset, (first+int64(i))<<s.shift)
 		final := last - (last-first-int64(i))%n
-		_, from := deal(begin, len(s.columns), s.shift)
-		_, to := deal(min(r.End(), (final+1)<<s.shift)-1, len(s.columns), s.shift)
+		_, from := locateInStripe(begin, len(s.columns), s.shift)
+		_, to := locateInStripe(min(r.End(), (final+1)<<s.shift)-1, len(s.columns), s.shift)
 		p.parts[i].Offset, p.parts[i].Length = from, to+1-from
 	}
-	column, _ := deal(r.Offset, len(s.columns), s.shift)
+	column, _ := locateInStripe(r.Offset, len(s.columns), s.shift)
 	for i := range p.parts {
 		s.columns[column].Submit(&p.parts[i])
 		column++

@@ -60,7 +60,7 @@ func (l *sumLoad) next() {
 		}
 		l.until = 0
 		if l.found || l.source() != nil {
-			l.until = m.due()
+			l.until = m.deadline()
 		}
 		l.Op = block.Read
 		l.Offset = sumsJournal + l.p.number*page
@@ -72,7 +72,7 @@ func (l *sumLoad) next() {
 		return
 	}
 	if l.found {
-		l.judge()
+		l.resolve()
 		return
 	}
 	clear(l.p.sums[:]) // nobody knows
@@ -95,7 +95,7 @@ func (l *sumLoad) Completed(*block.Request) {
 	}
 	switch {
 	case l.Err != nil:
-		m.gone(l.plex, l.Err)
+		m.failIfGone(l.plex, l.Err)
 	case !into.decode(l.Data, m.id):
 		l.damaged = true
 		own := func(e sumEntry) bool { return e.from&bit != 0 }
@@ -140,9 +140,10 @@ func (l *sumLoad) end() {
 	p.waiting.resume()
 }
 
-// judge between plexes that say different things of some blocks: right is what the data of a whole plex confirm.
-func (l *sumLoad) judge() {
-	j := &sumJudge{l: l}
+// resolve decides between plexes that have different checksums for some blocks: the data on the plexes show which is
+// right.
+func (l *sumLoad) resolve() {
+	j := &sumResolver{l: l}
 	for i, first := range &l.said[0] {
 		differs := l.blind && first != 0
 		for k := range l.said {
@@ -157,8 +158,8 @@ func (l *sumLoad) judge() {
 	j.next()
 }
 
-// sumJudge reads one block after the other from one plex after the other.
-type sumJudge struct {
+// sumResolver reads one block after the other from one plex after the other.
+type sumResolver struct {
 	block.Request
 	l      *sumLoad
 	open   []int64 // blocks of the page
@@ -169,9 +170,9 @@ type sumJudge struct {
 }
 
 // at is the offset of the block in work.
-func (j *sumJudge) at() int64 { return (j.l.p.number*sumsPerPage + j.open[0]) * page }
+func (j *sumResolver) at() int64 { return (j.l.p.number*sumsPerPage + j.open[0]) * page }
 
-func (j *sumJudge) next() {
+func (j *sumResolver) next() {
 	m := j.l.s.m
 	for len(j.open) > 0 {
 		if at := j.at(); at+page <= m.size {
@@ -179,8 +180,8 @@ func (j *sumJudge) next() {
 			if j.plex != nil {
 				j.tried |= 1 << j.plex.number
 				j.until = 0
-				if m.wholes() > 1 {
-					j.until = m.due()
+				if m.countWhole() > 1 {
+					j.until = m.deadline()
 				}
 				j.Op = block.Read
 				j.Offset = at
@@ -202,7 +203,7 @@ func (j *sumJudge) next() {
 }
 
 // decide the checksum of the block in work.
-func (j *sumJudge) decide(sum uint32) {
+func (j *sumResolver) decide(sum uint32) {
 	if i := j.open[0]; !bitmap(j.l.written[:]).has(i) {
 		j.l.p.sums[i] = sum
 	}
@@ -212,14 +213,14 @@ func (j *sumJudge) decide(sum uint32) {
 }
 
 // Completed implements [block.Owner].
-func (j *sumJudge) Completed(*block.Request) {
+func (j *sumResolver) Completed(*block.Request) {
 	m := j.l.s.m
 	switch sum, i := sumOf(j.Data), j.open[0]; {
 	case j.Err != nil:
 		j.unread = true
-		m.gone(j.plex, j.Err)
+		m.failIfGone(j.plex, j.Err)
 	case slices.ContainsFunc(j.l.said, func(s sumSaid) bool { return s[i] == sum }):
-		m.sound(j.at(), j.at()+page)
+		m.clearDamage(j.at(), j.at()+page)
 		j.decide(sum)
 	}
 	j.next()

@@ -76,7 +76,7 @@ func NewSumCache(bytes int) *SumCache { return &SumCache{limit: max(bytes/sumPag
 // errSuspended ends work of a mirror's own that goes on under the next table.
 var errSuspended = errors.New("the table changes")
 
-var errRotten = errors.Join(block.ErrIO, errors.New("no plex has what its checksum says"))
+var errChecksum = errors.Join(block.ErrIO, errors.New("no plex has what its checksum says"))
 
 func (s *sums) init(m *mirror) {
 	s.m, s.cache = m, m.core.Sums
@@ -274,7 +274,7 @@ func (s *sums) write(from, to int64, data []byte) {
 // set the checksum of a block. Where plexes may differ since a crash, their checksums may, too: then it is written
 // although it is what was read from one of them. So is 0, which a page that could not be read has, too.
 func (s *sums) set(b int64, sum uint32) {
-	s.m.sound(b*page, b*page+1)
+	s.m.clearDamage(b*page, b*page+1)
 	p := s.pages[b/sumsPerPage]
 	if p.load != nil { // the write has had the page since before it was checked again
 		bitmap(p.load.written[:]).set(b % sumsPerPage)

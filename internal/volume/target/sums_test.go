@@ -288,7 +288,7 @@ func TestLateRead(t *testing.T) {
 		t.Fatal("the read was not late")
 	}
 	b.loop.RunFor(time.Hour)
-	if !errors.Is(late.Err, errRotten) {
+	if !errors.Is(late.Err, errChecksum) {
 		t.Errorf("a rotten block is read: %v", late.Err)
 	}
 }
@@ -329,7 +329,7 @@ func TestSumCache(t *testing.T) {
 		got := make([]byte, page)
 		for n := range int64(pages) {
 			err := b.do(block.Read, n*each, page, got)
-			if rotten := n == 2; errors.Is(err, errRotten) != rotten || !rotten && !bytes.Equal(got, pattern(page, uint64(i)<<32|uint64(n)<<16|1)) {
+			if rotten := n == 2; errors.Is(err, errChecksum) != rotten || !rotten && !bytes.Equal(got, pattern(page, uint64(i)<<32|uint64(n)<<16|1)) {
 				t.Errorf("volume %d, page %d: %v", i, n, err)
 			}
 		}

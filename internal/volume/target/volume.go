@@ -62,17 +62,18 @@ type core struct {
 	// changes that were acknowledged so far, and how many of them users have asked to be durable. lapse is what the
 	// next one who asks is told.
 	changes, flushed uint64
-	lapse            error
-	lapses           uint64        // how often a disk may have forgotten something
+	flushErr         error
+	possibleLosses   uint64        // how often a disk may have forgotten something
 	damages          int64         // see Damages
 	usedUntil        time.Duration // see inUse
 }
 
-// lapsed: what was acknowledged and not flushed may be lost, and no user knows.
-func (c *core) lapsed(err error) {
-	c.lapses++
+// recordPossibleLoss notes that acknowledged writes which were not flushed may be lost, so that the next flush reports
+// it.
+func (c *core) recordPossibleLoss(err error) {
+	c.possibleLosses++
 	if c.changes > c.flushed {
-		c.lapse, c.flushed = err, c.changes
+		c.flushErr, c.flushed = err, c.changes
 	}
 }
 
@@ -81,10 +82,10 @@ func (c *core) release() {
 	if c.busy < 0 {
 		panic("target: a request was completed twice")
 	}
-	c.settle()
+	c.notifyIfIdle()
 }
 
-func (c *core) settle() {
+func (c *core) notifyIfIdle() {
 	if c.busy == 0 && c.idle != nil {
 		idle := c.idle
 		c.idle = nil
@@ -104,20 +105,20 @@ type Volume struct {
 	mirrors  []*mirror
 	relayout *relayout // nil: none
 
-	next      *plan // prepared, or being prepared
-	prepared  bool
-	held      bool
-	heldSince time.Duration
-	limits    limits
-	waiting   line  // requests that are held, or over the limits
-	flushes   line  // those that wait for no limit, only while it is held
-	refusal   error // what every request gets
-	serving   int   // requests that are not held here
-	parting   func()
-	ops       *op // not in use
-	counters  block.Counters
-	trace     trace
-	told      map[ID]bool // disks whose failure was told
+	next        *plan // prepared, or being prepared
+	prepared    bool
+	held        bool
+	heldSince   time.Duration
+	limits      limits
+	waiting     opQueue // requests that are held, or over the limits
+	flushes     opQueue // those that wait for no limit, only while it is held
+	refusal     error   // what every request gets
+	serving     int     // requests that are not held here
+	pendingStop func()
+	ops         *op // not in use
+	counters    block.Counters
+	trace       trace
+	told        map[ID]bool // disks whose failure was told
 
 	layer     Layer
 	bypassing int // requests of users that have gone straight to the root
@@ -138,10 +139,10 @@ type op struct {
 	above, below, uncounted bool
 }
 
-// line of ops, in order.
-type line struct{ first, last *op }
+// An opQueue is a list of ops, the oldest first.
+type opQueue struct{ first, last *op }
 
-func (q *line) push(o *op) {
+func (q *opQueue) push(o *op) {
 	if q.last == nil {
 		q.first = o
 	} else {
@@ -150,7 +151,7 @@ func (q *line) push(o *op) {
 	q.last = o
 }
 
-func (q *line) pop() *op {
+func (q *opQueue) pop() *op {
 	o := q.first
 	q.first = o.next
 	if q.first == nil {
@@ -287,9 +288,9 @@ func (o *op) Completed(*block.Request) {
 	if r.Op == block.Flush {
 		v.flushed = max(v.flushed, o.covers)
 		if err == nil {
-			err, v.lapse = v.lapse, nil
+			err, v.flushErr = v.flushErr, nil
 		} else if v.refusal == nil {
-			v.lapsed(err) // others have written since this flush began
+			v.recordPossibleLoss(err) // others have written since this flush began
 		}
 	}
 	if err != nil {
@@ -300,7 +301,7 @@ func (o *op) Completed(*block.Request) {
 	o.answer(err)
 	v.release()
 	v.serving--
-	v.part()
+	v.stopIfIdle()
 }
 
 func (o *op) answer(err error) {
@@ -379,14 +380,14 @@ func (v *Volume) quiesce(then func()) {
 	v.relayout.suspend()
 	for _, m := range v.mirrors {
 		i := slices.IndexFunc(v.next.mirrors, func(p *mirrorPlan) bool { return p.mirror == m })
-		if i < 0 && m.inside > 0 || i >= 0 && v.next.mirrors[i].size < m.size {
+		if i < 0 && m.inFlight > 0 || i >= 0 && v.next.mirrors[i].size < m.size {
 			m.leave() // what it has now has no place later
 		} else {
 			m.suspended = true
 		}
 	}
 	v.idle = then
-	v.settle()
+	v.notifyIfIdle()
 }
 
 // Resume ends the hold with the prepared table, or with the old one. Before the
@@ -413,7 +414,7 @@ func (v *Volume) Resume(abort bool) {
 		clear(v.told)
 		v.mirrors = next.adopt(v.mirrors)
 		if next.lapsed {
-			v.lapsed(errLapsed)
+			v.recordPossibleLoss(errDiskReopened)
 		}
 		v.relayout = next.relayout.adopt()
 	}
@@ -432,7 +433,7 @@ func (v *Volume) resume() {
 	v.admit()
 }
 
-var errLapsed = errors.New("a disk was away, and may have forgotten what was not flushed")
+var errDiskReopened = errors.New("a disk was away, and may have forgotten what was not flushed")
 
 // Refuse has every request fail with err from now on, also those that are held or
 // wait for vold: the end of a lease, or of iod. With nil the volume serves again.
@@ -462,7 +463,7 @@ func (v *Volume) Forget() {
 // start has nothing to repair. The volume is over: it stays held, and its disks are free. Requests that wait for vold
 // keep it waiting, too: Refuse ends that.
 func (v *Volume) Stop(done func(error)) {
-	if v.next != nil || v.parting != nil {
+	if v.next != nil || v.pendingStop != nil {
 		done(errors.New("the volume is stopping already, or a table is being prepared: end that first"))
 		return
 	}
@@ -471,31 +472,31 @@ func (v *Volume) Stop(done func(error)) {
 		return
 	}
 	v.hold()
-	v.parting = func() {
-		f := &farewell{volume: v, done: done}
+	v.pendingStop = func() {
+		f := &finalFlush{volume: v, done: done}
 		f.Op, f.Owner = block.Flush, f
 		v.busy++
 		v.root.Submit(&f.Request)
 	}
-	v.part()
+	v.stopIfIdle()
 }
 
-func (v *Volume) part() {
-	if v.serving == 0 && v.parting != nil {
-		parting := v.parting
-		v.parting = nil
+func (v *Volume) stopIfIdle() {
+	if v.serving == 0 && v.pendingStop != nil {
+		parting := v.pendingStop
+		v.pendingStop = nil
 		parting()
 	}
 }
 
-// farewell is the last flush.
-type farewell struct {
+// finalFlush is the last flush.
+type finalFlush struct {
 	block.Request
 	volume *Volume
 	done   func(error)
 }
 
-func (f *farewell) Completed(*block.Request) {
+func (f *finalFlush) Completed(*block.Request) {
 	f.volume.release()
 	if f.Err != nil {
 		f.done(f.Err)

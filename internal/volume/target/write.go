@@ -47,11 +47,11 @@ type writeLeg struct {
 }
 
 func (m *mirror) write(r *block.Request) {
-	w := m.writes
+	w := m.freeWrites
 	if w == nil {
 		w = &write{m: m}
 	} else {
-		m.writes = w.next
+		m.freeWrites = w.next
 	}
 	w.next, w.user = nil, r
 	if r.Flags&block.Fast != 0 && !m.fastZero() {
@@ -74,7 +74,7 @@ func (m *mirror) fastZero() bool {
 func (w *write) piece(from int64) {
 	m := w.m
 	w.from, w.first = from, from>>m.shift
-	w.to = min(w.user.End(), (w.first+m.most())<<m.shift)
+	w.to = min(w.user.End(), (w.first+m.maxRequestRegions())<<m.shift)
 	w.last = (w.to - 1) >> m.shift
 	w.reached = 0
 	w.missed = 0
@@ -88,13 +88,13 @@ func (w *write) piece(from int64) {
 	}
 }
 
-// most regions that one request may span.
-func (m *mirror) most() int64 { return int64(m.dirty.usual) / 4 }
+// maxRequestRegions returns how many regions one request may span.
+func (m *mirror) maxRequestRegions() int64 { return int64(m.dirty.usual) / 4 }
 
 func (w *write) locked() {
 	w.stage = wantsSlots
-	if w.m.dirty.wanting.any() { // nobody overtakes them
-		w.m.wait(&w.m.dirty.wanting, w)
+	if w.m.dirty.slotWaiters.any() { // nobody overtakes them
+		w.m.wait(&w.m.dirty.slotWaiters, w)
 		return
 	}
 	w.resume()
@@ -106,7 +106,7 @@ func (w *write) resume() {
 	switch w.stage {
 	case wantsSlots:
 		if !m.dirty.take(w.first, w.last) {
-			m.wait(&m.dirty.wanting, w)
+			m.wait(&m.dirty.slotWaiters, w)
 			m.dirty.clean()
 			return
 		}
@@ -131,13 +131,13 @@ func (w *write) resume() {
 			return
 		}
 		for i := range w.ends {
-			if err := w.ends[i].Err; errors.Is(err, errRotten) {
+			if err := w.ends[i].Err; errors.Is(err, errChecksum) {
 				w.done(err) // else the rest of it would be taken for right from now on
 				return
 			}
 		}
 		if w.from%page != 0 && m.damage.has(w.from) || w.to%page != 0 && m.damage.has(w.to) {
-			w.done(errRotten) // the same, where the rest was not read
+			w.done(errChecksum) // the same, where the rest was not read
 			return
 		}
 		w.stage = wantsDisks
@@ -181,7 +181,7 @@ func (w *write) send() {
 		w.done(errNoPlex)
 		return
 	}
-	m.used(w.first, w.last)
+	m.markWritten(w.first, w.last)
 	flags := w.user.Flags &^ block.Hint // copies and checksums need the zeroes
 	if len(m.damage.within(w.from, w.to)) > 0 {
 		flags |= block.FUA // the maps forget the damage next
@@ -221,34 +221,34 @@ func (w *write) send() {
 // Completed implements [block.Owner].
 func (l *writeLeg) Completed(*block.Request) {
 	w := l.w
-	w.m.answered(&w.until, l.plex, l.Err)
+	w.m.startDeadline(&w.until, l.plex, l.Err)
 	if l.Err == nil {
 		w.reached |= 1 << l.plex.number
 		if len(w.legs) > 1 {
 			took := w.m.core.Loop.Now() - w.sent
 			smooth(&l.plex.pace.write, took)
-			w.m.judge(l.plex, took)
+			w.m.updateSlow(l.plex, took)
 		}
 	} else {
 		w.missed |= 1 << l.plex.number
-		if w.err == nil || final(l.Err) {
+		if w.err == nil || isFinal(l.Err) {
 			w.err = l.Err
 		}
 	}
 	l.Data = nil
 	w.left--
 	if w.left == 0 { // 7
-		w.settle()
+		w.legsDone()
 	}
 	w.m.core.release()
 }
 
-// settle what is to come of the plexes that missed it (8).
-func (w *write) settle() {
+// legsDone handles the answers of all plexes (step 8).
+func (w *write) legsDone() {
 	m := w.m
-	if err := m.settle(w.reached, w.missed, w.err); err != nil {
+	if err := m.resolveOutcome(w.reached, w.missed, w.err); err != nil {
 		// The range is undecided on all of them: it stays dirty, and is made alike (M6).
-		m.doubt(w.first, w.last)
+		m.markForRecovery(w.first, w.last)
 		w.done(err)
 		return
 	}
@@ -268,15 +268,15 @@ func (w *write) settle() {
 	w.resume()
 }
 
-// settle an operation that some plexes have done and others not: those have
-// failed, unless nobody else is whole. An error is the operation's.
-func (m *mirror) settle(reached, missed uint32, err error) error {
+// resolveOutcome decides an operation that only some plexes may have done. If a whole plex has done it, those that
+// missed it fail. Otherwise, or after a final error, it returns the error of the operation.
+func (m *mirror) resolveOutcome(reached, missed uint32, err error) error {
 	whole := false
 	reached &^= missed // it may have been read, and not be writable
 	for _, p := range m.plexes {
 		whole = whole || p.whole() && reached&(1<<p.number) != 0
 	}
-	if !whole || missed != 0 && final(err) {
+	if !whole || missed != 0 && isFinal(err) {
 		if err == nil {
 			err = errNoPlex // what has it has failed meanwhile
 		}
@@ -290,8 +290,8 @@ func (m *mirror) settle(reached, missed uint32, err error) error {
 	return nil
 }
 
-// doubt whether plexes are alike in some regions.
-func (m *mirror) doubt(first, last int64) {
+// markForRecovery notes that the plexes may differ in some regions.
+func (m *mirror) markForRecovery(first, last int64) {
 	for r := first; r <= last; r++ {
 		m.recovery.set(r)
 		m.unwritten.clear(r)
@@ -319,7 +319,7 @@ func (w *write) done(err error) {
 func (w *write) end(err error) {
 	m, r := w.m, w.user
 	w.user, w.err = nil, nil
-	w.next = m.writes
-	m.writes = w
+	w.next = m.freeWrites
+	m.freeWrites = w
 	m.finish(r, err)
 }
