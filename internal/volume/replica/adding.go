@@ -16,7 +16,7 @@ const progressUnits = 256
 // writes to it pass the log.
 func beingAdded(v *replicapb.Volume) bool { return v.GetUncopied() > 0 && !v.Grown }
 
-// isSource reports whether a member that stands in this era has all of a volume that is being added.
+// isSource reports whether a member that has reached this context has all of a volume that is being added.
 func (e *logContext) isSource(member string, v *replicapb.Volume) bool {
 	return e.epoch().GetPrimary() == member && (v.Source == member || v.Source == "")
 }

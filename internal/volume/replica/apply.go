@@ -28,18 +28,25 @@ var (
 
 // An applier is the part of a replica that brings the log to the volumes.
 type applier struct {
-	// applying: a round is under way. atMessage: the volumes stand at one.
-	applying, atMessage bool
-	// roundBegan is when the round that is under way began; 0: there is none.
+	// applying is true during a round, and while the bound is raised or a mended block is written. A caller that has
+	// raised applyPauses waits for it to be false.
+	applying bool
+	// atMessage is true while the volumes stand still at an in-band message.
+	atMessage bool
+	// roundBegan is when the present round began, or 0 between rounds.
 	roundBegan time.Duration
-	// applyWaiters counts who waits for the volumes; draining who does not let messages stop them.
-	applyWaiters, draining int
-	// applyError is why the volumes can't be written; "": they can.
+	// applyWaiters counts the callers that wait for the volumes. Rounds do not wait for roundDelay while there are any.
+	applyWaiters int
+	// draining counts the callers that need the whole log applied. The volumes stop at no message while there are any.
+	draining int
+	// applyError says why the volumes can't be written. It is empty while they can.
 	applyError string
-	need       *need
-	// roomNeeded is the room that the kept snapshots lack.
+	// need is the work that the replica has asked of the volume manager, or nil.
+	need *need
+	// roomNeeded is how many bytes wait to be overwritten until the kept snapshots have room for them, or 0.
 	roomNeeded int64
-	frozen     *message
+	// frozen is the message that keeps the volumes still until its application unfreezes them, or nil.
+	frozen *message
 }
 
 // applicable is the offset up to which batches may be applied, once they are durable here: L5.

@@ -33,17 +33,22 @@ type blockAddress struct {
 
 // A mender is the part of a replica that gets bad blocks from other members: L13.
 type mender struct {
-	// bad blocks. True says that one is lost: the volume lacks a write there, whatever it reads as.
+	// bad has the blocks that are known to be bad. A true value says that the block is lost: the volume lacks a write
+	// there, whatever it reads as.
 	bad map[blockAddress]bool
-	// lostChanged: the header has other lost blocks. freshlyLost: nobody has tried to get one of them yet.
-	lostChanged, freshlyLost bool
+	// lostChanged is true if the lost blocks differ from those in the header, so that a checkpoint is due.
+	lostChanged bool
+	// freshlyLost is true if a block was lost that nobody has tried to fetch yet.
+	freshlyLost bool
 	// suspects are ranges that somebody wants to be read.
 	suspects []*replicapb.Range
-	// loans that have no answer, by their numbers; mending counts the blocks in work.
-	loans   map[uint64]*loan
+	// loans are the requests for blocks that wait for an answer, by their numbers.
+	loans map[uint64]*loan
+	// mending counts the blocks in work, which are at most mendsAtOnce.
 	mending int
-	// haltAt is the offset at which the volumes wait for whoever has halting; 0: none.
-	haltAt  int64
+	// haltAt is the offset beyond which nothing is applied now, or 0 if there is no such limit.
+	haltAt int64
+	// halting is held by the fiber that sets haltAt.
 	halting fiber.Lock
 	// toldUntil has, by event code, when it may be announced again.
 	toldUntil map[string]time.Duration

@@ -63,7 +63,7 @@ func (r *replica) checkedEntry(offset int64, data []byte, length, sum uint32) bl
 }
 
 // eachEntry calls f with the data of each entry of a batch, and its offset in the log, for as long as f returns true.
-// The heading is sound, and data has room for the whole batch.
+// The batch header is sound, and data has room for the whole batch.
 func (r *replica) eachEntry(data []byte, f func(offset, length int64, c block.Checked) bool) {
 	h, at := batchHeader(data), int64(page)
 	for i := range h.count() {
@@ -210,7 +210,7 @@ func (r *replica) repairBatch(offsets []int64, buffer []byte) (others, damaged [
 	from := last
 	least := max(last-r.unit+page, r.ring().oldest(r.head.offset))
 	for found := false; ; from -= page {
-		if from < least { // its heading is overwritten or damaged
+		if from < least { // its header is overwritten or damaged
 			return offsets[:len(offsets)-1], []int64{last}, nil
 		}
 		if found, err = r.findBatchHeader(from, buffer); err != nil {
@@ -241,7 +241,7 @@ func (r *replica) repairBatch(offsets []int64, buffer []byte) (others, damaged [
 	return offsets[:first], damaged, err
 }
 
-// findBatchHeader reports whether any copy has a heading at an offset. It changes no copy: the page may be data.
+// findBatchHeader reports whether any copy has a batch header at an offset. It changes no copy: the page may be data.
 func (r *replica) findBatchHeader(offset int64, p []byte) (bool, error) {
 	c := r.checkedBatchHeader(offset, p)
 	for choice := (block.Choice{Mode: block.ReadOne}); choice.Copy < max(choice.Copies, 1); choice.Copy++ {

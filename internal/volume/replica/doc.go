@@ -3,25 +3,30 @@
 //
 // A replica is a layer above its volumes. The Primary appends writes to its log in batches, acknowledges them, and
 // applies them to the volumes in the background. A Secondary appends the same batches to its own log and applies them.
-// Each member notes in a change map at which offset of the log each region last changed. So whoever lacks more than
-// the log has, or has another history, gets the regions that differ. The reasons are in docs/design/replication.md,
-// the bytes in docs/formats/replica-log.md and docs/formats/replica-link.md.
+// Each member notes in a change map at which offset of the log each region last changed. So a member that lacks more
+// than the log has, or has another history, gets the regions that differ in a pass. The listed members are the
+// synchronous ones, for which flushes wait. The reasons are in docs/design/replication.md, the bytes in
+// docs/formats/replica-log.md and docs/formats/replica-link.md.
 //
 //	L1  Writes take effect in the order of the log, on every member.
-//	L2  A volume gets a write only when the log durably has it. Reads see what only the log has.
-//	L3  A write is acknowledged when the log's disk has it and all before it. Each start of a Primary begins an epoch.
-//	L4  A flush is answered when the logs here and of all listed members are durable up to it.
+//	L2  A volume gets a write only when the log durably has it. A read also sees the writes that only the log has.
+//	L3  The Primary acknowledges a write when the log's disk has that write and all earlier ones. Each start of a
+//	    Primary begins an epoch.
+//	L4  The Primary answers a flush when its own log, and that of each listed member, is durable up to the flush.
 //	L5  A Secondary applies only what the Primary has called durable.
-//	L6  A takeover uses the whole log.
+//	L6  A member that takes over keeps its whole log, even the part that the old Primary has not called durable.
 //	L7  Writes, messages and configurations travel in one stream. Snapshots are taken between two batches.
-//	L8  A link costs the application nothing unless a protection says so. The change map names all that has changed.
+//	L8  A slow or broken link does not delay the application, unless a protection asks for that. The change map names
+//	    every region that has changed.
 //	L9  A Secondary keeps its old state in snapshots before a pass overwrites anything.
-//	L10 The old Primary durably refuses writes before it offers its role. It takes that back after a durable refusal.
-//	L11 A Primary that hears of a term that succeeds its own refuses writes. What only it has is kept. Between rivals
-//	    a person decides.
-//	L12 A member is durably off the list before a flush is answered without it. The list goes with the role.
-//	L13 A block of another member is written back only if a checksum or its position proves it.
-//	L14 One judgement says whether a member can take the role. Only a person's force overrules it.
+//	L10 The old Primary durably refuses writes before it offers its role. It takes the role back only after the other
+//	    member has durably refused the offer.
+//	L11 A Primary refuses writes once it hears of a term that succeeds its own. Snapshots keep the writes that only it
+//	    has. If neither of two terms succeeds the other, a person decides.
+//	L12 The Primary durably takes a member off the list before it answers a flush without that member. A migration hands
+//	    the list to the new Primary.
+//	L13 A member repairs a block from another member only if a checksum or a position in the log proves the data right.
+//	L14 [Judge] alone says whether a member can take the role. Only a person's force overrules it.
 //
 // The caller adds every volume to the [Host], applies their tables, connects members, and meets each replica's need.
 package replica

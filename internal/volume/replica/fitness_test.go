@@ -241,7 +241,7 @@ func TestWritesWaitForASecondaryThatRestarts(t *testing.T) {
 
 func TestRatesEndWithTheirCause(t *testing.T) {
 	w, a, b := halfRepaired(t, 2)
-	b.cramped = true
+	b.noRoom = true
 	w.runFor(3 * time.Second)
 	if l := a.linkTo(b); l.Phase != replicapb.Phase_PHASE_RESYNCHRONISING || l.Rate != 0 || a.state().WriteRate != 0 {
 		t.Errorf("a pass that stands still, and no writes: %v, %d bytes a second", l, a.state().WriteRate)

@@ -19,20 +19,22 @@ const (
 
 // A follower is the part of a replica that only a Secondary uses.
 type follower struct {
-	// session that is under way; nil: none.
+	// session is the one that is under way, or nil.
 	session *session
-	// fetch of a takeover that is under way, or whose outcome no order has taken yet; nil: none.
+	// fetch belongs to a takeover. It is set while it runs, and until an order has taken its outcome.
 	fetch *fetch
-	// patched are the volumes that the present repair has written, by number. patchedUnknown: it began before this
-	// process.
-	patched        map[uint32]bool
+	// patched has the numbers of the volumes that the present repair has written.
+	patched map[uint32]bool
+	// patchedUnknown is true if the repair began before the log was opened, so that patched may lack volumes.
 	patchedUnknown bool
-	// primaryDurable is the offset up to which the Primary has called the log durable.
+	// primaryDurable is the offset up to which the Primary has called the log durable. A Secondary applies nothing
+	// beyond it (L5), unless it takes over or leaves.
 	primaryDurable int64
-	// lastUpdate is what the Primary has said last about itself and this member.
+	// lastUpdate is what the Primary has last said about itself and this member, or nil.
 	lastUpdate *replicapb.Batches
-	// patching: volumes are being written by a pass. progress is how far it has come since the last checkpoint.
+	// patching is true while a pass writes to the volumes, or their surplus is zeroed.
 	patching bool
+	// progress is how far the pass has come, or nil if the last checkpoint has recorded that.
 	progress *replicapb.Repair
 }
 
@@ -41,21 +43,24 @@ type session struct {
 	*replica
 	id   uint64
 	link *link
-	// hello and greetings are the link's, as the session knows them. It ends when they change.
-	hello     *replicapb.Hello
+	// hello is the link's hello when the session began. The session ends when the link has another one.
+	hello *replicapb.Hello
+	// greetings is the link's count when the session began. The session ends when this member greets again.
 	greetings uint32
 	// goesOn reports whether the session is still wanted.
 	goesOn func() bool
 	asked  *replicapb.Follow
-	// fetching: the member is another Secondary, and a takeover wants its whole log.
+	// fetching is true if the other member is a Secondary whose whole log a takeover wants.
 	fetching bool
-	// diverged: this log has writes that the other one never had.
+	// diverged is true if this log has writes that the other one never had.
 	diverged bool
-	// unusable: the volumes were so when it asked.
+	// unusable is true if the volumes were in a repair when the session sent its request.
 	unusable bool
-	// inbox has what has come and is not done yet, and waiting its bytes. received is the end of its last batch.
-	inbox    []delivery
-	waiting  int64
+	// inbox has the deliveries that have arrived and are not done yet, in order.
+	inbox []delivery
+	// waiting counts the bytes in inbox. A sender that exceeds twice its window loses the link.
+	waiting int64
+	// received is the end of the last batch that has arrived. The next one must follow it.
 	received mark
 	ack      *replicapb.Ack
 	passReceiver

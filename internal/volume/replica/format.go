@@ -129,13 +129,13 @@ func (h batchHeader) stamp(salt uint32, durable int64) {
 	le.PutUint32(h[4:], h.local(salt))
 }
 
-// whole: the page is the heading of a batch, in any log.
+// whole reports whether the page is the header of a batch, in any log.
 func (h batchHeader) whole() bool {
 	return len(h) >= page && string(h[:4]) == batchMagic && h.count() > 0 && h.count() <= maxEntries &&
 		h.sum() == h.shared()
 }
 
-// at: the page is the heading of the batch at an offset of the log that has this salt.
+// at reports whether the page is the header of the batch at an offset of the log that has this salt.
 func (h batchHeader) at(offset int64, salt uint32) bool {
 	return h.whole() && h.offset() == offset && le.Uint32(h[4:]) == h.local(salt)
 }

@@ -119,7 +119,7 @@ func FuzzHeader(f *testing.F) {
 	})
 }
 
-// A circle that grows at any time moves nothing, and knows exactly what it has overwritten.
+// A ring that grows at any time moves nothing, and knows exactly what it has overwritten.
 func TestCircleGrows(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {

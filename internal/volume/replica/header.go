@@ -117,8 +117,9 @@ func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
 	return saved
 }
 
-// awaitVolumes before a failed flush ends this life. The next one can't begin while a write is under way, and a volume
-// that has lost its last disk may hold one until the disk is back. So the log serves on until then.
+// awaitVolumes waits for their writes before a failed flush closes the log. It can't be opened again while a write is
+// under way, and a volume that has lost its last disk may hold one until the disk is back. So the log serves on until
+// then.
 func (r *replica) awaitVolumes(failure error) {
 	r.applyError = failure.Error()
 	r.applyPauses++

@@ -27,23 +27,33 @@ type link struct {
 	replica *replica
 	name    string
 	member  *replicapb.Member
-	// end of the connection; nil: there is none, and reason says why.
-	end    *end
+	// end is this side of the connection, or nil while the member is disconnected.
+	end *end
+	// reason says why the last connection ended, or why a pass has failed on this one.
 	reason string
-	// hello is what it has said last on this connection, and heard the number of that. greetings counts ours.
-	hello            *replicapb.Hello
-	heard, greetings uint32
-	// known is its last hello on any connection that has named a term. closedAt is when the last connection ended.
-	known    *replicapb.Hello
+	// hello is the member's last hello on this connection, or nil.
+	hello *replicapb.Hello
+	// heard is the number of that hello.
+	heard uint32
+	// greetings counts the hellos of this member. The other one must quote it when it asks for the log.
+	greetings uint32
+	// known is the member's last hello on any connection that named a term, or else its first one.
+	known *replicapb.Hello
+	// closedAt is when the last connection ended.
 	closedAt time.Duration
-	// condition and usable are what it has said last of its copy; nil: nothing. toldCondition is what it has heard.
-	condition, toldCondition *replicapb.Condition
-	usable                   bool
-	// examineWanted is the number of its last request for an examination, and examined that of the last one done.
-	examineWanted, examined uint64
+	// condition is what the member has last said of its copy, or nil. It outlasts the connection.
+	condition *replicapb.Condition
+	// toldCondition is what this member has last told it about its own copy.
+	toldCondition *replicapb.Condition
+	// usable is true if the member has last called its volumes consistent.
+	usable bool
+	// examineWanted is the number of the member's last request for an examination.
+	examineWanted uint64
+	// examined is the number of the last request that this member has carried out.
+	examined uint64
 	// greeted is this member's last hello to it.
 	greeted *replicapb.Hello
-	// sender is its request for this member's log; nil: there is none.
+	// sender answers the member's request for this log. It is nil if there is no request.
 	sender *sender
 	peerProgress
 	// advance counts the bytes by which the Secondary of the two has got on.

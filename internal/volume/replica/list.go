@@ -13,25 +13,38 @@ const joinUnits = 2
 
 // A peerProgress is what a Primary knows of another member's log.
 type peerProgress struct {
-	// acked is the offset up to which that log is durable.
-	acked, ackedWrites int64
-	// logged: this log has all from there on. stale: it has not, and the member waits for a person.
-	logged, stale bool
-	// awaited: flushes wait for it. listed: it lacks no answered flush, and the header says so.
-	awaited, listed bool
-	// joinAt is what it must have before it is listed; flushTo what somebody waits for.
-	joinAt, flushTo int64
-	// slow: it has been awaited, and has not advanced in time.
-	slow     bool
+	// acked is the offset up to which the member's log is durable.
+	acked int64
+	// ackedWrites counts the writes up to acked.
+	ackedWrites int64
+	// logged is true while this log still has everything from acked on.
+	logged bool
+	// stale is true if the log has overflowed for the member, and it gets nothing until a person resumes it.
+	stale bool
+	// awaited is true while flushes wait for the member. It is set before listed, and cleared only when the header no
+	// longer lists the member (L12).
+	awaited bool
+	// listed is true if the member has caught up with all answered flushes. The header records it.
+	listed bool
+	// joinAt is the offset that acked must reach before an awaited member is listed.
+	joinAt int64
+	// flushTo is the offset that somebody waits for acked to reach.
+	flushTo int64
+	// slow is true if the member was awaited and has not advanced within its time-out. It ends when acked reaches
+	// flushTo.
+	slow bool
+	// advanced is when the member last made progress, or a wait for it began.
 	advanced time.Duration
-	// furthest is the most that its log has ever had. To get there again after a restart is no advance.
+	// furthest is the most that the member's log has ever had. To write that again after a restart is no progress.
 	furthest int64
-	// stalledSince is since when it can't write, and stands at stalledAt; 0: it can, or lacks nothing.
+	// stalledSince is since when the member can't write and has taken nothing. It is 0 if it can write, or lacks
+	// nothing.
 	stalledSince time.Duration
-	stalledAt    int64
-	// graceUntil: a Primary that has just started gives it so long to connect.
+	// stalledAt is acked as watchProgress last saw it.
+	stalledAt int64
+	// graceUntil is how long a Primary that has just started counts the member as reachable without a connection.
 	graceUntil time.Duration
-	// patientUntil: its connection has ended, and writes that can't go on without it wait so long before they fail.
+	// patientUntil is how long writes that need the member wait after its connection has ended, before they fail.
 	patientUntil time.Duration
 }
 
@@ -126,7 +139,7 @@ func (r *replica) unstartable() error {
 	return r.unsynchronised()
 }
 
-// listStep returns the next change of the member's standing; nil: none is due.
+// listStep returns the next change of the member's place on the list, or nil if none is due.
 func (l *link) listStep() func(*link) {
 	r := l.replica
 	wanted := l.synchronous() != protectionOff

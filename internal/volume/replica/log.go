@@ -19,12 +19,13 @@ type batch struct {
 	end     mark
 	entries []entry
 	note    *replicapb.Note
-	// data is the batch as the log has it; nil: it is no longer in memory.
+	// data is the batch as the log has it, or nil if it is no longer in memory.
 	data []byte
-	// users of data: the cache, the write to the log, and readers.
-	users   int32
+	// users counts who needs data: the cache, the write to the log, and readers. The last one frees it.
+	users int32
+	// written is true once the log's disk has answered this batch. Earlier ones may still be under way.
 	written bool
-	// own: this member has sealed it since it last read its log.
+	// own is true if this member has sealed the batch since it last opened its log.
 	own bool
 }
 
@@ -47,10 +48,10 @@ func (r *replica) ring() ringLayout { return ringLayout{r.header.Circle} }
 
 func (r *replica) ringStart() int64 { return mapStart + int64(len(r.changes.dirty))*page }
 
-// space that the log volume has for the circle.
+// space that the log volume has for the ring.
 func (r *replica) space() int64 { return (r.log.length() - r.ringStart()) / page * page }
 
-// fits reports whether another batch leaves all that recovery needs in the circle, and the index within its bound.
+// fits reports whether another batch leaves all that recovery needs in the ring, and the index within its bound.
 func (r *replica) fits(indexed int) bool {
 	return r.appendHolds == 0 && r.index.size < indexed && r.head.offset+r.unit <= r.ring().limit(r.header.Applied.Offset)
 }
@@ -123,7 +124,7 @@ func (r *replica) cached(offset int64) []*batch {
 	return r.cache[i:]
 }
 
-// An logWrite is a batch on its way to the log's disk.
+// A logWrite is a batch on its way to the log's disk.
 type logWrite struct {
 	replica *replica
 	batch   *batch
@@ -197,7 +198,7 @@ func (r *replica) requestFlush(offset int64) { r.wanted = max(r.wanted, offset) 
 // keepFlushing the log for whoever wants that. All who ask during one flush share the next.
 func (r *replica) keepFlushing() {
 	for r.wait(func() bool { return r.wanted > r.durable && r.written > r.durable }) {
-		_ = r.flushLog() // a failure ends this life
+		_ = r.flushLog() // a failure closes the log
 	}
 }
 

@@ -203,9 +203,10 @@ type loan struct {
 	volume         *Volume
 	offset, length int64
 	answered       bool
-	// data is nil if the member has not given it. at is where it was exactly so; nil: the member does not know.
+	// data is nil if the member has not given the block.
 	data []byte
-	at   *replicapb.Position
+	// at is a position at which the block had exactly this data. It is nil if the member knows none.
+	at *replicapb.Position
 }
 
 // borrow a block, as it was when this member's volume last got a write there, or later.

@@ -48,7 +48,7 @@ func (r *replica) kept() string {
 
 // awaitRoom waits until so many bytes can be overwritten without breaking the kept snapshots: L9.
 func (r *replica) awaitRoom(bytes int64, goesOn func() bool) bool {
-	cramped := func() bool {
+	lacksRoom := func() bool {
 		for _, v := range r.bound {
 			if r.header.Repair.GetLabel() != "" && bytes > 0 && v.closed == nil && !r.Room(v.id, bytes) {
 				return true
@@ -56,7 +56,7 @@ func (r *replica) awaitRoom(bytes int64, goesOn func() bool) bool {
 		}
 		return false
 	}
-	for !r.closing() && goesOn() && cramped() {
+	for !r.closing() && goesOn() && lacksRoom() {
 		r.roomNeeded = bytes
 		r.waitFor(tick/5, func() bool { return !goesOn() })
 	}

@@ -11,11 +11,16 @@ import (
 
 // passReceiver is the part of a session that takes a pass.
 type passReceiver struct {
-	// announced pass; nil: none has come. ready: the old state is kept.
+	// announced is the pass that the Primary has announced, or nil.
 	announced *replicapb.Pass
-	ready     bool
-	// patches that are written, the bytes that they stand for, and those that they have brought.
-	patches, done, copied int64
+	// ready is true once the member has kept its old state and may take patches (L9).
+	ready bool
+	// patches counts the patches that are written.
+	patches int64
+	// done counts the bytes of the chunks that these patches cover.
+	done int64
+	// copied counts the bytes of data that they have brought.
+	copied int64
 }
 
 // repair the volumes by a pass, which is next in the inbox.

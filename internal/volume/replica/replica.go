@@ -24,79 +24,121 @@ type replica struct {
 	*Host
 	log   *Volume
 	table *replicapb.Table
-	// bound volumes, sorted by number.
+	// bound lists the volumes whose tables name this log, sorted by number.
 	bound []*Volume
-	// links to the other members, sorted by name.
+	// links lead to the other members, sorted by name.
 	links []*link
-	// stopped for good; ended: and nothing of it runs any more.
-	stopped, ended bool
-	// down is why it does not serve, and since when; nil: it serves, or is still on its first start.
-	down      error
+
+	// stopped is set for good when the replica is told to stop.
+	stopped bool
+	// ended is set when the replica has stopped and all its workers have returned.
+	ended bool
+	// down is why the replica does not serve. It is nil while the replica serves, and during its first start.
+	down error
+	// downSince is when the replica was created or went down. Requests wait for logWaitTimeout from then on.
 	downSince time.Duration
-	// applyPauses of applying, and holds of appending.
-	applyPauses, appendHolds int
-	// promised are the offsets up to which writes were acknowledged and called durable before the last failure.
+
+	// applyPauses counts the callers that keep the volumes still. No round begins while it is above 0.
+	applyPauses int
+	// appendHolds counts the callers that keep the log's head still. No batch is appended while it is above 0.
+	appendHolds int
+
+	// promised has the offsets up to which this Primary had acknowledged writes, and called them durable, when its log
+	// closed. Recovery compares them with what it finds.
 	promised struct{ written, durable int64 }
-	// journalled is what a Secondary had acknowledged before the last failure, in the circle that has this salt.
+	// journalled is how far this Secondary's log was committed when it closed, in the ring that has this salt. Recovery
+	// reports a gap if it finds less.
 	journalled struct {
 		offset int64
 		salt   uint32
 	}
-	// survey is the volume manager's last one; nil: none has come. surveyWanted numbers the requests for a new one.
-	survey       *replicapb.Survey
+
+	// survey is the volume manager's last report on the disk group, or nil if none has come.
+	survey *replicapb.Survey
+	// surveyWanted is the number of the last request for a new survey.
 	surveyWanted uint64
 	applications []*application
 	rate         meter
-	// freeAttempts are not in use.
+	// freeAttempts keeps unused attempts, so that a read allocates nothing.
 	freeAttempts []*attempt
-	// rescue is what it has kept of a log that fails; nil: nothing. Before restUntil that log is not read again.
-	rescue      *rescue
+
+	// rescue is what memory had of a Primary's log when that failed, or nil.
+	rescue *rescue
+	// reopenAfter is the time before which the replica does not open a failed log again.
 	reopenAfter time.Duration
-	// writeFailure is the last one that it had as a Secondary; nil: none.
+	// writeFailure is the last failed write of this member as a Secondary, or nil. hasWriteFailure says whether it
+	// still counts.
 	writeFailure *writeFailure
 	logState
 }
 
 // A logState holds all that a replica builds when it opens its log. A failure closes the log and discards this state.
 type logState struct {
-	// open: the log has been read. failure ends the life, once its workers have ended.
-	open    bool
+	// open is true from the end of recovery until the log closes.
+	open bool
+	// failure is the first error that closes the log.
 	failure error
+	// workers counts the fibers and log writes that use this state. The replica discards the state only when it is 0.
 	workers int
-	began   time.Duration
+	// began is when the replica began to read the log.
+	began time.Duration
 
-	// header as it is durable. saving is held by who writes it, checkpointing by who moves its Applied.
-	header                *replicapb.Header
-	firstSlot             int64
-	saving, checkpointing fiber.Lock
-	changes               changeMap
+	// header is the header as it is durable. After recovery only save replaces it.
+	header *replicapb.Header
+	// firstSlot is the offset of the copy that save writes first. The other copy is the one that recovery has used.
+	firstSlot int64
+	// saving is held by the fiber that writes the header.
+	saving fiber.Lock
+	// checkpointing is held by the fiber that moves header.Applied.
+	checkpointing fiber.Lock
+	changes       changeMap
 
-	// applied ≤ durable ≤ written ≤ head. Somebody waits for durable to reach wanted.
-	applied, head            mark
-	durable, written, wanted int64
-	flushes                  fiber.Lock
-	// batches after applied. cache and writing are its ends that are in memory, and on their way to the disk.
-	batches, cache, writing []*batch
-	configs                 []*replicapb.Config // in batches
-	index                   index
-	logReaders              int
+	// applied is the end of the last batch that the volumes have. The offsets keep the order applied ≤ durable ≤
+	// written ≤ head.
+	applied mark
+	// head is the end of the last batch that was appended.
+	head mark
+	// durable is the offset up to which the log survives a power failure.
+	durable int64
+	// written is the offset up to which the log's disk has answered all writes.
+	written int64
+	// wanted is the offset that somebody waits for durable to reach.
+	wanted int64
+	// flushes is held during a flush of the log, so that no two overlap.
+	flushes fiber.Lock
 
+	// batches are all batches between applied and head, in order and without a gap.
+	batches []*batch
+	// cache is the tail of batches whose data the log keeps in memory.
+	cache []*batch
+	// writing is the tail of batches that lies beyond written.
+	writing []*batch
+	// configs are the configurations that the notes in batches carry.
+	configs    []*replicapb.Config
+	index      index
+	logReaders int
+
+	// role is the role in which the member acts. It differs from header.Role during a change of roles.
 	role replicapb.Role
-	// changing is held by who changes the role. No session begins meanwhile.
+	// changing is held by the fiber that changes the role. The member begins to follow no Primary meanwhile.
 	changing fiber.Lock
 	writer
 	applier
 	follower
 	mender
-	// volumeFlushFailed: a volume has failed a flush. waived is the label of snapshots that a person does without.
+
+	// volumeFlushFailed is set when a volume has failed a flush. The replica then keeps no rescue.
 	volumeFlushFailed bool
-	waived            string
-	// logWriteFailed: the log has refused a batch. probing is held by who tests whether it still does.
+	// waived is the label of the snapshots that a person has chosen to do without.
+	waived string
+	// logWriteFailed is set when the log has failed the write of a batch, or a flush.
 	logWriteFailed bool
-	probing        fiber.Lock
-	// checkpointFailed: a checkpoint has failed.
+	// probing is held by the fiber that tests whether the log takes writes again.
+	probing fiber.Lock
+	// checkpointFailed is set when a checkpoint could not flush the volumes or write the change map.
 	checkpointFailed bool
-	// unreadable volumes have failed a flush. They may lack writes that only the next life finds in the log again.
+	// unreadable lists the volumes that have failed a flush. They may lack writes, so their reads fail until recovery
+	// has found these in the log again.
 	unreadable []*Volume
 }
 

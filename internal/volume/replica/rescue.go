@@ -38,7 +38,7 @@ func (r *replica) backlog() int64 {
 	return backlogUnits * r.unit
 }
 
-// keepRescue at the end of a life that has failed, if this is the Primary and nothing is missing.
+// keepRescue saves what memory has of a log that has failed, if this is the Primary and nothing is missing.
 func (r *replica) keepRescue() {
 	if r.stopped || !r.primary() || r.header.Role != primary || r.volumeFlushFailed || r.table.Leaving ||
 		r.absent(r.applied.config) != "" || r.written-r.applied.offset > rescueUnits*r.unit {

@@ -178,11 +178,11 @@ func TestResyncWaitsForRoomAndResumes(t *testing.T) {
 	w.disconnect(a, b)
 	a.puts(16)
 	before, patches := b.raw(), 0
-	x.cut, x.perKiB, b.cramped = false, 20*ms, true
+	x.cut, x.perKiB, b.noRoom = false, 20*ms, true
 	if w.runFor(10 * time.Second); string(before) != string(b.raw()) || b.state().Need.GetRoom() == 0 {
 		t.Fatalf("without room for the old state: %v", b.state())
 	}
-	b.cramped, b.disks[1].Latency = false, time.Second
+	b.noRoom, b.disks[1].Latency = false, time.Second
 	w.await("progress is durable", func() bool { return b.core().header.Repair.GetCursor().GetOffset() > 0 })
 	b.crash(true)
 	x.tamper = func(f *replicapb.Frame, _ []byte) {

@@ -17,10 +17,11 @@ type sender struct {
 	id     uint64
 	asked  *replicapb.Follow
 	theirs selection
-	// ack is the member's last one; nil: none has come.
+	// ack is the member's last acknowledgement, or nil.
 	ack *replicapb.Ack
-	// next is the offset of the first batch that has not been sent; said what the last frame has said.
+	// next is the offset of the first batch that has not been sent.
 	next int64
+	// said is what the last frame has told the member.
 	said *replicapb.Batches
 	pass
 }
@@ -48,7 +49,7 @@ func (s *sender) alive() bool { return s.sender == s && !s.replica.closing() }
 // held: the member gets nothing until a person resumes it.
 func (s *sender) held() bool { return s.replica.primary() && (s.activity() != 0 || s.stale) }
 
-// wait for a condition, and for the link not to be paused; false: the service has ended.
+// wait for a condition, and for the link not to be paused; false: the sender has ended.
 func (s *sender) wait(holds func() bool) bool {
 	s.replica.wait(func() bool { return !s.alive() || !s.held() && holds() })
 	return s.alive()

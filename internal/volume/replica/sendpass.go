@@ -28,11 +28,16 @@ var zeroPage [page]byte
 // gets the blocks that differ. Then it follows the log from that mark: L9.
 type pass struct {
 	passing bool
-	// jobs are the chunks that have no patch yet, in order. issued counts all.
-	jobs   []*job
+	// jobs are the chunks that have no patch yet, in order.
+	jobs []*job
+	// issued counts all chunks so far. At most chunksAtOnce of them lack an acknowledgement.
 	issued int64
-	// Bytes of all chunks, of those that have a patch, and of the data in these.
-	total, done, copied int64
+	// total counts the bytes of all chunks.
+	total int64
+	// done counts the bytes of the chunks whose patches were sent.
+	done int64
+	// copied counts the bytes of data in these patches.
+	copied int64
 }
 
 type job struct {

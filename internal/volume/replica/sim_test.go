@@ -165,7 +165,7 @@ func (m *mischief) strike(s *site) {
 		m.failDisk(s, duration)
 	case 12:
 		m.say("%s: the manager is away, or the Secondary pauses, for %v", s.name, duration)
-		state := []*bool{&s.absent, &s.cramped, &s.table.Paused}[m.rand.IntN(3)]
+		state := []*bool{&s.absent, &s.noRoom, &s.table.Paused}[m.rand.IntN(3)]
 		set := func(to bool) {
 			if *state = to; s.host != nil {
 				s.retable()

@@ -143,15 +143,15 @@ func (l *link) describeSecondary(s *replicapb.LinkState) {
 	if l.synchronous() != protectionOff && !s.Listed {
 		s.Unlisted = cmp.Or(l.flushBlocker(), fmt.Sprintf("it is catching up, and lacks %d KiB", s.LagBytes>>10))
 	}
-	service := l.sender
-	if service != nil && service.ack != nil {
-		s.Reason = cmp.Or(service.ack.Waiting, s.Reason)
-		s.Unapplied = service.ack.Written - service.ack.Applied
+	sender := l.sender
+	if sender != nil && sender.ack != nil {
+		s.Reason = cmp.Or(sender.ack.Waiting, s.Reason)
+		s.Unapplied = sender.ack.Written - sender.ack.Applied
 	}
-	if service != nil && service.passing {
-		s.PassBytes = service.total
-		s.PassDone = service.done
-		s.PassCopied = service.copied
+	if sender != nil && sender.passing {
+		s.PassBytes = sender.total
+		s.PassDone = sender.done
+		s.PassCopied = sender.copied
 	} else if !l.logged && l.acked > 0 {
 		s.PassBytes = r.changes.bytesSince(r.head.config, l.acked)
 	}

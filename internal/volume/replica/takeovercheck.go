@@ -110,9 +110,9 @@ func (t *takeoverCheck) decide() (*replicapb.Answer, error) {
 }
 
 func (t *takeoverCheck) refuseToPassOver(l *link) error {
-	if harm := t.fetchHazard(l); harm != "" {
+	if hazard := t.fetchHazard(l); hazard != "" {
 		return fmt.Errorf("%s has newer writes, but they would leave this copy unusable: there, %s; with --force this "+
-			"site takes over as it is, without these writes", l.name, harm)
+			"site takes over as it is, without these writes", l.name, hazard)
 	}
 	if l.logFailed() {
 		return fmt.Errorf("%s has writes that this site lacks, but its log has failed: bring its disk back, or run "+

@@ -305,7 +305,7 @@ func TestLogReturnsWhileItsOldWritesAreUnderWay(t *testing.T) {
 
 func TestCloseWhileAPassWaitsForRoom(t *testing.T) {
 	w, _, b := halfRepaired(t, 2)
-	b.cramped = true
+	b.noRoom = true
 	w.await("it waits", func() bool { return b.state().Need.GetRoom() > 0 })
 	r := b.core()
 	for _, v := range b.volumes {
@@ -328,13 +328,13 @@ func TestAbandonedVolumesGetNothingMore(t *testing.T) {
 	w, a, b := halfRepaired(t, 2)
 	a.puts(2)
 	w.await("the pass has ended", func() bool { return b.core().header.Repair.GetUntil() > 0 })
-	b.cramped = true
+	b.noRoom = true
 	w.await("a round waits", func() bool { return b.state().Need.GetRoom() > 0 })
 	b.table.Leaving, b.table.Abandoned = true, true
 	b.retable()
 	w.await("released", func() bool { return len(b.state().Released) == 2 })
 	before := b.disks[1].Written
-	b.cramped = false
+	b.noRoom = false
 	if w.runFor(time.Second); b.disks[1].Written != before {
 		t.Error("UNSAFE: the replica writes to a volume that it has released")
 	}

@@ -33,25 +33,33 @@ type Volume struct {
 	id    ID
 	body  Body
 	table *tablepb.Table
-	// replica whose log it is, and owner whose log has its writes; nil: that one is not served.
-	replica, owner *replica
+	// replica is the one whose log this volume is, or nil.
+	replica *replica
+	// owner is the replica whose log has this volume's writes. It is nil if there is none, or its log is not served.
+	owner *replica
 	// former is an owner that has stopped. Until it has ended, its writes could overtake those of the next.
 	former *replica
-	// ready: what was written before it was bound is durable.
+	// ready is true once the flush has ended that covers what was written before the volume was bound.
 	ready bool
-	// released: the log has nothing for it any more, and never will.
+	// released is true if the log has nothing for the volume any more, so that its requests go straight below.
 	released bool
 	stopped  bool
-	// unfinished: it had not been copied completely when it was last part of the replica.
+	// unfinished is true if the volume was not copied completely when it was last part of the replica.
 	unfinished bool
-	// dirty: the replica has written to it since its last flush.
-	dirty   bool
+	// dirty is true if the replica has written to the volume since its last flush.
+	dirty bool
+	// waiting has the requests that are not admitted yet, in order.
 	waiting []*block.Request
-	// testing: test reads are under way. failedTest is why the last ones have failed.
-	testing    bool
+	// testing is true while test reads are under way.
+	testing bool
+	// failedTest is why the last test has failed, or nil.
 	failedTest error
-	// writeErr is why the replica can't write to it. lapse is what the next flush is told.
-	writeErr, flushErr, closed error
+	// writeErr is why the replica could not apply its last writes to the volume. Users' writes fail with it.
+	writeErr error
+	// flushErr reports lost writes to the next flush of a user, once.
+	flushErr error
+	// closed is the error with which the volume was closed for good, or nil.
+	closed error
 }
 
 // Add a volume that has no table yet.

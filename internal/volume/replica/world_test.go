@@ -59,7 +59,7 @@ type site struct {
 	// snapshots by label; busy: some are being taken. absent: the manager does nothing.
 	snapshots    map[string][]byte
 	busy, absent bool
-	cramped      bool
+	noRoom       bool
 	// full: its disk group has no room for another volume, or a longer one.
 	full   bool
 	events []string
@@ -251,7 +251,7 @@ func (s *site) start() {
 			if s.volumes[id[0]].closed != nil {
 				w.t.Errorf("%s asks for room in a volume that has ended", s.name)
 			}
-			return !s.cramped
+			return !s.noRoom
 		},
 		News: func(_ ID, n *replicapb.News) {
 			if n.Code != "" {

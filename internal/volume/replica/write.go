@@ -19,24 +19,37 @@ const (
 
 // A writer is the part of a replica that only a Primary uses.
 type writer struct {
-	// leading: its epoch is durable. starting: it answers nothing yet (L5), at least until listenUntil.
-	leading, starting bool
-	listenUntil       time.Duration
-	// seamless: it goes on exactly where the last Primary has stopped.
+	// leading is true once the first batch of this Primary's epoch is durable.
+	leading bool
+	// starting is true while the Primary answers no request yet (L5).
+	starting bool
+	// listenUntil is how long a starting Primary waits for silent members, which may know a later term.
+	listenUntil time.Duration
+	// seamless is true if this Primary goes on exactly where the last one has stopped.
 	seamless bool
-	// epochEnd is the end of the epoch's first batch, and configEnd that of its last configuration.
-	epochEnd, configEnd int64
-	// Requests wait in queue for a batch, in sealed for the log's disk, and in flushing for durability.
-	queue, sealed, flushing []*op
-	notes                   []*pendingNote
-	freeOps                 []*op
-	// acknowledged is the end of the last write that was answered.
+	// epochEnd is the end of the epoch's first batch.
+	epochEnd int64
+	// configEnd is the end of the last configuration that this Primary has logged, or 0.
+	configEnd int64
+
+	// queue has the writes that wait for a batch.
+	queue []*op
+	// sealed has the writes that are in a batch and wait for the log's disk, in the order of the log.
+	sealed []*op
+	// flushing has the requests that wait for the log to be durable, here and on the awaited members.
+	flushing []*op
+	// notes wait for a batch, and go before the writes in queue.
+	notes   []*pendingNote
+	freeOps []*op
+
+	// acknowledged is the end of the last write that was answered. A flush covers the log up to here.
 	acknowledged int64
-	// answeredFlush: no flush beyond this offset was answered.
+	// answeredFlush is an offset beyond which no flush was answered.
 	answeredFlush int64
-	// inherited is the backlog that it had when it began, as far as that is left.
+	// inherited is what is left of the backlog with which this Primary began. hasRoom allows it on top of the usual
+	// one.
 	inherited int64
-	// copying: no write that overlaps this range is sealed.
+	// copying is the range that copySpan reads and logs. No user's write that overlaps it is sealed meanwhile.
 	copying span
 	// throttle is why writes wait or fail.
 	throttle throttle
@@ -46,17 +59,20 @@ type writer struct {
 // An op is a write, a zeroing or a flush.
 type op struct {
 	user *block.Request
-	// volume is nil where the replica itself writes.
+	// volume is nil for a write of the replica itself.
 	volume *Volume
 	number uint32
-	// sealed bytes so far, and the offset that the log must reach for the answer.
-	sealed, end int64
+	// sealed counts the bytes of the request that are in batches.
+	sealed int64
+	// end is the offset that the log must reach before the request is answered.
+	end int64
 }
 
 // A pendingNote is a control record that is not in a batch yet.
 type pendingNote struct {
 	note *replicapb.Note
-	end  *replicapb.Position // nil: it is not sealed yet
+	// end is the position after the note's batch. It is nil until the note is sealed.
+	end *replicapb.Position
 }
 
 func (r *replica) write(v *Volume, q *block.Request) {

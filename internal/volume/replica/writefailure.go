@@ -20,14 +20,15 @@ func longerPause(pause time.Duration) time.Duration { return min(max(2*pause, re
 // again proves nothing: the failure counts until the member has got beyond its offset.
 type writeFailure struct {
 	cause error
-	// ofLog: the log has refused a batch. Otherwise a checkpoint has failed.
+	// ofLog is true if the log has refused a batch, and false if a checkpoint has failed.
 	ofLog bool
-	// until is the offset that the log, or the checkpoint, has failed to reach in the circle with this salt.
+	// until is the offset that the log, or the checkpoint, has failed to reach.
 	until int64
-	salt  uint32
-	// probed: the log has taken a test write there since.
+	// salt identifies the ring to which until belongs. The failure does not count in another one.
+	salt uint32
+	// probed is true if the log has taken a test write there since.
 	probed bool
-	// pause before the next try.
+	// pause is the time before the next try.
 	pause time.Duration
 }
 
