@@ -80,7 +80,10 @@ func (r *replica) keepApplying() {
 	}
 	for r.wait(due) {
 		r.waitFor(roundDelay, pressing)
-		if !due() || !r.makeDurable(r.applicable()) || !due() {
+		if !due() || !r.makeDurable(r.applicable()) { // L2
+			continue
+		}
+		if !due() { // the flush has let other fibers run
 			continue
 		}
 		if r.header.Bound <= r.applied.offset {
@@ -169,7 +172,10 @@ func (r *replica) applyRound(round []*batch) error {
 	same := func() bool {
 		return len(r.batches) > 0 && r.batches[0] == round[0] && r.applicable() > round[0].from && !r.table.Abandoned
 	}
-	if !r.usable() && !r.awaitRoom(size, same) || !r.wait(func() bool { return r.applyPauses == 0 }) || !same() {
+	if !r.usable() && !r.awaitRoom(size, same) { // L9
+		return errInterrupted
+	}
+	if !r.wait(func() bool { return r.applyPauses == 0 }) || !same() {
 		return errInterrupted
 	}
 	r.checkRound(round)
@@ -261,8 +267,9 @@ func nextWave(changes []change) (wave, rest []change) {
 		i, _ := slices.BinarySearchFunc(wave, c, func(a, b change) int {
 			return cmp.Or(cmp.Compare(a.volume, b.volume), cmp.Compare(a.offset, b.offset))
 		})
-		if i > 0 && wave[i-1].volume == c.volume && wave[i-1].end() > c.offset ||
-			i < len(wave) && wave[i].volume == c.volume && c.end() > wave[i].offset {
+		overlapsPrevious := i > 0 && wave[i-1].volume == c.volume && wave[i-1].end() > c.offset
+		overlapsNext := i < len(wave) && wave[i].volume == c.volume && c.end() > wave[i].offset
+		if overlapsPrevious || overlapsNext {
 			return wave, changes[n:]
 		}
 		wave = slices.Insert(wave, i, c)

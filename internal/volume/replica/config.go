@@ -76,9 +76,16 @@ func (r *replica) edited() bool {
 // wantedConfig is the configuration that the volumes have reached and the table has not; nil: there is none.
 func (r *replica) wantedConfig() *replicapb.Config {
 	c, table := r.applied.config, r.table.Config
+	if c == nil || sameVersion(c, table) || r.table.Abandoned {
+		return nil
+	}
 	// A member that leaves follows only what its last writes need.
-	if c == nil || sameVersion(c, table) || r.table.Abandoned || r.table.Leaving && covers(table, c) || r.edited() ||
-		slices.ContainsFunc(r.configs, func(later *replicapb.Config) bool { return sameVersion(later, table) }) {
+	if r.table.Leaving && covers(table, c) {
+		return nil
+	}
+	isTable := func(later *replicapb.Config) bool { return sameVersion(later, table) }
+	tableIsAhead := r.edited() || slices.ContainsFunc(r.configs, isTable)
+	if tableIsAhead {
 		return nil
 	}
 	return c

@@ -142,7 +142,9 @@ func (r *replica) commonOffset(hello *replicapb.Hello) (common int64, diverged b
 	if r.unsentContent() > 0 {
 		return common, true
 	}
-	return common, common < r.head.offset && (!tentative || common < max(r.primaryDurable, r.header.Bound, r.applied.offset))
+	hasTail := common < r.head.offset
+	tailWasCommitted := common < max(r.primaryDurable, r.header.Bound, r.applied.offset)
+	return common, hasTail && (!tentative || tailWasCommitted)
 }
 
 // ask for all that this member lacks.

@@ -140,9 +140,10 @@ func (r *replica) keepCheckpointing() {
 	behind := func() int64 { return r.applied.offset - r.header.Applied.Offset }
 	pressing := func() bool {
 		limit := r.ring().limit(r.header.Applied.Offset)
-		return behind() >= min(checkpointUnits*r.unit, r.ring().Size/4) ||
-			complete(r.header.Repair, r.applied.offset) ||
-			behind() > 0 && (r.head.offset+2*r.unit > limit || r.table.Leaving || r.configMoved())
+		farBehind := behind() >= min(checkpointUnits*r.unit, r.ring().Size/4)
+		endsRepair := complete(r.header.Repair, r.applied.offset)
+		nearlyFull := r.head.offset+2*r.unit > limit
+		return farBehind || endsRepair || behind() > 0 && (nearlyFull || r.table.Leaving || r.configMoved())
 	}
 	grown := func() bool { return r.space() > r.ring().Size }
 	due := func() bool {

@@ -334,8 +334,11 @@ func (l *link) lend(id uint64, q *replicapb.Borrow) {
 	}
 	c := q.GetChunk()
 	v := r.volume(c.GetVolume())
-	if !r.open || r.closing() || connection.lending >= 4*mendsAtOnce || v == nil || c.Offset < 0 || c.Offset%page != 0 ||
-		c.Offset > maxVolume || c.Length <= 0 || c.Length > page || !v.has(c.Offset, c.Length) {
+	canLend := r.open && !r.closing() && connection.lending < 4*mendsAtOnce
+	isOneBlock := func() bool {
+		return c.Offset >= 0 && c.Offset%page == 0 && c.Offset <= maxVolume && c.Length > 0 && c.Length <= page
+	}
+	if !canLend || v == nil || !isOneBlock() || !v.has(c.Offset, c.Length) {
 		answer(nil, nil)
 		return
 	}

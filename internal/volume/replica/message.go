@@ -295,8 +295,9 @@ func (r *replica) expire() {
 	}
 	for _, m := range r.allPending() {
 		a := m.application
-		if !a.registered && now-m.at >= unregisteredPatience ||
-			a.registered && a.deliverTimeout > 0 && now-max(m.at, a.since) >= a.deliverTimeout {
+		unclaimed := !a.registered && now-m.at >= unregisteredPatience
+		timedOut := a.registered && a.deliverTimeout > 0 && now-max(m.at, a.since) >= a.deliverTimeout
+		if unclaimed || timedOut {
 			r.drop(m)
 		}
 	}

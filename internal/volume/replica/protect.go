@@ -82,9 +82,10 @@ func (l *link) behind(low bool) bool {
 		writes = min(s.LowWrites+1, s.HighWrites)
 		tenths = 9
 	}
-	return s.HighWrites > 0 && r.head.writes-l.ackedWrites >= writes ||
-		s.HighBytes > 0 && r.head.offset-l.acked >= s.HighBytes*tenths/10 ||
-		s.HighMilliseconds > 0 && l.lag().Milliseconds() >= s.HighMilliseconds*tenths/10
+	tooManyWrites := s.HighWrites > 0 && r.head.writes-l.ackedWrites >= writes
+	tooManyBytes := s.HighBytes > 0 && r.head.offset-l.acked >= s.HighBytes*tenths/10
+	tooOld := s.HighMilliseconds > 0 && l.lag().Milliseconds() >= s.HighMilliseconds*tenths/10
+	return tooManyWrites || tooManyBytes || tooOld
 }
 
 func (l *link) byLatency() throttle {

@@ -40,8 +40,13 @@ func (r *replica) backlog() int64 {
 
 // keepRescue saves what memory has of a log that has failed, if this is the Primary and nothing is missing.
 func (r *replica) keepRescue() {
-	if r.stopped || !r.primary() || r.header.Role != primary || r.volumeFlushFailed || r.table.Leaving ||
-		r.absent(r.applied.config) != "" || r.written-r.applied.offset > rescueUnits*r.unit {
+	staysPrimary := !r.stopped && r.primary() && r.header.Role == primary && !r.table.Leaving
+	if !staysPrimary {
+		return
+	}
+	volumesWhole := !r.volumeFlushFailed && r.absent(r.applied.config) == ""
+	backlogFits := r.written-r.applied.offset <= rescueUnits*r.unit
+	if !volumesWhole || !backlogFits {
 		return
 	}
 	x := &rescue{token: r.random(), header: proto.CloneOf(r.header), changes: slices.Clone(r.changes.entries)}

@@ -237,7 +237,9 @@ func (s *sender) compare(j *job) error {
 		ours := buffer[at:min(at+page, j.length)]
 		theirs := [sumSize]byte(j.sums[at/page*sumSize:])
 		zero := isZero(ours)
-		if empty := theirs == [sumSize]byte{}; zero && empty || !zero && !empty && sumOf(ours) == theirs {
+		theirsZero := theirs == [sumSize]byte{}
+		same := zero == theirsZero && (zero || sumOf(ours) == theirs)
+		if same {
 			continue
 		}
 		if last == nil || last.Zero != zero || last.Offset+last.Length != at {

@@ -21,7 +21,10 @@ func (r *replica) clearSurplus(c *replicapb.Config, goesOn func() bool) error {
 		}
 		for at := want.Length; at < v.length(); {
 			keeps := !r.header.Repair.GetReverting() // the snapshots have done their work by then
-			if keeps && !r.awaitRoom(r.unit, goesOn) || !r.wait(func() bool { return r.applyPauses == 0 }) {
+			if keeps && !r.awaitRoom(r.unit, goesOn) {
+				return errStopped
+			}
+			if !r.wait(func() bool { return r.applyPauses == 0 }) {
 				return errStopped
 			}
 			if r.volume(want.Number) != v {

@@ -69,7 +69,10 @@ func (t *takeoverCheck) conclude(answer *replicapb.Answer) (*replicapb.Answer, e
 		}
 		answer = t.answer(nil)
 	}
-	if r.header.Repair != nil && !r.giveUpHistory() || !r.promote(t.nextTerm(), nil) {
+	if r.header.Repair != nil && !r.giveUpHistory() {
+		return nil, cmp.Or(r.failure, errStopped)
+	}
+	if !r.promote(t.nextTerm(), nil) {
 		return nil, cmp.Or(r.failure, errStopped)
 	}
 	return answer, r.overtaken()

@@ -303,7 +303,9 @@ func (v *Volume) Stop(done func(error)) {
 			})
 		}
 		v.host.until(func() bool { return !busy })
-		if r.promised.written > r.promised.durable || r.failure != nil && r.primary() && r.acknowledged > r.durable {
+		unflushedEarlier := r.promised.written > r.promised.durable
+		unflushedNow := r.failure != nil && r.primary() && r.acknowledged > r.durable
+		if unflushedEarlier || unflushedNow {
 			lost = cmp.Or(lost, r.failure, r.down)
 		}
 		v.stopped = true
