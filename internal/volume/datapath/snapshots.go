@@ -171,7 +171,7 @@ func (v *Volume) Scrub(stop bool, from int64) error {
 func (v *Volume) doubtDamaged() {
 	if v.layer.Loaded() && (v.damages != v.Damages() || v.moments != v.layer.MomentsTaken()) {
 		v.damages, v.moments = v.Damages(), v.layer.MomentsTaken()
-		v.EachDamaged(func(offset int64) { v.layer.Doubt(offset, offset+block.Align) })
+		v.EachDamaged(func(offset int64) { v.layer.MarkSuspect(offset, offset+block.Align) })
 	}
 }
 

@@ -16,31 +16,44 @@ var errUnloaded = fmt.Errorf("%w: the snapshot cache has failed", block.ErrGone)
 // cache is a volume that stores blocks for moments and views.
 type cache struct {
 	*Set
-	volume         *Volume
-	loaded         bool
-	workErr        error
-	needsReconcile bool // some rows may be nobody's
+	volume *Volume
+	// loaded is true while header, rows and space are known to match the disks. A commit that fails to write clears it.
+	loaded bool
+	// workErr is why the last step of maintain has failed, or nil.
+	workErr error
+	// needsReconcile asks maintain to drop the rows that no moment needs.
+	needsReconcile bool
 
 	header  cacheHeader
 	rows    []row
 	space   space
 	headers doubleHeader
 
+	// committing is held by whoever loads, changes or repairs the cache's header and bitmaps.
 	committing fiber.Lock
-	commits    int
-	readers    [2]int // by the parity of commits when they began
-	// swept is where the sweep goes on, kept the last entry before it that stays.
-	swept, kept key
-	roomWaiters int   // fibers that wait for room
-	level       int64 // twentieths that are used
-	// discardGroups are the groups in which deleted snapshots have freed pages that the disks still hold.
+	// commits counts the states that the cache has had. A view that sees it change asks the index again (S4).
+	commits int
+	// readers counts the reads under way, by the parity of commits when they began. A commit waits for those of the
+	// state before the present one (S8).
+	readers [2]int
+	// swept is the key at which the sweep goes on.
+	swept key
+	// kept is the last key before swept that the sweep has kept.
+	kept key
+	// roomWaiters counts the fibers that wait for free pages.
+	roomWaiters int
+	// level is how many twentieths of the cache were used at the last measurement.
+	level int64
+	// discardGroups lists, in order, the groups in which deleted snapshots have freed pages that are not discarded yet.
 	discardGroups []int64
 	// written has the regions of each row that is touched.
 	written map[uint64]*writtenRegions
-	// goal of the table, and how many there have been. fits: nothing behind it is used or read.
-	goal  int64
+	// goal is the length to which the table wants the cache to shrink, or 0.
+	goal int64
+	// goals counts the changes of goal, so that work for an earlier one proves nothing.
 	goals int
-	fits  bool
+	// fits is true once nothing behind the goal is used or read. Only then may the cache shrink (S13).
+	fits bool
 }
 
 func newCache(v *Volume) *cache {

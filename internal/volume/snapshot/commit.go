@@ -16,21 +16,30 @@ type commit struct {
 	cache  *cache
 	header cacheHeader
 	rows   []row
-	spare  int64 // pages that it leaves free
+	// spare is how many pages the commit must leave free.
+	spare int64
 
-	taken, freed []uint32
-	writes       transfer
-	buffer       []byte // for nodes and bitmaps
-	buffered     int
-	scratch      map[uint8]node // by level
-	owner        *row           // of the last entry that was counted
-	counted      key
+	// taken lists the pages that the commit has allocated. They are released if its edit fails.
+	taken []uint32
+	// freed lists the pages that only the old state uses. The commit itself never reuses them (S8).
+	freed  []uint32
+	writes transfer
+	// buffer holds the nodes and bitmaps that wait in writes.
+	buffer []byte
+	// buffered counts the pages of buffer that are in use.
+	buffered int
+	// scratch keeps memory for merge, by level.
+	scratch map[uint8]node
+	// owner is what ownerOf has returned for counted.
+	owner   *row
+	counted key
 }
 
 // item is a block on its way into a cache.
 type item struct {
 	block int64
-	data  []byte // nil: it could not be read
+	// data is nil if the block could not be read.
+	data []byte
 }
 
 // commit what edit does, if anything.

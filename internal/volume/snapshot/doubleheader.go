@@ -12,9 +12,12 @@ import (
 // relies on it. So a crash tears one at most, and either is enough.
 type doubleHeader struct {
 	envelope
-	set      *Set
-	device   device
-	at, each int64 // bytes
+	set    *Set
+	device device
+	// at is the byte at which the first copy begins.
+	at int64
+	// each is the room for one copy, in bytes.
+	each int64
 }
 
 // read the newer copy; nil: the volume is new.

@@ -20,14 +20,21 @@ const (
 
 // fill copies the regions of its plan from another volume. Until then users read there, and their writes wait (S9).
 type fill struct {
-	source  *source
-	id      uint64 // of the durable plan
-	plan    regions
-	left    int64 // regions
-	cursor  int64
+	source *source
+	// id names the fill whose plan is durable. Users are held while the table wants another one.
+	id uint64
+	// plan has the value pending for each region that is not copied yet.
+	plan regions
+	// left counts the regions that have not durably left the plan.
+	left int64
+	// cursor is the region at which the background copy goes on.
+	cursor int64
+	// waiting has the writes of users that wait for their regions to be copied (S9).
 	waiting []*op
-	err     error
-	failed  uint64 // the fill that err is of
+	// err is the outcome of the last step.
+	err error
+	// failed names the fill to which err belongs.
+	failed uint64
 }
 
 // planned: the plan is that of the table's fill, if there is one.
@@ -306,17 +313,17 @@ func (f *fill) copyAll(from *tablepb.Point, regions []int64) error {
 			return err
 		}
 	}
-	// After an error earlier regions may be volatile, too: this write settles them all.
+	// After an error earlier regions may be volatile, too: this write makes them all durable.
 	for _, r := range regions {
 		if f.plan.get(r) == pending {
 			f.plan.put(r, 0)
 		}
 	}
-	settled := int64(len(f.plan.changes))
+	copied := int64(len(f.plan.changes))
 	if err := f.plan.write(); err != nil {
 		return err
 	}
-	f.left -= settled
+	f.left -= copied
 	return nil
 }
 

@@ -15,22 +15,33 @@ var errEarlierFlush = fmt.Errorf("%w: an earlier flush has failed", block.ErrIO)
 
 // record is a write to one block.
 type record struct {
-	block   int64
-	at      int64 // position of its data
-	sum     uint32
-	sectors uint8 // that it writes, a bit each
+	block int64
+	// at is the position of the record's data in the log. A record of zeroes has none.
+	at  int64
+	sum uint32
+	// sectors has a bit for each sector of the block that the record writes.
+	sectors uint8
 	kind    uint8
-	home    bool    // its place in the log may be another's
-	damaged bool    // and that has been reported
-	older   *record // of the same block, if this one leaves sectors out
+	// home is true once the record is retired. Another batch may then overwrite its data in the log.
+	home bool
+	// damaged is true once the loss of the record's data has been reported.
+	damaged bool
+	// older is the previous record of the same block, if this one leaves sectors out.
+	older *record
 }
 
 // batch is one write to the log: a page that lists the records, and their data.
 type batch struct {
-	at, end       int64 // positions
-	run           uint32
-	previous, sum uint32
-	records       []record
+	// at is the position of the batch's first page.
+	at int64
+	// end is the position after its last page.
+	end int64
+	run uint32
+	// previous is the checksum of the batch before. A replay ends where it does not match.
+	previous uint32
+	// sum is the checksum of the batch's first page.
+	sum     uint32
+	records []record
 }
 
 func (b *batch) add(r record) {
@@ -41,40 +52,64 @@ func (b *batch) add(r record) {
 	b.records = append(b.records, r)
 }
 
-// log is a circle of batches. A position counts pages, and never goes back. No batch wraps around.
+// log is a ring of batches. A position counts pages, and never goes back. No batch wraps around.
 type log struct {
-	source       *source
-	salt         uint32
-	first, pages int64 // its place in its volume
-	start, head  int64
-	previous     uint32
-	batches      []*batch
-	ready        int // the first batches, whose old blocks are saved
-	records      int
-	index        map[int64]*record // the last of each block
-	// flushed: all before is durable. gap: a flush has failed, so a replay may end anywhere before.
-	flushed, gap int64
-	// appendFailed: a batch has failed, and a replay may yet find it. All writes take the log until it is overwritten.
+	source *source
+	salt   uint32
+	// first is the page of the log's volume at which the ring begins.
+	first int64
+	// pages is the length of the ring.
+	pages int64
+	// start is the position of the oldest batch that is not retired. No batch is written beyond start+pages (S6).
+	start int64
+	// head is the position of the next batch.
+	head int64
+	// previous is the checksum of the batch that ends at head.
+	previous uint32
+	// batches are all batches between start and head, in order.
+	batches []*batch
+	// ready counts the first batches whose old blocks are saved. Only these may go home (S3).
+	ready int
+	// records counts the records in batches.
+	records int
+	// index has the newest record of each block in batches.
+	index map[int64]*record
+	// flushed is a position before which all batches are durable.
+	flushed int64
+	// gap is the position that the log had reached when a flush failed. A replay may end anywhere before it, so flushes
+	// fail until start has reached it.
+	gap int64
+	// appendFailed is true if the write of a batch has failed, which a replay may yet find. All writes take the log
+	// until that batch is overwritten (S6).
 	appendFailed bool
 
-	// window is how many records the mover takes home in about a second: a moment waits for them.
-	window       int
-	drainWaiters int  // so many wait for the log to be empty
-	unthrottled  bool // the cache is slow, so the whole log is used
-	full         bool // writes wait for room
+	// window is how many records the mover takes home in about a second. It limits the log, because a moment waits for
+	// them.
+	window int
+	// drainWaiters counts the callers that wait for the log to be empty. The log admits fewer records meanwhile.
+	drainWaiters int
+	// unthrottled is true while the cache is slow. Writes may then use the whole log, whatever window says.
+	unthrottled bool
+	// full is true while writes wait for room.
+	full bool
 
-	// carrying: the mover appends. stuck is why it had to, until the log's start has reached carried.
+	// carrying is true while the mover appends blocks whose homes are bad. No batch of users begins meanwhile.
 	carrying bool
-	stuck    error
-	carried  int64
+	// stuck is why the mover had to carry blocks. It is cleared when start reaches carried.
+	stuck error
+	// carried is the end of the last batch that the mover has appended.
+	carried int64
 
+	// waiting has the writes that the log has not taken completely.
 	waiting []*op
 	timer   block.Timer
-	// One batch is written at a time, while the next one gathers. It has parts of the first few that wait.
+	// request writes the batch in writing.
 	request block.Request
+	// writing is the one batch that is on its way to the disks, or nil.
 	writing *batch
 	buffer  []byte
-	taken   int
+	// taken counts the first writes in waiting of which that batch has parts. They fail if it fails.
+	taken int
 }
 
 func (l *log) offset(position int64) int64 { return (l.first + position%l.pages) * page }

@@ -48,12 +48,15 @@ func (r reason) err() error { return fmt.Errorf("%w: %w", ErrBroken, r) }
 
 type moment struct {
 	momentRecord
-	taking  bool // it may have no row yet
-	own     bool // it stands for the volume itself, which is a snapshot with disks
+	// taking is true while the moment is being taken. It may have no row in the cache yet.
+	taking bool
+	// own is true if the moment stands for the volume itself, which is a snapshot with disks.
+	own     bool
 	suspect suspectRanges
-	// It is kept although no table names it, until the time undecided or the table after during.
+	// undecided is the time until which the moment is kept although no table names it (S2).
 	undecided time.Duration
-	during    *tablepb.Snapshots
+	// during is the table under which the moment was taken. Any other table ends that wait.
+	during *tablepb.Snapshots
 }
 
 func (m *moment) whole() bool { return m.Saved && m.Broken == 0 }

@@ -211,7 +211,7 @@ func (s *source) save(records []*record) error {
 	return nil
 }
 
-// noteHoles puts the moments in doubt for which a block could not be saved.
+// noteHoles marks the moments as suspect for which a block could not be saved.
 func (s *source) noteHoles(items []item) {
 	for _, it := range items {
 		if it.data != nil {

@@ -14,12 +14,22 @@ const aheadPatience = 250 * time.Millisecond
 // spares the disks a write to the log and a read from it. Whenever that fails, the writes take the log as usual.
 type presaver struct {
 	source *source
-	// The run of writes, and how many of its bytes they have.
-	start, end, written int64
-	next                int64 // where saving goes on
-	from, to            int64 // what is being saved
-	// late: a write has given up waiting for that, so no other waits.
-	busy, late bool
+	// start is the offset at which the present run of writes began.
+	start int64
+	// end is the highest offset that the run has reached.
+	end int64
+	// written counts the bytes that the run has written.
+	written int64
+	// next is the offset at which saving goes on.
+	next int64
+	// from is the beginning of the range that is being saved.
+	from int64
+	// to is the end of that range.
+	to int64
+	// busy is true while a fiber saves blocks.
+	busy bool
+	// late is true if a write has given up waiting for the range, so that no other write waits for it.
+	late bool
 }
 
 // least is the bytes that are worth a commit of the cache, most the longest lead.

@@ -17,14 +17,21 @@ const (
 
 // regions is a durable number for each region of a volume: the change map, or the plan of a fill.
 type regions struct {
-	set       *Set
-	device    device
-	salt      uint32
-	at, pages int64 // its place in the log's volume
-	shift     uint8
-	values    []uint32
-	changes   []change // that are not durable
-	writing   fiber.Lock
+	set    *Set
+	device device
+	salt   uint32
+	// at is the page of the log's volume at which the map begins.
+	at int64
+	// pages is how many pages the map may use there.
+	pages int64
+	// shift is the binary logarithm of a region's length.
+	shift uint8
+	// values has a number for each region, with the bit volatile set while the disks may lack it.
+	values []uint32
+	// changes lists what the next write must make durable.
+	changes []change
+	// writing is held by the fiber that writes, repairs or resizes the map.
+	writing fiber.Lock
 }
 
 type change struct{ region, value uint32 }

@@ -11,10 +11,13 @@ type op struct {
 	block.Request // as it goes home
 	source        *source
 	user          *block.Request
-	own           bool  // of the layer, not of a user
-	awaited       bool  // it has waited for its blocks to be saved
-	logged        int64 // offset up to which the log has taken it
-	next          *op
+	// own is true for a request of the layer itself, and false for one of a user.
+	own bool
+	// awaited is true if the write has waited for the presaver. It does that only once.
+	awaited bool
+	// logged is the offset up to which the log has taken the write.
+	logged int64
+	next   *op
 }
 
 // submit a request of a user.
@@ -172,12 +175,12 @@ func (s *source) recordFlushResult(err error) error {
 
 // durably runs write, and flushes what it has written.
 func (s *source) durably(write, flush func() error) error {
-	lapses := s.flushFailures
+	failures := s.flushFailures
 	err := write()
 	if err == nil {
 		err = flush()
 	}
-	if err == nil && lapses != s.flushFailures {
+	if err == nil && failures != s.flushFailures {
 		err = errEarlierFlush
 	}
 	return err

@@ -26,11 +26,15 @@ var errWithdrawn = errors.New("the table no longer asks for it")
 // rewriter restores a source by writing to it as a user does, so that a replica logs the writes. Unlike a fill it has
 // no plan: nobody uses the volume meanwhile, so a start simply compares again.
 type rewriter struct {
-	source      *source
-	id          uint64 // that the rest is of
-	left, total int64  // bytes
-	done        bool
-	err         error
+	source *source
+	// id names the rewrite that the other fields describe.
+	id uint64
+	// left counts the bytes that remain to be compared.
+	left int64
+	// total counts the bytes that the present attempt had to compare.
+	total int64
+	done  bool
+	err   error
 }
 
 func (w *rewriter) state(wanted *tablepb.Fill) *iodpb.FillState {
@@ -92,13 +96,13 @@ func (w *rewriter) run(wanted *tablepb.Fill) error {
 }
 
 func (w *rewriter) drainAbove() (err error) {
-	s, settled := w.source, false
+	s, drained := w.source, false
 	s.volume.Above.Drain(func(failure error) {
-		err, settled = failure, true
+		err, drained = failure, true
 		s.wake()
 	})
-	s.until(func() bool { return settled || s.closing() })
-	if !settled {
+	s.until(func() bool { return drained || s.closing() })
+	if !drained {
 		return block.ErrGone
 	}
 	return err

@@ -19,38 +19,63 @@ type source struct {
 	volume *Volume
 	wanted *tablepb.Snapshots
 
-	loaded  bool
-	stopped bool  // it begins no more work
-	closed  error // what requests get
-	workErr error // with loading or moving
+	// loaded is true once the header, the maps and the log's index are read. Requests wait until then.
+	loaded bool
+	// stopped is set by Stop. The source then begins no more background work.
+	stopped bool
+	// closed is the error that all requests get once the source is closed, or nil.
+	closed error
+	// workErr is why the last attempt to load the log, or to move it home, has failed. It is nil after a success.
+	workErr error
 
-	header  logHeader
-	moments []*moment // oldest first
+	header logHeader
+	// moments are sorted by their numbers, the oldest first.
+	moments []*moment
 	headers doubleHeader
-	// edits of header and moments, and how many of them are durable.
-	edits, durableEdits  int
-	headerLock, covering fiber.Lock
-	// saving and tracking: some moment needs old blocks, or changes. They end only when the header says so (S5).
-	saving, tracking bool
-	needsReconcile   bool // the table or the cache has changed
-	urgent           bool // users have waited half their patience
+	// edits counts the changes of header and moments. Whoever makes one that must be durable raises it.
+	edits int
+	// durableEdits is how many of these changes the disks have.
+	durableEdits int
+	// headerLock is held by the fiber that writes or repairs the header.
+	headerLock fiber.Lock
+	// covering is held by the fiber that extends the change map.
+	covering fiber.Lock
+	// saving is true while some moment needs old blocks. It becomes false only after the header says so (S5).
+	saving bool
+	// tracking is true while some moment needs the change map. It, too, becomes false only after the header says so.
+	tracking bool
+	// needsReconcile asks maintainMoments to compare the moments with the table and the cache.
+	needsReconcile bool
+	// urgent is true once users have waited half of cachePatience. The mover then no longer waits for the cache to
+	// grow.
+	urgent bool
 
-	log      log
-	changes  regions // the number of the last moment before each region's last write
+	log log
+	// changes has, for each region, the number of the last moment before the region's last write.
+	changes regions
+	// saved has blocks whose old content the cache is known to have. Only these may bypass the log while saving is true
+	// (S3).
 	saved    savedBits
 	presaver presaver
 	fill     fill
 	rewrite  rewriter
-	writes   int // so far
+	// writes counts the attempts to write, so that coarsen notices one that has come meanwhile.
+	writes int
 
-	holds       int
-	held        []*block.Request
-	active      int // requests of users that have begun
-	logRequests int // requests at the log's volume
-	freeOps     *op // not in use
-	// flushFailures counts the flushes that have failed. lapse is what the next flush of a user is told.
+	// holds counts the callers that keep users out. New requests wait in held while it is above 0.
+	holds int
+	// held has the requests of users that wait for the load, a hold, or the plan of a fill.
+	held []*block.Request
+	// active counts the requests of users that have begun and not ended. It is 0 when a moment is taken (S1).
+	active int
+	// logRequests counts the requests that the log's volume has. No other source loads that log until it is 0.
+	logRequests int
+	// freeOps is a list of unused ops.
+	freeOps *op
+	// flushFailures counts the flushes that have failed. Work that sees it change repeats its writes.
 	flushFailures int
-	flushErr      error
+	// flushErr reports a failed flush to the next flush of a user, once.
+	flushErr error
 }
 
 func newSource(v *Volume) *source {

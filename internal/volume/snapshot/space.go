@@ -18,14 +18,18 @@ const (
 // space knows which pages of a cache are used. Groups are added as they are needed.
 type space struct {
 	groups []*group
-	used   int64 // pages with blocks or nodes
-	next   int64 // where the search goes on, so that neighbours in time are neighbours on disk
+	// used counts the pages that hold blocks or nodes. It equals the number of bits that are set in groups.
+	used int64
+	// next is the page at which the search goes on, so that neighbours in time are neighbours on disk.
+	next int64
 }
 
 type group struct {
-	bits  []byte
-	side  byte // the copy that counts
-	sum   uint32
+	bits []byte
+	// side says which of the bitmap's two copies counts. A commit writes the other one.
+	side byte
+	sum  uint32
+	// dirty is true if the next commit must write the bitmap.
 	dirty bool
 }
 

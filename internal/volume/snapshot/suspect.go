@@ -20,13 +20,14 @@ const (
 // suspectRanges are the ranges of a moment that may be unreadable. The moment is not ready until all have been read:
 // S14.
 type suspectRanges struct {
+	// ranges are read one after the other. A fiber does that while there are any.
 	ranges []Range
-	// failure of the last read of the first one.
+	// failure is why the last read of the first range has failed, or nil.
 	failure error
 }
 
-// Doubt a range of a source whose disks are known to have lost it. Its moments may have saved it before.
-func (v *Volume) Doubt(from, to int64) {
+// MarkSuspect has all moments of a source check a range that its disks have lost. They may have saved it before.
+func (v *Volume) MarkSuspect(from, to int64) {
 	if s := v.source; s != nil {
 		for _, m := range s.moments {
 			s.markSuspect(m, from, to)
@@ -121,7 +122,7 @@ func (s *source) readMoment(m *moment, b []byte, at int64) error {
 	return w.readAt(o, b, at)
 }
 
-// readable: some snapshot reads as this moment, unless it is in doubt.
+// readable reports whether some snapshot reads as this moment. Parts of it may be suspect all the same.
 func (m *moment) readable() bool { return m.whole() || m.own }
 
 // markOwnSuspect notes a read that has failed, if the volume is a snapshot with disks of its own.

@@ -13,11 +13,16 @@ import (
 // view reads a moment of another volume. What is written to it goes to the cache, and is durable at once.
 type view struct {
 	*tablepb.Point
-	volume  *Volume // that uses it
-	asTaken bool    // it leaves out what was written
-	active  int
-	writes  []*block.Request
-	written int64 // bytes of the first of them
+	// volume is the one that reads through this view.
+	volume *Volume
+	// asTaken makes reads leave out what was written to the view.
+	asTaken bool
+	// active counts the requests that the view has not answered.
+	active int
+	// writes wait for a commit, in order. A fiber commits them while there are any.
+	writes []*block.Request
+	// written counts the bytes that were collected of a write which needs several commits.
+	written int64
 }
 
 // checked is a user's request to a view. It fails if the snapshot is broken by the time of the answer.

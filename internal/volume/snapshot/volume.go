@@ -44,7 +44,8 @@ type Volume struct {
 	source *source
 	view   *view
 	cache  *cache
-	writer *source // that uses it as its log
+	// writer is the source that has last used this volume as its log, or nil.
+	writer *source
 	scrub  *scrub
 	closed error
 }
