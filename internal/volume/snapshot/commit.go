@@ -166,7 +166,9 @@ func (t *commit) ownerOf(k key) *row {
 	if k != t.counted {
 		t.counted, t.owner = k, nil
 		for i, r := range t.rows {
-			if k.number() == 0 && r.ID == k.owner() || r.Family == k.owner() && r.Number <= k.number() {
+			writtenToView := k.number() == 0 && r.ID == k.owner()
+			savedForMoment := r.Family == k.owner() && r.Number <= k.number()
+			if writtenToView || savedForMoment {
 				t.owner = &t.rows[i]
 			}
 		}

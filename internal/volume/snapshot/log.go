@@ -216,10 +216,14 @@ func (o *op) nextRecord(p []byte) record {
 	if u.Op == block.Write {
 		copy(p[from:to], u.Data[o.logged-u.Offset:])
 	}
-	if u.Op == block.Write || r.sectors != allSectors {
+	hasData := u.Op == block.Write || r.sectors != allSectors
+	switch {
+	case hasData:
 		r.sum = sum(p)
-	} else if r.kind |= kindZero; u.Flags&block.Unmap != 0 {
-		r.kind |= kindUnmap
+	case u.Flags&block.Unmap != 0:
+		r.kind |= kindZero | kindUnmap
+	default:
+		r.kind |= kindZero
 	}
 	o.logged += to - from
 	return r

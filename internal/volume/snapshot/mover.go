@@ -226,8 +226,10 @@ func (s *source) noteHoles(items []item) {
 
 // stalled: a user may be waiting for the mover. A fill alone can wait for as long as it takes.
 func (s *source) stalled() bool {
-	return s.log.full && slices.ContainsFunc(s.log.waiting, func(o *op) bool { return !o.own }) ||
-		len(s.fill.waiting) > 0 || len(s.held) > 0 && !s.fill.planned()
+	waitsForRoom := s.log.full && slices.ContainsFunc(s.log.waiting, func(o *op) bool { return !o.own })
+	waitsForCopy := len(s.fill.waiting) > 0
+	waitsForPlan := len(s.held) > 0 && !s.fill.planned()
+	return waitsForRoom || waitsForCopy || waitsForPlan
 }
 
 // readOld reads the blocks of items at home. One counts as lost only if it fails again a little later, while the volume
@@ -288,8 +290,10 @@ func (s *source) store(moments []*moment, items []item) bool {
 		s.sleep(retry)
 	case c.header.Sweeping || c.needsReconcile || c.volume.table.Cache.Grows && !s.urgent:
 		c.awaitRoom()
-	case errors.Is(c.evictMoment(), errFull):
-		s.breakAll(moments, cacheFull)
+	default:
+		if err := c.evictMoment(); errors.Is(err, errFull) {
+			s.breakAll(moments, cacheFull)
+		}
 	}
 	return false
 }

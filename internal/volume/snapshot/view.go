@@ -243,8 +243,12 @@ func (w *view) store(items []item) error {
 			return err
 		case (c.header.Sweeping || c.volume.table.Cache.Grows) && c.Loop.Now() <= limit:
 			c.awaitRoom()
-		case w.volume.Logged() == 0 || c.header.Sweeping || c.evictMoment() != nil:
+		case w.volume.Logged() == 0 || c.header.Sweeping:
 			return err
+		default:
+			if c.evictMoment() != nil {
+				return err
+			}
 		}
 	}
 }

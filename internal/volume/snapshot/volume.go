@@ -72,7 +72,9 @@ func (v *Volume) Check(t *tablepb.Table) error {
 		return err
 	}
 	length := t.GetRoot().GetLength()
-	if c := v.cache; c != nil && (t.Cache == nil || length < v.length() && (!c.fits || length < c.goal)) {
+	c := v.cache
+	shrinksTooEarly := c != nil && length < v.length() && (!c.fits || length < c.goal) // S13
+	if c != nil && t.Cache == nil || shrinksTooEarly {
 		return errors.New("a cache stays one, and can't shrink before it has moved its blocks")
 	}
 	if t.Snapshots.GetRewrite() != nil && (v.Above == nil || t.Snapshots.Rewrite.From == nil) {
@@ -218,7 +220,8 @@ func (v *Volume) Stop(done func(error)) {
 		if s != nil {
 			s.holds++
 			s.until(func() bool { return s.active == 0 })
-			if s.recordFlushResult(s.log.flush()) == nil && s.loaded && !s.log.empty() {
+			flushed := s.recordFlushResult(s.log.flush()) == nil
+			if flushed && s.loaded && !s.log.empty() {
 				s.edits++
 				_ = s.writeHeader() // it only lets the next start tell damage from the log's end
 			}
