@@ -12,14 +12,14 @@ import (
 
 // A plan is a table made into devices, not yet in force.
 type plan struct {
-	id       ID
-	table    *tablepb.Table
-	root     block.Device
-	info     block.Info
-	mirrors  []*mirrorPlan
-	relayout *relayoutPlan
-	disks    disks // of what is in no mirror
-	lapsed   bool  // a disk of what nobody stands in for is back, as another device
+	id           ID
+	table        *tablepb.Table
+	root         block.Device
+	info         block.Info
+	mirrors      []*mirrorPlan
+	relayout     *relayoutPlan
+	disks        disks // of what is in no mirror
+	diskReopened bool  // a disk of what nobody stands in for is back, as another device
 }
 
 // disks that something uses. If a disk was away and has been opened anew, it may have forgotten what it had
@@ -61,7 +61,7 @@ func (v *Volume) build(t *tablepb.Table) (*plan, error) {
 		return nil, fmt.Errorf("blocks of %d bytes: 512 or 4096 it is", t.GetBlockSize())
 	}
 	p := &plan{id: id, table: t, disks: disks{}}
-	b := builder{volume: v, plan: p, blockSize: int64(t.GetBlockSize()), had: v.disks, uses: p.disks, lapsed: &p.lapsed}
+	b := builder{volume: v, plan: p, blockSize: int64(t.GetBlockSize()), had: v.disks, uses: p.disks, diskReopened: &p.diskReopened}
 	if p.root, err = b.target(t.GetRoot(), 0); err != nil {
 		return nil, err
 	}
@@ -80,9 +80,10 @@ type builder struct {
 	blockSize int64
 	// had is what the part that is being built has in the table in force, uses what it has in this one.
 	had, uses disks
-	// keep what it had. lapsed: it had another device.
-	keep   bool
-	lapsed *bool
+	// keep makes the part go on with the devices that it had, even if a disk was opened anew.
+	keep bool
+	// diskReopened is set when the part gets another device for a disk that it had.
+	diskReopened *bool
 }
 
 func (b *builder) target(t *tablepb.Target, depth int) (block.Device, error) {
@@ -130,7 +131,7 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 	}
 	disk := b.had[id]
 	if now := b.volume.Disk(id); disk == nil || now != nil && now != disk && !b.keep {
-		*b.lapsed = *b.lapsed || disk != nil
+		*b.diskReopened = *b.diskReopened || disk != nil
 		disk = now
 	}
 	if disk == nil {

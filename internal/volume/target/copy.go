@@ -13,29 +13,42 @@ import (
 // crash, and where a returning one lacks something. It goes region by region, a few
 // pieces at a time, and forgets a region only after a flush of all plexes.
 type copier struct {
-	m     *mirror
-	jobs  [copyJobs]copyJob
-	busy  int
-	round int // counts resets: jobs of an earlier one prove nothing
+	m    *mirror
+	jobs [copyJobs]copyJob
+	busy int
+	// round counts the resets. A job of an earlier round proves nothing.
+	round int
 	timer block.Timer
-	next  time.Duration // not before, by the rate
+	// next is the time before which no job begins.
+	next time.Duration
 
-	region  int64 // in work; none
-	at      int64 // its next piece
-	open    []openRegion
-	copied  []copiedRegion // not flushed yet
-	given   bitmap         // in work, or not flushed yet: not now again
-	failed  []int64        // regions that are tried again later
-	bytes   int64          // since the last flush
-	flushed time.Duration  // when that was
-	flush   bool           // on its way
-	summing bool           // checksums are on their way to plexes that have old ones
-	// news: the maps should know of regions that are alike now.
+	// region is the one whose pieces are being begun, or none.
+	region int64
+	// at is the offset of its next piece.
+	at int64
+	// open lists the regions that have pieces under way or still to begin.
+	open []openRegion
+	// copied lists the regions that are copied, and wait for a flush.
+	copied []copiedRegion
+	// given has the regions of open, copied and failed. The copier does not choose them again.
+	given bitmap
+	// failed lists the regions that are tried again later.
+	failed []int64
+	// bytes counts what was copied since the last flush.
+	bytes int64
+	// flushed is when that flush began.
+	flushed time.Duration
+	// flush is true while a flush of the copier is under way.
+	flush bool
+	// summing is true while all checksums are written to plexes that may have old ones.
+	summing bool
+	// news is true if the maps lack progress of the copier. No plex is reported ready meanwhile.
 	news bool
 
 	disputes disputes
 
-	rests bool // there was nothing to copy
+	// rests is true if there was nothing to copy.
+	rests bool
 	meter
 }
 
@@ -63,26 +76,26 @@ type copiedRegion struct {
 
 // copyJob copies one piece: it has the range for itself meanwhile.
 type copyJob struct {
-	c        *copier
-	round    int
-	region   int64
-	from, to int64
-	buffer   []byte
-	source   block.Request
-	plex     *plex
-	lapses   int // of the source's plex then
-	tried    uint32
-	backs    []copyLeg
-	left     int
-	reached  uint32
-	missed   uint32
-	err      error
-	busy     bool
-	pinned   bool // its checksums stay in memory
-	rotten   uint32
-	wrong    []wrongBlock
-	until    time.Duration
-	began    time.Duration
+	c             *copier
+	round         int
+	region        int64
+	from, to      int64
+	buffer        []byte
+	source        block.Request
+	plex          *plex
+	flushFailures int // of the source's plex then
+	tried         uint32
+	backs         []copyLeg
+	left          int
+	reached       uint32
+	missed        uint32
+	err           error
+	busy          bool
+	pinned        bool // its checksums stay in memory
+	rotten        uint32
+	wrong         []wrongBlock
+	until         time.Duration
+	began         time.Duration
 }
 
 type copyLeg struct {
@@ -284,7 +297,7 @@ func (j *copyJob) locked() {
 		j.buffer = m.core.Loop.Alloc(copyPiece)
 	}
 	j.plex.reading++
-	j.lapses = j.plex.flushFailures
+	j.flushFailures = j.plex.flushFailures
 	j.until = 0
 	if m.choose(j.from, j.to-j.from, j.tried|1<<j.plex.number) != nil {
 		j.until = m.deadline()
@@ -312,7 +325,7 @@ func (j *copyJob) Completed(*block.Request) {
 	m := j.c.m
 	j.plex.reading--
 	switch {
-	case j.source.Err == nil && j.lapses != j.plex.flushFailures:
+	case j.source.Err == nil && j.flushFailures != j.plex.flushFailures:
 		j.locked() // it may have forgotten meanwhile what others have
 	case j.source.Err == nil && !m.suspended:
 		m.mend(j.from, j.source.Data, j.plex, m.recovery.has(j.region), j.mended)

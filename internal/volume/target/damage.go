@@ -48,8 +48,8 @@ func (m *mirror) mended(p *plex, wrong []wrongBlock, from, length int64) {
 	m.core.Event(e)
 }
 
-// damage is the blocks that no plex has right, and which plexes have lied. They stay until somebody writes them, or a
-// plex has them right after all. The maps have the first ones.
+// damage is the blocks that no plex has right, and which plexes had wrong data. They stay until somebody writes them,
+// or a plex has them right after all. The maps have the first ones.
 type damage map[int64]uint32
 
 const (

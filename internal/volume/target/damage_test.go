@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// TestDamageIsCountedOnce, with the copies that lied, until somebody writes the blocks, over restarts.
+// TestDamageIsCountedOnce, with the copies that were wrong, until somebody writes the blocks, over restarts.
 func TestDamageIsCountedOnce(t *testing.T) {
 	b := newBench(t, 3, 2, 8<<20, 512)
 	table := summedOf(region, lackSize, 0, 1)

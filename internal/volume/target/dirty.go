@@ -10,34 +10,52 @@ import (
 // number is bounded: it is what a crash costs. A region stays dirty for a while
 // after its last write, so that the next one there needs no write of the map.
 type dirty struct {
-	m     *mirror
-	usual int // how many there may be, unless writes spread
+	m *mirror
+	// usual is how many regions may be dirty while the budget is not wide.
+	usual int
 	spread
-	zones  bitmap  // room for fits
-	slotOf []int32 // of each region, 1 + its slot; 0: clean
-	slots  []slot  // enough for all regions, or for the limit
+	// zones is scratch memory for fits.
+	zones bitmap
+	// slotOf has, for each region, 1 plus the index of its slot, or 0 if the region is clean.
+	slotOf []int32
+	// slots has room for all regions, or for as many as the budget allows.
+	slots []slot
+	// unused lists the free slots.
 	unused []int32
-	used   int
-	// The list by last use.
-	oldest, newest int32
+	// used counts the dirty regions.
+	used int
+	// oldest is the slot that was used longest ago, or none.
+	oldest int32
+	// newest is the slot that was used last, or none.
+	newest int32
 
-	// epoch counts flushes that were begun; flushed is that of the last one that every plex has done.
-	epoch, flushed uint64
-	slotWaiters    queue // writes that wait for a slot
-	cleaning       bool
-	leaving        []int32 // what the image on its way leaves out
-	timer          block.Timer
-	lastWrite      time.Duration
-	lastStamp      uint64
+	// epoch rises with each flush that begins.
+	epoch uint64
+	// flushed is the epoch of the last flush that has succeeded, checksums included. Only a region with a lower stamp
+	// may become clean (M5).
+	flushed uint64
+	// slotWaiters has the requests that wait for a slot, in order.
+	slotWaiters queue
+	// cleaning is true from the flush that begins a cleaning until the maps have its result.
+	cleaning bool
+	// leaving lists the slots that become clean with the next image of the maps.
+	leaving   []int32
+	timer     block.Timer
+	lastWrite time.Duration
+	lastStamp uint64
 }
 
 type slot struct {
 	region int64
-	writes int32 // in flight
-	// logged: the maps have it. leaving: the image on its way leaves it out.
-	logged, leaving bool
-	stamp           uint64 // epoch at the end of its last write
-	older, newer    int32
+	// writes counts the requests that use the region now. It stays dirty while there are any.
+	writes int32
+	// logged is true once the maps call the region dirty. No plex is written there before (M3).
+	logged bool
+	// leaving is true if the next image leaves the region out. A new write then waits until it is logged again.
+	leaving bool
+	// stamp is the epoch in which the region's last write ended.
+	stamp        uint64
+	older, newer int32
 }
 
 const none = -1

@@ -9,8 +9,8 @@
 // durable that this table counts, and not before.
 //
 //	V1  A held request is slow; it never fails because a table changes.
-//	V2  Between the done of Prepare and Resume no disk has a request of the volume, but for those that it has given back
-//	    (B7).
+//	V2  From the moment when Prepare calls done until Resume, no disk has a request of the volume, except those that the
+//	    disk has given back (block.B7).
 //	V3  A table that is refused has changed nothing.
 //
 // A mirror keeps copies of one range, its plexes, and on each of them a map of the
@@ -20,15 +20,19 @@
 //	M1  Two reads agree. Where plexes may differ, what was read is durable on all of them before it is returned.
 //	M2  Overlapping writes are done one after the other, on all plexes; a read waits for the writes that it overlaps.
 //	M3  A region is dirty in every map in force before any plex is written there.
-//	M4  A plex that has missed anything takes nothing more, and nothing is acknowledged until a table says DETACHED.
-//	M5  A region is forgotten only after a flush of all plexes that began after its last write. After a crash those that
-//	    were dirty are in recovery before the first read, by one write that does both.
-//	M6  The last whole plex is never given up. What fails on all is an error for its range, which is then made alike.
-//	M7  Before a table is decided, the maps of all its ACTIVE plexes say what it needs. A map that can't be read may be
-//	    the one that knows most: then everything may differ.
-//	M8  What a plex that returns lacks: all that was dirty or in recovery when it left, all that was written since, and
-//	    what its own map says.
+//	M4  A plex that has failed a request gets no more. The mirror acknowledges no write or flush until a table says that
+//	    the plex is DETACHED.
+//	M5  A region becomes clean only after a flush of all plexes that began after its last write. After a crash, one
+//	    write of the maps moves the dirty regions into recovery, before the first read.
+//	M6  The mirror never detaches its last whole plex. A write that no whole plex takes fails, and its range goes into
+//	    recovery.
+//	M7  Before a table is decided, the maps of all its ACTIVE plexes say what that table needs. An unreadable map may be
+//	    the newest, so the mirror then assumes that every region may differ.
+//	M8  A returning plex lacks the regions that were dirty or in recovery when it left, those written since, and those
+//	    that its own map names.
 //	M9  A checksum on the disks may be older than its block only while the block's region is dirty or in recovery. There
-//	    a mismatch is no error: the plex that matches is preferred, else any. Elsewhere wrong data is never returned.
-//	M10 Where its checksums can't tell, a layer with its own chooses the copy. A scrub overwrites no copy on a guess.
+//	    a mismatch is no error: the mirror prefers a plex that matches, and else takes any. Elsewhere it never returns
+//	    data that fails its checksum.
+//	M10 Where the mirror's checksums can't tell which copy is right, a layer with its own checksums chooses. A scrub
+//	    never overwrites a copy on a guess.
 package target

@@ -10,9 +10,11 @@ import (
 // flush makes durable on all plexes what was written before: for a user, or for
 // the mirror itself.
 type flush struct {
-	m       *mirror
-	user    *block.Request // nil: the mirror's own
-	own     flusher
+	m *mirror
+	// user is nil for a flush of the mirror itself, which reports to own.
+	user *block.Request
+	own  flusher
+	// epoch is the value of dirty.epoch that this flush began. It covers the writes with a lower stamp.
 	epoch   uint64
 	legs    []flushLeg
 	left    int
@@ -33,9 +35,9 @@ func (f flushed) flushEnded(err error) { f(err) }
 
 type flushLeg struct {
 	block.Request
-	f      *flush
-	plex   *plex
-	lapses int // of the plex when it began
+	f             *flush
+	plex          *plex
+	flushFailures int // of the plex when it began
 }
 
 func (m *mirror) newFlush() *flush {
@@ -101,7 +103,7 @@ func (f *flush) send() {
 			f.legs = f.legs[:len(f.legs)+1]
 			l := &f.legs[len(f.legs)-1]
 			l.plex = p
-			l.lapses = p.flushFailures
+			l.flushFailures = p.flushFailures
 			l.Owner = l
 			l.Op = block.Flush
 			l.Until = &f.until
@@ -144,7 +146,7 @@ func (f *flush) legsDone() {
 		switch l := &f.legs[i]; {
 		case l.Err != nil:
 			l.plex.openFlushFailures--
-		case l.plex.flushFailures != l.lapses:
+		case l.plex.flushFailures != l.flushFailures:
 			// another flush has failed there meanwhile: the disk may have forgotten what this one was to keep
 			f.reached &^= 1 << l.plex.number
 			f.missed |= 1 << l.plex.number

@@ -11,29 +11,35 @@ import (
 // so they are appended to a journal at the beginning of the area, and the pages
 // themselves are written only when it is full, in order.
 type journal struct {
-	s     *sums
-	epoch uint64 // of what stands there now
-	next  int    // page
-	// whole: the next time all changed pages are written, because the journal does not have everything. all: all pages.
-	whole, all bool
-	running    bool
-	waiting    []func(error)
+	s *sums
+	// epoch is the number that the journal's valid pages carry.
+	epoch uint64
+	// next is the page of the journal that is written next.
+	next int
+	// whole makes the next run write all changed pages, because the journal does not have everything.
+	whole bool
+	// all makes the next run write every page, for plexes that may lack some.
+	all     bool
+	running bool
+	waiting []func(error)
 
 	// A run over the pages.
-	wanted  []int64
-	at      int64
-	sent    []int64 // not durable yet
-	lapses  [maxPlexes]int
-	entries []sumEntry
-	buffer  []byte
-	legs    []journalLeg
-	until   time.Duration
-	left    int
-	reached uint32
-	missed  uint32
-	err     error
-	then    func()
-	round   int
+	wanted []int64
+	at     int64
+	// sent lists the pages that are written and not durable yet. They stay pinned in memory.
+	sent []int64
+	// flushFailures has each plex's flushFailures from before these pages were sent.
+	flushFailures [maxPlexes]int
+	entries       []sumEntry
+	buffer        []byte
+	legs          []journalLeg
+	until         time.Duration
+	left          int
+	reached       uint32
+	missed        uint32
+	err           error
+	then          func()
+	round         int
 }
 
 type journalLeg struct {
@@ -232,7 +238,7 @@ func (j *journal) places(p *plex, some []int64) {
 // mark the plexes before pages are sent: if one fails a flush until they are durable, it may have forgotten them.
 func (j *journal) mark() {
 	for _, p := range j.s.m.plexes {
-		j.lapses[p.number] = p.flushFailures
+		j.flushFailures[p.number] = p.flushFailures
 	}
 }
 
@@ -242,7 +248,7 @@ func (j *journal) unpin(durable bool) {
 		p := j.s.pages[n]
 		p.pins--
 		if durable && p.sent {
-			p.settled()
+			p.markClean()
 		}
 	}
 	j.sent = j.sent[:0]
@@ -325,7 +331,7 @@ func (j *journal) send(fua bool, each func(p *plex), then func(error)) {
 			case l.Err != nil:
 				l.plex.openFlushFailures--
 				forgot = true
-			case l.plex.flushFailures != j.lapses[l.plex.number]: // another flush has failed there since pages were sent
+			case l.plex.flushFailures != j.flushFailures[l.plex.number]: // another flush has failed there since pages were sent
 				j.missed |= 1 << l.plex.number
 				j.err = errConcurrentFlush
 			}

@@ -13,9 +13,9 @@ type lock struct {
 type lockEntry struct {
 	from, to int64
 	holder   locker
-	// blockers before it that have not ended.
+	// blockers counts the earlier exclusive entries that overlap this one. The range is granted when it is 0.
 	blockers int
-	// shared: it only waits, and blocks nobody.
+	// shared is true for an entry that only waits, and blocks nobody.
 	shared bool
 }
 

@@ -54,21 +54,24 @@ type image struct {
 	seq     uint64
 	region  uint32
 	regions int64
-	// inService has a bit for each plex that was ACTIVE, known one for each other whose lack is known.
-	inService, known uint32
-	// summed has one for each plex that has all checksums.
+	// inService has a bit for each plex that was whole.
+	inService uint32
+	// known has a bit for each other plex, whose plane says what it lacks.
+	known uint32
+	// summed has a bit for each plex that has all checksums.
 	summed uint32
 	// copying has, for each plex that was copied to, a sum of where it is: another one begins again.
 	copying [maxPlexes]uint32
 	// had is the sequence number of the last image that each plex has for sure: a disk with an older one was put back
 	// from a copy.
 	had [maxPlexes]uint64
-	// Older programs leave the next ones 0. written has a bit for each plex that gets this image, checked one for each
-	// of summed that was compared with the others, and begun is 1 more than the table said of each plex: another number
-	// is another plex.
-	written, checked uint32
-	begun            [maxPlexes]uint64
-	damage           damage
+	// written has a bit for each plex that gets this image. Older programs leave it 0, like checked and begun.
+	written uint32
+	// checked has a bit for each plex of summed whose checksums were compared with the others.
+	checked uint32
+	// begun has, for each plex, 1 more than the table's Begun. Another value means another plex with the same number.
+	begun  [maxPlexes]uint64
+	damage damage
 	// planes of what each plex lacks, then active, recovery, unwritten. nil: no bit is set.
 	planes [planes]bitmap
 }

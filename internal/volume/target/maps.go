@@ -15,27 +15,39 @@ import (
 // wait for the end of the last one before his own begins would wait for two. A write serves everybody who waited when
 // it began.
 type mapWriter struct {
-	m        *mirror
-	seq      uint64 // of the last image
-	number   uint64 // of the last log write since
+	m *mirror
+	// seq is the sequence number of the last image.
+	seq uint64
+	// number is that of the last write to the log.
+	number   uint64
 	image    mapWrite
 	segments [logSegments]segment
-	pending  []uint32    // regions to be logged
-	waiting  queue       // writes to regions that are not logged yet
-	due      bool        // an image comes next
-	sealed   bool        // the log has begun: this proves that all have the image
-	then     func(error) // after an image that Prepare wants
-	first    bool        // that table is the first since the start
-	closing  func(error) // after the last image
-	timer    block.Timer
+	// pending lists the dirty regions that wait to be logged.
+	pending []uint32
+	// waiting has the requests that wait for a write of the maps.
+	waiting queue
+	// due is true if the next write must be an image.
+	due bool
+	// sealed is true once a log page follows the last image. That page proves that all plexes have the image.
+	sealed bool
+	// then is called after the image that Prepare has asked for (M7).
+	then func(error)
+	// first is true if that image is for the mirror's first table since the start.
+	first bool
+	// closing is set while the volume stops, and is called when the maps say that nothing is dirty.
+	closing func(error)
+	timer   block.Timer
 
-	// err: the last plex's map can't be written. Writes that need it wait until it can, or for a table without it.
-	err  error
+	// err is why the map of the last whole plex can't be written. Writes that need it wait until it can, or for a table
+	// without it.
+	err error
+	// plex is the number of that plex.
 	plex uint32
 	says image
-	// had is the last image that each plex has got whole.
+	// had has, for each plex, the sequence number of the last image that it has got whole.
 	had [maxPlexes]uint64
-	// repairs of damaged blocks: how many there were, how many the image on its way has, and how many the maps have.
+	// repairs counts the repairs of damaged blocks: all that were made, those in the image that was last sent, and
+	// those that the maps have.
 	repairs struct{ made, sent, noted uint64 }
 }
 
@@ -47,16 +59,20 @@ const logBatch = 4
 type segment struct {
 	mapWrite
 	regions []uint32
-	flight  int // how many of the last are on their way
-	turn    int // which of its two pages has them
+	// flight counts the last entries of regions that are on their way to the disks.
+	flight int
+	// turn says which of the segment's two pages was written last. The next write takes the other one.
+	turn int
 }
 
 // mapWrite is one write to all maps in force.
 type mapWrite struct {
-	w      *mapWriter
-	legs   []mapLeg
-	busy   int    // of them on their way
-	failed uint32 // plexes whose map could not be written
+	w    *mapWriter
+	legs []mapLeg
+	// busy counts the legs that are under way.
+	busy int
+	// failed has a bit for each plex whose map could not be written.
+	failed uint32
 	why    error
 	until  time.Duration
 	buffer []byte

@@ -12,13 +12,13 @@ import (
 // plexes. The caller has the range for itself.
 type mend struct {
 	block.Request
-	m      *mirror
-	from   int64
-	data   []byte
-	plex   *plex
-	lapses int // of the plex when its read began, without those that were open
-	tried  uint32
-	until  time.Duration
+	m             *mirror
+	from          int64
+	data          []byte
+	plex          *plex
+	flushFailures int // of the plex when its read began, without those that were open
+	tried         uint32
+	until         time.Duration
 	// salvage: the plex lacks the range, and is not to blame for what it has there.
 	salvage bool
 	wrong   []wrongBlock
@@ -68,7 +68,7 @@ func (h *mend) next() {
 		return
 	}
 	h.tried |= 1 << h.plex.number
-	h.lapses = h.plex.flushFailures - h.plex.openFlushFailures
+	h.flushFailures = h.plex.flushFailures - h.plex.openFlushFailures
 	if h.Data == nil {
 		h.Data = m.core.Loop.Alloc(len(h.data))
 	}
@@ -89,7 +89,7 @@ func (h *mend) Completed(*block.Request) {
 		if !h.salvage {
 			h.unread = h.Err
 		}
-	case h.tolerant && h.plex.flushFailures != h.lapses:
+	case h.tolerant && h.plex.flushFailures != h.flushFailures:
 		// Its disk may have forgotten what others have, and what it had before is what an old checksum says.
 	default:
 		if !h.salvage {

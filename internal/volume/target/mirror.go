@@ -16,8 +16,9 @@ type mirror struct {
 	core *core
 	id   ID
 	size int64
-	// shift of a region's length; regions is their number.
-	shift   int
+	// shift is the binary logarithm of a region's length.
+	shift int
+	// regions is the number of regions. The last one may be short.
 	regions int64
 	conf    *tablepb.Mirror
 	plexes  []*plex
@@ -28,34 +29,45 @@ type mirror struct {
 	copy  copier
 	scrub scrub
 
-	// recovery: plexes may differ there. unwritten: nobody has written there yet, a part of recovery.
-	recovery, unwritten bitmap
-	// missing regions of each plex that has not all; nil: none. Those of an ACTIVE plex are nil as soon as they are
-	// none.
+	// recovery has the regions in which the plexes may differ.
+	recovery bitmap
+	// unwritten has the regions that nobody has written yet. It is a subset of recovery.
+	unwritten bitmap
+	// missing has, for each plex, the regions that it lacks. The entry of an ACTIVE plex becomes nil as soon as it
+	// lacks none, and only that makes the plex whole.
 	missing [maxPlexes]bitmap
 
-	// sums is nil without checksums. summed has a bit for each plex whose disks have all of them.
-	sums   *sums
+	// sums is nil if the mirror has no checksums.
+	sums *sums
+	// summed has a bit for each plex whose disks have all checksums.
 	summed uint32
 
-	// inFlight counts requests that the mirror has. They have no token: only what a disk has counts as busy.
+	// inFlight counts the requests that the mirror has not answered. They count in core.busy only while a disk has
+	// them, or the mirror is leaving.
 	inFlight int
-	// suspended: nothing is sent to disks but what Prepare sends.
+	// suspended is true during a change of tables. Only Prepare sends requests to the disks then (V2).
 	suspended bool
-	// leaving: the next table has no such mirror, so what is inside counts as busy.
-	leaving  bool
-	refusal  error
-	deferred queue // what went on while it was suspended
-	held     queue // done, but a plex lacks it whose detach is not durable yet
+	// leaving is true if the next table drops or shrinks the mirror. Prepare then waits for all of inFlight.
+	leaving bool
+	// refusal is the error that all requests get, or nil.
+	refusal error
+	// deferred has the steps that wait for the end of the suspension.
+	deferred queue
+	// held has the steps that are done, but wait until a table says that a failed plex is DETACHED (M4).
+	held queue
 
-	freeWrites  *write // not in use
+	// freeWrites and the next three fields are lists of unused requests.
+	freeWrites  *write
 	freeReads   *read
 	freeParts   *part
 	freeFlushes *flush
 
-	turns     int64         // reads so far
-	probing   int           // plexes whose pace is asked for
-	probed    time.Duration // when that began
+	// turns counts the reads that were sent to plexes.
+	turns int64
+	// probing counts the reads under way that measure the pace of plexes.
+	probing int
+	// probed is when these reads began.
+	probed    time.Duration
 	probeNext time.Duration
 	healed    int64
 	damage    damage
@@ -95,25 +107,34 @@ type plex struct {
 	number uint32
 	state  tablepb.PlexState
 	table  *tablepb.Plex
-	data   block.Device // nil: detached
-	maps   block.Device // nil: none
-	sums   block.Device // nil: no checksums
-	disks  disks
-	// failed: it takes nothing more, whatever the table says.
+	// data is nil while the plex is DETACHED.
+	data block.Device
+	// maps is nil if the plex has no map, or is DETACHED.
+	maps block.Device
+	// sums is nil if the mirror has no checksums, or the plex is DETACHED.
+	sums  block.Device
+	disks disks
+	// failed is why the plex takes no more requests, whatever the table says (M4). It is nil while the plex works.
 	failed error
-	// ready was told.
+	// ready is true once PlexReady was reported under this table.
 	ready bool
 
-	// flushFailures counts flushes that it has failed: it may have forgotten what it had acknowledged. Until a flush
-	// with an open lapse is settled, nothing is read there that others have.
-	flushFailures, openFlushFailures int
+	// flushFailures counts the flushes that the plex has failed. With each it may have lost acknowledged writes, so a
+	// request that sees the count change distrusts its answer.
+	flushFailures int
+	// openFlushFailures counts those of them that other plexes have yet to answer. While it is above 0, nothing is read
+	// from this plex that another one has.
+	openFlushFailures int
 
-	// For the choice of reads.
+	// reading counts the reads that the plex has now.
 	reading int
-	latency int64 // ns, smoothed
+	// latency is the smoothed time of its reads, in nanoseconds.
+	latency int64
 	pace    pace
-	turn    int64 // of its last read
-	nearEnd int64 // of the last read
+	// turn is the value of mirror.turns at its last read.
+	turn int64
+	// nearEnd is the end of its last read.
+	nearEnd int64
 }
 
 func (p *plex) active() bool {

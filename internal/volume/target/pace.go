@@ -17,7 +17,7 @@ const (
 	slowFor    = 5 * time.Second
 	// probeEvery is the pause between reads that all plexes get, as long as somebody uses them: readers are not sent to
 	// one that seems slow.
-	// Where there is a doubt it is probeSoon.
+	// While a plex seems slow, the pause is probeSoon.
 	probeEvery = 10 * time.Second
 	probeSoon  = time.Second
 )

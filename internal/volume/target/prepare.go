@@ -13,14 +13,16 @@ import (
 
 // mirrorPlan is a mirror as the next table wants it.
 type mirrorPlan struct {
-	mirror  *mirror
-	begun   bool // it was there before
+	mirror *mirror
+	// begun is true if the table in force has this mirror, too.
+	begun   bool
 	conf    *tablepb.Mirror
 	size    int64
 	regions int64
 	plexes  []*plex
-	lapsed  bool // the only whole plex is on a disk that is back
-	// filled: a relayout writes so many bytes of a new mirror before anybody reads them.
+	// diskReopened is true if the only whole plex lies on a disk that was opened anew.
+	diskReopened bool
+	// filled is how many bytes of a new mirror a relayout writes before anybody reads them.
 	filled int64
 	// before is what an abort goes back to.
 	before *mirrorUndo
@@ -98,7 +100,7 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 		}
 		b.had = nil
 		b.uses = p.disks
-		b.lapsed = &plan.lapsed
+		b.diskReopened = &plan.diskReopened
 		if old := plan.mirror.plex(p.number); old != nil {
 			b.had, b.keep = old.disks, !old.whole() || plan.mirror.countWhole() > 1
 		}
@@ -609,8 +611,8 @@ func (p *plan) adopt(old []*mirror) (mirrors []*mirror) {
 		q.before = nil
 		q.mirror.maps.change()
 		q.mirror.copy.reset()
-		if q.lapsed {
-			p.lapsed = true
+		if q.diskReopened {
+			p.diskReopened = true
 			q.mirror.markDirtyForRecovery()
 		}
 		mirrors = append(mirrors, q.mirror)
@@ -668,8 +670,8 @@ func closeAll(c *core, all []*mirror, done func(error)) {
 		}
 		c.notifyIfIdle()
 	}
-	var settle func(left []*mirror)
-	settle = func(left []*mirror) {
+	var cleanMaps func(left []*mirror)
+	cleanMaps = func(left []*mirror) {
 		if len(left) == 0 {
 			end(nil)
 			return
@@ -684,7 +686,7 @@ func closeAll(c *core, all []*mirror, done func(error)) {
 				end(err)
 				return
 			}
-			settle(left[1:])
+			cleanMaps(left[1:])
 		}
 		rest := func() {
 			if m.dirty.used > 0 {
@@ -705,5 +707,5 @@ func closeAll(c *core, all []*mirror, done func(error)) {
 			rest()
 		}))
 	}
-	settle(all)
+	cleanMaps(all)
 }

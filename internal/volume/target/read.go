@@ -12,25 +12,33 @@ type read struct {
 	m    *mirror
 	user *block.Request
 	// leg reads; backs write back.
-	leg    block.Request
-	plex   *plex
-	begun  time.Duration
-	lapses int // of the plex then
-	backs  []backLeg
-	left   int
-	stage  readStage
-	tried  uint32 // plexes that could not be read
-	failed uint32 // plexes that could not be written
-	marked bool   // its regions are dirty
-	pinned bool   // its checksums stay in memory
-	held   bool   // the range is that of a write, which asks
-	mixed  bool   // some blocks are those of another plex: none may have all that was read
-	wrong  []wrongBlock
-	err    error
-	until  time.Duration
-	next   *read
+	leg   block.Request
+	plex  *plex
+	begun time.Duration
+	// flushFailures is the plex's flushFailures when the read began.
+	flushFailures int
+	backs         []backLeg
+	left          int
+	stage         readStage
+	// tried has a bit for each plex that could not be read or had wrong data. These plexes get the right data back.
+	tried uint32
+	// failed has a bit for each plex that could not be written back to.
+	failed uint32
+	// marked is true if the read has made its regions dirty.
+	marked bool
+	// pinned is true while the read keeps its checksums in memory.
+	pinned bool
+	// held is true if the caller has locked the range, so that the read neither takes nor releases the lock.
+	held bool
+	// mixed is true if the data may not be that of the plex which was read, so that this plex needs it, too.
+	mixed bool
+	wrong []wrongBlock
+	err   error
+	until time.Duration
+	next  *read
 
-	choice *block.Choice // nil: the mirror chooses
+	// choice is the user's choice among the copies, or nil if the mirror chooses.
+	choice *block.Choice
 	comparison
 }
 
@@ -151,7 +159,7 @@ func (r *read) resume() {
 	r.begun = m.core.Loop.Now()
 	m.turns++
 	r.plex.turn = m.turns
-	r.lapses = r.plex.flushFailures
+	r.flushFailures = r.plex.flushFailures
 	r.plex.reading++
 	r.plex.nearEnd = r.user.End()
 	r.until = 0
@@ -233,7 +241,7 @@ func (r *read) Completed(*block.Request) {
 	r.plex.reading--
 	r.plex.latency += (int64(r.m.core.Loop.Now()-r.begun) - r.plex.latency) / 8
 	err := r.leg.Err
-	if err == nil && r.lapses != r.plex.flushFailures && r.m.choose(r.user.Offset, r.user.Length, 1<<r.plex.number) != nil {
+	if err == nil && r.flushFailures != r.plex.flushFailures && r.m.choose(r.user.Offset, r.user.Length, 1<<r.plex.number) != nil {
 		r.resume() // it may have forgotten meanwhile what others have
 	} else {
 		r.answered(err)

@@ -26,12 +26,14 @@ type relayout struct {
 	lock   lock
 	copy   windowCopier
 
-	// inside counts requests and copies. twoSided counts those of them that began while there was a window.
-	inside, twoSided int
-	flushes          int64 // so far
-	suspended        bool
-	deferred         queue
-	spare            *relayoutRequest
+	// inside counts the requests and copy jobs that have not ended.
+	inside int
+	// twoSided counts those of them that began while there was a window.
+	twoSided  int
+	flushes   int64 // so far
+	suspended bool
+	deferred  queue
+	spare     *relayoutRequest
 }
 
 // Places in relayout.trees.

@@ -19,12 +19,17 @@ type windowCopier struct {
 	notBefore time.Duration
 
 	next int64
-	// window counts windows, and setbacks also what is copied again: a flush proves nothing across either.
-	window, rewinds int
-	lapses          uint64 // of the volume, when the copy began
-	// complete: the trees are alike in the window, durably. proven: they have been, so a table may rely on it (L2).
-	complete, proven bool
-	// ordered: no write from before the relayout is left that a copy could overtake.
+	// window counts the windows. A job of an earlier one proves nothing.
+	window int
+	// rewinds counts how often the copy went back. A flush that began before that proves nothing.
+	rewinds int
+	// possibleLosses is the volume's possibleLosses when the copy began, or was last flushed.
+	possibleLosses uint64
+	// complete is true while the trees are durably alike in the window.
+	complete bool
+	// proven is true once complete has been true for this window, so that a table may rely on it (L2).
+	proven bool
+	// ordered is true once no write from before the relayout is left that a copy could overtake.
 	ordered bool
 	err     error
 
@@ -62,7 +67,7 @@ func (c *windowCopier) begin() {
 	c.window++
 	c.disputes.forget()
 	c.next, _ = c.r.window()
-	c.lapses = c.r.volume.possibleLosses
+	c.possibleLosses = c.r.volume.possibleLosses
 	c.complete = false
 	c.proven = false
 	c.err = nil
@@ -228,16 +233,16 @@ func (j *windowJob) end(err error) {
 }
 
 // flushed proves the window, unless something has gone wrong since its copy began: L3.
-func (c *windowCopier) flushed(setbacks int, err error) {
+func (c *windowCopier) flushed(rewinds int, err error) {
 	v := c.r.volume
-	if err == nil && c.lapses != v.possibleLosses {
+	if err == nil && c.possibleLosses != v.possibleLosses {
 		err = errConcurrentFlush
 	}
-	c.lapses = v.possibleLosses
+	c.possibleLosses = v.possibleLosses
 	switch {
 	case err != nil:
 		c.again(0, c.r.info.Size, err)
-	case setbacks == c.rewinds:
+	case rewinds == c.rewinds:
 		c.complete = true
 		c.proven = true
 		c.err = nil

@@ -43,10 +43,10 @@ type scrub struct {
 
 type scrubLeg struct {
 	block.Request
-	s      *scrub
-	plex   *plex
-	lapses int // of the plex when its read began, without those that were open
-	buffer []byte
+	s             *scrub
+	plex          *plex
+	flushFailures int // of the plex when its read began, without those that were open
+	buffer        []byte
 }
 
 // scrubPiece is read at a time, from every plex.
@@ -154,7 +154,7 @@ func (s *scrub) resume() {
 		if n == len(s.legs) {
 			s.legs = append(s.legs, scrubLeg{s: s, buffer: m.core.Loop.Alloc(scrubPiece)})
 		}
-		s.legs[n].plex, s.legs[n].lapses = p, p.flushFailures-p.openFlushFailures
+		s.legs[n].plex, s.legs[n].flushFailures = p, p.flushFailures-p.openFlushFailures
 		n++
 	}
 	s.left = n
@@ -218,7 +218,9 @@ func (s *scrub) compare() {
 		}
 	}
 	// A disk that has failed a flush meanwhile may have forgotten what the others have.
-	outdated := func(l scrubLeg) bool { return l.plex != nil && (l.plex.flushFailures != l.lapses || !l.plex.active()) }
+	outdated := func(l scrubLeg) bool {
+		return l.plex != nil && (l.plex.flushFailures != l.flushFailures || !l.plex.active())
+	}
 	if m.suspended || m.refusal != nil || m.inRecovery(s.from, s.to) || slices.ContainsFunc(s.legs, outdated) {
 		s.again()
 		return

@@ -17,18 +17,19 @@ type sums struct {
 	cache  *SumCache
 	relief block.Timer
 
-	// changed since the journal was written.
+	// changed lists the checksums that were set since the journal was written.
 	changed []sumEntry
 	// overlay is what the journal of the last process says of pages that are not in memory yet.
 	overlay map[int64][]sumEntry
 	journal journal
 	zero    uint32
-	// unsure: an older program has written the maps, and could say of a plex that it had all checksums when it had not.
-	// What plexes say is compared until all have the same.
+	// unsure is true if an older program has written the maps, which could say of a plex that it had all checksums when
+	// it had not. The mirror then compares what the plexes say until all have the same.
 	unsure bool
-	// While it is unsure: compared says that the plexes in service agree, unread whose journals could not be read.
+	// compared is true if the plexes in service are known to agree. It matters only while unsure is true.
 	compared bool
-	unread   uint32
+	// unread has a bit for each plex whose journal could not be read.
+	unread uint32
 }
 
 // A sum of 0 says nothing.
@@ -36,16 +37,21 @@ type sumPage struct {
 	of     *sums
 	number int64
 	sums   *[sumsPerPage]uint32
-	stale  bool     // newer than its place on the disks, for all that is known
-	sent   bool     // as it is now
-	load   *sumLoad // nil: it is ready
-	// unchecked: it is not sure, and a plex has come since it was read.
+	// stale is true if the page may be newer than its place on the disks. The cache keeps it meanwhile.
+	stale bool
+	// sent is true if the page has not changed since it was last sent to the disks.
+	sent bool
+	// load is the read that fills the page, or nil once the page is ready.
+	load *sumLoad
+	// unchecked is true if sums.unsure held when a plex entered service, and the page was not compared since.
 	unchecked bool
-	unread    bool // no plex has answered, and nothing was noted since: the next request asks the disks again
-	pins      int  // requests that need it
-	waiting   queue
-	older     *sumPage
-	newer     *sumPage
+	// unread is true if no plex has answered, and nothing was noted since. The next request asks the disks again.
+	unread bool
+	// pins counts the requests that need the page in memory.
+	pins    int
+	waiting queue
+	older   *sumPage
+	newer   *sumPage
 }
 
 type sumEntry struct {
@@ -184,7 +190,7 @@ func (c *SumCache) room() {
 func (c *SumCache) drop(p *sumPage) {
 	c.unlink(p)
 	c.used--
-	p.settled()
+	p.markClean()
 	delete(p.of.pages, p.number)
 	p.of = nil
 	c.spare = p
@@ -208,12 +214,12 @@ func (s *sums) close() {
 		if p.pins == 0 && p.load == nil {
 			s.cache.drop(p)
 		} else {
-			p.settled() // so that it can go later
+			p.markClean() // so that it can go later
 		}
 	}
 }
 
-// changed: the page is newer than its place on the disks.
+// changed notes that the page is newer than its place on the disks.
 func (p *sumPage) changed() {
 	p.sent, p.unread = false, false
 	if !p.stale {
@@ -222,8 +228,8 @@ func (p *sumPage) changed() {
 	}
 }
 
-// settled: the page is as on the disks, or nobody cares any more.
-func (p *sumPage) settled() {
+// markClean notes that the page is as on the disks, or is no longer needed.
+func (p *sumPage) markClean() {
 	if p.stale {
 		p.stale = false
 		p.of.cache.stale--

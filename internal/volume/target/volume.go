@@ -52,20 +52,25 @@ type Config struct {
 // core is what the targets of one volume share.
 type core struct {
 	Config
-	table *tablepb.Table // in force
+	// table is the one in force.
+	table *tablepb.Table
 	// busy counts requests that are on their way below: each has one token, which passes up with its completion.
 	// A request that waits for vold has none. Zero means that no disk has anything of this volume.
-	busy   int
-	idle   func() // called once when busy is zero
+	busy int
+	// idle is called once when busy reaches 0.
+	idle   func()
 	splits *split
 	sweep  time.Duration // see spread
-	// changes that were acknowledged so far, and how many of them users have asked to be durable. lapse is what the
-	// next one who asks is told.
-	changes, flushed uint64
-	flushErr         error
-	possibleLosses   uint64        // how often a disk may have forgotten something
-	damages          int64         // see Damages
-	usedUntil        time.Duration // see inUse
+	// changes counts the writes that were acknowledged.
+	changes uint64
+	// flushed counts those of them that a user's flush has covered, or whose possible loss is recorded.
+	flushed uint64
+	// flushErr reports a possible loss of writes to the next flush, once.
+	flushErr error
+	// possibleLosses counts how often a disk may have lost something.
+	possibleLosses uint64
+	damages        int64         // see Damages
+	usedUntil      time.Duration // see inUse
 }
 
 // recordPossibleLoss notes that acknowledged writes which were not flushed may be lost, so that the next flush reports
@@ -105,25 +110,39 @@ type Volume struct {
 	mirrors  []*mirror
 	relayout *relayout // nil: none
 
-	next        *plan // prepared, or being prepared
-	prepared    bool
-	held        bool
-	heldSince   time.Duration
-	limits      limits
-	waiting     opQueue // requests that are held, or over the limits
-	flushes     opQueue // those that wait for no limit, only while it is held
-	refusal     error   // what every request gets
-	serving     int     // requests that are not held here
+	// next is the table that is prepared or being prepared, or nil.
+	next     *plan
+	prepared bool
+	// held is true before the first table, from Prepare to Resume, and after Stop. New requests wait meanwhile (V1).
+	held      bool
+	heldSince time.Duration
+	limits    limits
+	// waiting has the requests that are subject to the limits and have not begun.
+	waiting opQueue
+	// flushes has the requests that no limit applies to. They wait only while the volume is held.
+	flushes opQueue
+	// refusal is the error that every request gets, or nil.
+	refusal error
+	// serving counts the requests and relayout jobs that have gone to the targets and not ended.
+	serving int
+	// pendingStop is called once when serving reaches 0.
 	pendingStop func()
-	ops         *op // not in use
-	counters    block.Counters
-	trace       trace
-	told        map[ID]bool // disks whose failure was told
+	// freeOps is a list of unused ops.
+	freeOps  *op
+	counters block.Counters
+	trace    trace
+	// told has the disks whose failure was reported under this table.
+	told map[ID]bool
 
-	layer     Layer
-	bypassing int // requests of users that have gone straight to the root
-	// layers counts changes of the layer. layered requests are in the present one, former ones in others.
-	layers, layered, former int
+	layer Layer
+	// bypassing counts the requests of users that have gone straight to the root.
+	bypassing int
+	// layers counts the changes of layer.
+	layers int
+	// layered counts the requests that the present layer has.
+	layered int
+	// former counts the requests that earlier layers still have.
+	former int
 }
 
 // op is one request of an exporter.
@@ -132,11 +151,17 @@ type op struct {
 	volume *Volume
 	user   *block.Request
 	begun  time.Duration
-	covers uint64 // changes before it
-	layer  int    // the volume's layers, when it went there
-	next   *op
-	// above: it has gone to the layer. below: it comes from a layer. uncounted: from the volume's own.
-	above, below, uncounted bool
+	// covers is the value of core.changes when the request began. A flush covers these writes.
+	covers uint64
+	// layer is the value of Volume.layers when the request went to the layer.
+	layer int
+	next  *op
+	// above is true if the request has gone to the layer.
+	above bool
+	// below is true if the request comes from a layer.
+	below bool
+	// uncounted is true if it comes from the volume's own layer, so that the statistics leave it out.
+	uncounted bool
 }
 
 // An opQueue is a list of ops, the oldest first.
@@ -186,12 +211,12 @@ func (v *Volume) Info() block.Info { return v.info }
 func (v *Volume) Submit(r *block.Request) { v.submit(r, false) }
 
 func (v *Volume) submit(r *block.Request, below bool) {
-	o := v.ops
+	o := v.freeOps
 	if o == nil {
 		o = &op{volume: v}
 		o.Owner = o
 	} else {
-		v.ops = o.next
+		v.freeOps = o.next
 	}
 	o.next = nil
 	o.user, o.begun = r, v.Loop.Now()
@@ -319,8 +344,8 @@ func (o *op) answer(err error) {
 	o.Extents = nil
 	o.Err = nil
 	o.Disk = nil
-	o.next = v.ops
-	v.ops = o
+	o.next = v.freeOps
+	v.freeOps = o
 	v.Loop.Complete(r, err)
 }
 
@@ -413,7 +438,7 @@ func (v *Volume) Resume(abort bool) {
 		v.limits.set(next.table.GetLimits())
 		clear(v.told)
 		v.mirrors = next.adopt(v.mirrors)
-		if next.lapsed {
+		if next.diskReopened {
 			v.recordPossibleLoss(errDiskReopened)
 		}
 		v.relayout = next.relayout.adopt()

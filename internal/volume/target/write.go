@@ -10,23 +10,32 @@ import (
 // write is a write or a zeroing on its way to all plexes. The numbers are those of
 // docs/design/volumes-data.md. What spans very many regions is done in pieces.
 type write struct {
-	m        *mirror
-	user     *block.Request
-	from, to int64 // the piece
-	first    int64 // its regions
-	last     int64
-	stage    stage
-	legs     []writeLeg
-	left     int
-	reached  uint32 // plexes that have it
-	missed   uint32 // plexes that have failed
-	err      error
-	until    time.Duration
-	sent     time.Duration
-	repairs  uint64 // of damaged blocks, which the maps must have before it is acknowledged
-	asked    bool   // for the rest of blocks of which it has a part
-	ends     [2]rest
-	next     *write
+	m    *mirror
+	user *block.Request
+	// from is the beginning of the piece that is in work.
+	from int64
+	// to is the end of that piece.
+	to int64
+	// first is the piece's first region.
+	first int64
+	// last is its last region.
+	last  int64
+	stage stage
+	legs  []writeLeg
+	left  int
+	// reached has a bit for each plex that has taken the piece.
+	reached uint32
+	// missed has a bit for each plex that has failed it.
+	missed uint32
+	err    error
+	until  time.Duration
+	sent   time.Duration
+	// repairs is the count of repaired blocks that the maps must have before the write is acknowledged.
+	repairs uint64
+	// asked is true once the write has asked for the blocks at its ends, of which it covers only a part.
+	asked bool
+	ends  [2]rest
+	next  *write
 }
 
 type stage uint8
