@@ -368,7 +368,9 @@ func (j *copyJob) send() {
 	j.missed = 0
 	j.until = m.deadline()
 	for _, p := range m.plexes {
-		if p != j.plex && j.wants(p) || j.rotten&(1<<p.number) != 0 && p.inService() {
+		lacksPiece := p != j.plex && j.wants(p)
+		hasWrongData := j.rotten&(1<<p.number) != 0 && p.inService()
+		if lacksPiece || hasWrongData {
 			j.backs = j.backs[:len(j.backs)+1]
 			l := &j.backs[len(j.backs)-1]
 			l.j = j
@@ -555,7 +557,9 @@ func (c *copier) noted() {
 		return
 	}
 	for _, p := range m.plexes {
-		if p.state == tablepb.PlexState_PLEX_STATE_ACTIVE || !p.inService() || p.ready || m.sums != nil && m.summed&(1<<p.number) == 0 {
+		catchingUp := p.state != tablepb.PlexState_PLEX_STATE_ACTIVE && p.inService() && !p.ready
+		lacksSums := m.sums != nil && m.summed&(1<<p.number) == 0
+		if !catchingUp || lacksSums {
 			continue
 		}
 		if lack := m.missing[p.number]; lack == nil || lack.empty() {

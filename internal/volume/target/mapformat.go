@@ -170,7 +170,10 @@ func (im *image) head(b []byte, mirror ID, slot uint64) (length int64, err error
 	}
 	im.damage = decodeDamage(b[768:])
 	has := le.Uint64(b[56:])
-	if im.seq&1 != slot || uint64(le.Uint16(b[10:])) != slot || im.regions <= 0 || im.regions > MaxRegions || has>>planes != 0 {
+	wrongSlot := im.seq&1 != slot || uint64(le.Uint16(b[10:])) != slot
+	wrongSize := im.regions <= 0 || im.regions > MaxRegions
+	unknownPlanes := has>>planes != 0
+	if wrongSlot || wrongSize || unknownPlanes {
 		return 0, errDamaged
 	}
 	return (page + int64(bits.OnesCount64(has))*8*int64((im.regions+63)/64) + page - 1) &^ (page - 1), nil
@@ -223,7 +226,12 @@ func (l *logged) encode(b []byte) {
 	for i, r := range l.regions {
 		le.PutUint32(b[logHeader+4*i:], r)
 	}
-	le.PutUint32(b[logHeader-4:], crc32.Update(crc32.Checksum(b[:logHeader-4], castagnoli), castagnoli, b[logHeader:page]))
+	le.PutUint32(b[logHeader-4:], logPageSum(b))
+}
+
+// logPageSum covers all of a log page but the four bytes that hold it.
+func logPageSum(b []byte) uint32 {
+	return crc32.Update(crc32.Checksum(b[:logHeader-4], castagnoli), castagnoli, b[logHeader:page])
 }
 
 func (l *logged) decode(b []byte, mirror ID, place int) error {
@@ -231,9 +239,9 @@ func (l *logged) decode(b []byte, mirror ID, place int) error {
 	if !bytes.Equal(b[:8], []byte(logMagic)) || ID(b[16:32]) != mirror {
 		return errForeign
 	}
-	sum := crc32.Update(crc32.Checksum(b[:logHeader-4], castagnoli), castagnoli, b[logHeader:page])
+	intact := le.Uint32(b[logHeader-4:]) == logPageSum(b)
 	n := le.Uint32(b[12:])
-	if le.Uint32(b[logHeader-4:]) != sum || le.Uint16(b[8:]) != mapVersion || int(le.Uint16(b[10:])) != place || n > logEntries {
+	if !intact || le.Uint16(b[8:]) != mapVersion || int(le.Uint16(b[10:])) != place || n > logEntries {
 		return errDamaged
 	}
 	l.mirror = mirror

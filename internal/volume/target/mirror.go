@@ -404,7 +404,8 @@ func (m *mirror) choose(offset, length int64, not uint32) *plex {
 // mayHaveLostWrites reports whether a plex has an unresolved failed flush while another one has the range. That one may
 // have a read error there; what is read here must not be taken for its data, let alone heal it.
 func (m *mirror) mayHaveLostWrites(p *plex, from, to int64) bool {
-	return p.openFlushFailures > 0 && slices.ContainsFunc(m.plexes, func(q *plex) bool { return q.active() && q.openFlushFailures == 0 && !m.lacking(q, from, to) })
+	hasRange := func(q *plex) bool { return q.active() && q.openFlushFailures == 0 && !m.lacking(q, from, to) }
+	return p.openFlushFailures > 0 && slices.ContainsFunc(m.plexes, hasRange)
 }
 
 // plexesWith returns a bit for each ACTIVE plex that lacks nothing in a range, and none if the range is in recovery.

@@ -95,8 +95,11 @@ func (w *write) rests() bool {
 		w.asked = true
 		last := (w.to - 1) &^ (page - 1)
 		for i, at := range [2]int64{w.from &^ (page - 1), last} {
+			sameAsFirst := i == 1 && at == w.from&^(page-1)
+			partlyWritten := m.partial(max(at, w.from), min(at+page, w.to))
+			hasSum := at+page <= m.size
 			// Where plexes may differ the checksum is made when they are alike again.
-			if i == 1 && at == w.from&^(page-1) || !m.partial(max(at, w.from), min(at+page, w.to)) || at+page > m.size || m.inRecovery(at, at+page) {
+			if sameAsFirst || !partlyWritten || !hasSum || m.inRecovery(at, at+page) {
 				continue
 			}
 			e := &w.ends[i]

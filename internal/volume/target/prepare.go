@@ -160,7 +160,10 @@ func (p *plan) readyFrom(i int, done func(error)) {
 func (p *mirrorPlan) prepare(done func(error)) {
 	m := p.mirror
 	m.suspended = true
-	p.before = &mirrorUndo{m.conf, m.size, m.regions, m.plexes, m.recovery, m.unwritten, m.missing, m.summed, m.maps.had}
+	p.before = &mirrorUndo{
+		conf: m.conf, size: m.size, regions: m.regions, plexes: m.plexes,
+		recovery: m.recovery, unwritten: m.unwritten, missing: m.missing, summed: m.summed, had: m.maps.had,
+	}
 	// Maps of plexes that come into service: the truth at a start, and otherwise what a returning one knows.
 	var unknown []*plex
 	for _, q := range p.plexes {
@@ -180,7 +183,8 @@ func (p *mirrorPlan) prepare(done func(error)) {
 			return
 		}
 		for _, q := range p.plexes {
-			old := slices.ContainsFunc(p.before.plexes, func(o *plex) bool { return o.number == q.number && o.maps != nil })
+			hadMap := func(o *plex) bool { return o.number == q.number && o.maps != nil }
+			old := slices.ContainsFunc(p.before.plexes, hadMap)
 			known := slices.ContainsFunc(found, func(f foundMap) bool { return f.plex == q && f.image != nil })
 			if q.maps != nil && !old && !known { // what stands there may be newer than any that is known
 				m.maps.skipSequence()
@@ -295,7 +299,8 @@ func (p *mirrorPlan) apply(found []foundMap) error {
 	if m.sums != nil {
 		m.sums.resize()
 	}
-	if m.countWhole() == 0 && slices.ContainsFunc(old, func(q *plex) bool { return q.active() && whole&(1<<q.number) != 0 }) {
+	wasWhole := func(q *plex) bool { return q.active() && whole&(1<<q.number) != 0 }
+	if m.countWhole() == 0 && slices.ContainsFunc(old, wasWhole) {
 		return errors.New("none of the ACTIVE plexes has everything yet: wait for the copy, or keep the one that has")
 	}
 	return nil
@@ -427,10 +432,11 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 		if q.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
 			m.summed &^= 1 << n // it may have been away since the maps said so
 		}
+		copyGoesOn := func() bool { return truth.copying[n] != 0 && truth.copying[n] == locationHash(q.table) }
 		switch bit := uint32(1) << n; {
 		case truth.begun[n] != 0 && truth.begun[n] != q.table.GetBegun()+1: // another plex had its number
 			m.markAllMissing(n)
-		case q.state == tablepb.PlexState_PLEX_STATE_NEW && (truth.copying[n] == 0 || truth.copying[n] != locationHash(q.table)):
+		case q.state == tablepb.PlexState_PLEX_STATE_NEW && !copyGoesOn():
 			m.markAllMissing(n)
 		case truth.known&bit != 0:
 			m.missing[n] = newBitmap(m.regions)
@@ -503,14 +509,15 @@ func (p *mirrorPlan) mergeActiveMaps(found []foundMap) *image {
 		}
 	}
 	for _, f := range found {
+		isActive := f.plex.state == tablepb.PlexState_PLEX_STATE_ACTIVE
 		switch {
-		case f.image != nil && f.plex.state == tablepb.PlexState_PLEX_STATE_ACTIVE && f.image.region == 1<<p.mirror.shift:
+		case f.image != nil && isActive && f.image.region == 1<<p.mirror.shift:
 			if f.image.seq > t.seq {
 				*t = *f.image
 			} else if f.image.seq == t.seq {
 				t.planes[planeActive].or(f.image.planes[planeActive])
 			}
-		case f.plex.state != tablepb.PlexState_PLEX_STATE_ACTIVE:
+		case !isActive:
 		case errors.Is(f.err, errForeign):
 			foreign |= 1 << f.plex.number
 		default:

@@ -303,13 +303,13 @@ func (r *read) writeBack() {
 		m.wait(&m.deferred, r)
 		return
 	}
-	doubtful := m.inRecovery(r.user.Offset, r.user.End())
+	inRecovery := m.inRecovery(r.user.Offset, r.user.End())
 	if cap(r.backs) < len(m.plexes) {
 		r.backs = make([]backLeg, len(m.plexes))
 	}
 	r.backs, r.failed = r.backs[:0], 0
 	for _, p := range m.plexes {
-		if !p.inService() || !doubtful && r.tried&(1<<p.number) == 0 {
+		if !p.inService() || !inRecovery && r.tried&(1<<p.number) == 0 {
 			continue
 		}
 		r.backs = r.backs[:len(r.backs)+1]
@@ -324,8 +324,9 @@ func (r *read) writeBack() {
 	}
 	r.stage, r.until = back, m.deadline() // what was read is on a plex
 	r.left = len(r.backs)
-	if r.left == 0 || doubtful && r.left == 1 && r.backs[0].plex == r.plex && !r.mixed {
-		r.agreed(doubtful)
+	onlyToItsSource := inRecovery && r.left == 1 && r.backs[0].plex == r.plex && !r.mixed
+	if r.left == 0 || onlyToItsSource {
+		r.agreed(inRecovery)
 		return
 	}
 	m.core.busy += r.left
@@ -369,13 +370,13 @@ func (r *read) returned() {
 
 // agreed on what was read. While the detach of a plex is not durable, a crash would
 // make another answer possible.
-func (r *read) agreed(doubtful bool) {
+func (r *read) agreed(inRecovery bool) {
 	if !r.marked && r.unclaimed() { // somebody has left since it was read
 		r.stage = claims
 		r.resume()
 		return
 	}
-	if doubtful && r.m.failing() {
+	if inRecovery && r.m.failing() {
 		r.m.hold(r)
 		return
 	}

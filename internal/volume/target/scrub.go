@@ -304,7 +304,9 @@ func (s *scrub) compareBlock(at, to int64) {
 		}
 	}
 	for i := range s.legs {
-		if l := &s.legs[i]; l != s.good && l.plex != nil && l.Err == nil && string(l.buffer[n:n+to-at]) != string(want) {
+		l := &s.legs[i]
+		wasRead := l.plex != nil && l.Err == nil
+		if l != s.good && wasRead && !bytes.Equal(l.buffer[n:n+to-at], want) {
 			s.differs(l.plex, at)
 			copy(l.buffer[n:], want)
 		}
@@ -461,7 +463,8 @@ func (s *scrub) end() {
 		pause = m.core.Loop.Now() - s.begun // users first
 	}
 	if rate := m.conf.GetCopyRate(); rate > 0 {
-		pause = max(pause, s.begun-m.core.Loop.Now()+time.Duration(float64(s.to-s.from)/float64(rate)*float64(time.Second)))
+		allotted := time.Duration(float64(s.to-s.from) / float64(rate) * float64(time.Second))
+		pause = max(pause, s.begun-m.core.Loop.Now()+allotted)
 	}
 	s.kick(pause)
 }

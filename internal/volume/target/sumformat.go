@@ -48,8 +48,8 @@ func encodeJournal(b []byte, mirror ID, epoch uint64, place int, entries []sumEn
 func decodeJournal(b []byte, mirror ID, epoch *uint64, place int, entries []sumEntry) ([]sumEntry, bool) {
 	le := binary.LittleEndian
 	n := le.Uint32(b[36:])
-	if string(b[:4]) != journalMagic || ID(b[16:32]) != mirror || le.Uint32(b[32:]) != uint32(place) || n > journalPage ||
-		le.Uint32(b[4:]) != crc32.Checksum(b[8:page], castagnoli) {
+	belongsHere := string(b[:4]) == journalMagic && ID(b[16:32]) == mirror && le.Uint32(b[32:]) == uint32(place)
+	if !belongsHere || n > journalPage || le.Uint32(b[4:]) != crc32.Checksum(b[8:page], castagnoli) {
 		return entries, false
 	}
 	if place == 0 {

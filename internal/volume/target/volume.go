@@ -405,7 +405,9 @@ func (v *Volume) quiesce(then func()) {
 	v.relayout.suspend()
 	for _, m := range v.mirrors {
 		i := slices.IndexFunc(v.next.mirrors, func(p *mirrorPlan) bool { return p.mirror == m })
-		if i < 0 && m.inFlight > 0 || i >= 0 && v.next.mirrors[i].size < m.size {
+		droppedWhileBusy := i < 0 && m.inFlight > 0
+		shrinks := i >= 0 && v.next.mirrors[i].size < m.size
+		if droppedWhileBusy || shrinks {
 			m.leave() // what it has now has no place later
 		} else {
 			m.suspended = true
