@@ -1,0 +1,182 @@
+package target
+
+import (
+	"errors"
+	"math"
+	"math/bits"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
+)
+
+// begin with what the maps say: a mirror that nobody has served since this process began.
+func (p *mirrorPlan) begin(found []foundMap) error {
+	m := p.mirror
+	m.conf = p.conf
+	m.size = p.size
+	m.regions = p.regions
+	m.plexes = p.plexes
+	m.dirty.init(m, m.core.DirtyRegions)
+	m.maps.init(m)
+	m.copy.init(m)
+	if p.conf.GetChecksums() {
+		m.sums = &sums{}
+		m.sums.init(m)
+	}
+	truth := p.mergeActiveMaps(found)
+	m.maps.seq, m.maps.had = truth.seq, truth.had
+	m.recovery = truth.planes[planeRecovery]
+	m.unwritten = truth.planes[planeUnwritten]
+	if m.recovery.count() > m.unwritten.count() {
+		m.core.changes++ // the last process may have acknowledged writes that are still in a cache
+	}
+	m.summed, m.damage = truth.summed, truth.damage
+	m.core.damages += int64(len(m.damage))
+	m.clearDamage(m.size, math.MaxInt64)
+	for _, q := range p.plexes {
+		n := q.number
+		if q.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
+			m.summed &^= 1 << n // it may have been away since the maps said so
+		}
+		copyGoesOn := func() bool { return truth.copying[n] != 0 && truth.copying[n] == locationHash(q.table) }
+		switch bit := uint32(1) << n; {
+		case truth.begun[n] != 0 && truth.begun[n] != q.table.GetBegun()+1: // another plex had its number
+			m.markAllMissing(n)
+		case q.state == tablepb.PlexState_PLEX_STATE_NEW && !copyGoesOn():
+			m.markAllMissing(n)
+		case truth.known&bit != 0:
+			m.missing[n] = newBitmap(m.regions)
+			m.missing[n].or(truth.planes[n])
+			if q.state == tablepb.PlexState_PLEX_STATE_ACTIVE && m.missing[n].empty() {
+				m.missing[n] = nil
+			}
+		case truth.inService&bit != 0 || q.state == tablepb.PlexState_PLEX_STATE_ACTIVE:
+		default:
+			m.markAllMissing(n)
+		}
+		if q.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
+			m.markUnflushedMissing(n) // recovery has the regions that were active
+		}
+	}
+	m.markStalePlexes(found)
+	p.markMaplessPlexes()
+	m.forgetRemovedPlexes()
+	if m.sums != nil {
+		m.sums.unsure = m.summed&^truth.checked != 0
+	}
+	if m.countWhole() == 0 { // those that had more are away: what is here counts, and is made alike
+		for _, q := range p.plexes {
+			if q.state == tablepb.PlexState_PLEX_STATE_ACTIVE {
+				m.recovery.or(m.missing[q.number])
+				m.missing[q.number] = nil
+			}
+		}
+	}
+	for _, f := range found {
+		n := f.plex.number
+		if f.image != nil && truth.copying[n] == locationHash(f.plex.table) && f.image.seq >= truth.had[n] {
+			continue // it was on its way back already, and this was taken into account then
+		}
+		if f.plex.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
+			m.mergeReturningMap(f)
+		}
+	}
+	return nil
+}
+
+// mergeReturningMap adds to what a returning plex lacks by its own map (M8): what was dirty when it left, and what it
+// has got while those that are ACTIVE now were away.
+func (m *mirror) mergeReturningMap(f foundMap) {
+	lack := m.missing[f.plex.number]
+	if f.image == nil || lack == nil {
+		return
+	}
+	lack.or(f.image.planes[planeActive])
+	lack.or(f.image.planes[planeRecovery])
+	for _, p := range m.plexes {
+		if p.active() {
+			lack.or(f.image.planes[p.number])
+		}
+	}
+	lack.andNot(m.unwritten)
+	lack.trim(m.regions) // the mirror may have shrunk since
+}
+
+// mergeActiveMaps returns what the maps of the ACTIVE plexes say, with the regions that were active moved to those that
+// need recovery (M5).
+func (p *mirrorPlan) mergeActiveMaps(found []foundMap) *image {
+	t := &image{regions: p.regions}
+	damaged := 0
+	foreign := uint32(0)
+	active := uint32(0)
+	for _, q := range p.plexes {
+		if q.state == tablepb.PlexState_PLEX_STATE_ACTIVE {
+			active |= 1 << q.number
+		}
+	}
+	for _, f := range found {
+		isActive := f.plex.state == tablepb.PlexState_PLEX_STATE_ACTIVE
+		switch {
+		case f.image != nil && isActive && f.image.region == 1<<p.mirror.shift:
+			if f.image.seq > t.seq {
+				*t = *f.image
+			} else if f.image.seq == t.seq {
+				t.planes[planeActive].or(f.image.planes[planeActive])
+			}
+		case !isActive:
+		case errors.Is(f.err, errForeign):
+			foreign |= 1 << f.plex.number
+		default:
+			damaged++
+		}
+	}
+	for n, had := range t.had {
+		if had != 0 {
+			foreign &^= 1 << n // another disk, or what was there before: it lacks everything, and knows nothing
+		}
+	}
+	// One that can't be read may be the newest: it may know that another one had failed.
+	known := t.seq > 0 && damaged == 0 && foreign == 0
+	all := newBitmap(p.regions)
+	all.fill(p.regions)
+	for i := range t.planes {
+		t.planes[i] = t.planes[i].resized(p.regions)
+	}
+	recovery := t.planes[planeRecovery]
+	unwritten := t.planes[planeUnwritten]
+	recovery.or(t.planes[planeActive])
+	unwritten.andNot(t.planes[planeActive])
+	switch {
+	case known:
+		for r := t.regions; r < p.regions; r++ { // grown meanwhile
+			recovery.set(r)
+			if p.allActive() {
+				unwritten.set(r)
+			}
+		}
+	case foreign != 0 && damaged == 0 && t.seq == 0: // nobody has kept maps here
+		t.summed, t.checked = active, active // nothing is known, and that is right
+		switch {
+		case bits.OnesCount32(active) == 1:
+			// A volume that had no mirror until now, perhaps: what this plex has counts, whoever wrote it, and others
+			// lack it.
+		case bits.OnesCount32(active) == len(p.plexes): // a new mirror
+			for r := range p.filled >> p.mirror.shift {
+				all.clear(r)
+			}
+			recovery.or(all)
+			unwritten.or(all)
+		default:
+			recovery.or(all)
+		}
+	default:
+		recovery.or(all)
+		clear(unwritten)
+		t.summed = 0
+	}
+	for _, f := range found { // numbers go up, whoever comes back
+		if f.image != nil {
+			t.seq = max(t.seq, f.image.seq)
+		}
+	}
+	return t
+}
