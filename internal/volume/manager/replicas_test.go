@@ -402,7 +402,7 @@ func TestTakeoverFromASynchronousPrimary(t *testing.T) {
 	}
 	west.put("db", 5, 1, 'e')
 	west.has("db", "aacdbe..")
-	east.says("writes fail: west does not take them")
+	east.says("writes fail: west is not accepting them")
 }
 
 // TestTakeoverWithChangesInTheLog: a Primary edits no configuration that is older than its log's.

@@ -23,7 +23,7 @@ const (
 	mendAgain = 2 * time.Second
 )
 
-var errLost = fmt.Errorf("%w: this copy lacks a block, and no other site has given it", block.ErrIO)
+var errLost = fmt.Errorf("%w: this copy lacks a block, and no other site could supply it", block.ErrIO)
 
 // A blockAddress is a block of 4 KiB.
 type blockAddress struct {
@@ -100,8 +100,9 @@ func (r *replica) blockFlaws() (all []*replicapb.Flaw) {
 			}
 		}
 		if count > 0 {
-			all = append(all, flaw(replicapb.Flaw_KIND_BAD_BLOCKS, "volume %s has bad blocks that no other site has "+
-				"given (%d, from byte %d on); writing all 4 KiB of one at the Primary ends that", v.Name, count, first))
+			all = append(all, flaw(replicapb.Flaw_KIND_BAD_BLOCKS, "volume %s has bad blocks that no other site could "+
+				"supply (%d, from byte %d on); to repair one, overwrite all 4 KiB of it at the Primary",
+				v.Name, count, first))
 		}
 	}
 	return all
@@ -155,7 +156,7 @@ func (r *replica) noteUnmended(v *Volume, offset int64) {
 		r.bad[p] = false
 	}
 	r.announceRarely("replica.block-lost", time.Hour,
-		"the block at byte %d of volume %s is bad, and no other site has given it", offset, v.table.Name)
+		"the block at byte %d of volume %s is bad, and no other site could supply it", offset, v.table.Name)
 }
 
 func (r *replica) noteSound(p blockAddress) {
@@ -278,10 +279,10 @@ func (r *replica) suspect(x *replicapb.Range) error {
 	switch {
 	case x.GetOffset() < 0 || x.GetOffset()%page != 0 || x.GetLength() <= 0 || x.Length > maxVolume ||
 		x.Offset > maxVolume:
-		return errors.New("a range begins at a block of 4 KiB, and is not empty")
+		return errors.New("the range must begin at a multiple of 4 KiB, not be empty, and fit in a volume")
 	case slices.ContainsFunc(r.suspects, same):
 	case len(r.suspects) == maxSuspects:
-		return errors.New("too many ranges wait to be read: try again")
+		return errors.New("too many ranges are waiting to be read: try again")
 	default:
 		r.suspects = append(r.suspects, x)
 	}

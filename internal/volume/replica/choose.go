@@ -223,7 +223,8 @@ func (r *replica) repairBatch(offsets []int64, buffer []byte) (others, damaged [
 		return offsets[:len(offsets)-1], []int64{last}, nil
 	}
 	first, _ := slices.BinarySearch(offsets, from)
-	if _, err := r.checkedBatchHeader(from, buffer).Repair(); err != nil || !batchHeader(buffer).at(from, r.ring().Salt) {
+	_, err = r.checkedBatchHeader(from, buffer).Repair()
+	if err != nil || !batchHeader(buffer).at(from, r.ring().Salt) {
 		return offsets[:first], offsets[first:], err
 	}
 	r.eachEntry(buffer, func(offset, length int64, c block.Checked) bool {

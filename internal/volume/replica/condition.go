@@ -95,7 +95,7 @@ func (r *replica) volumeFault() string {
 		return fault
 	}
 	if r.roundBegan > 0 && r.Loop.Now()-r.roundBegan > stallLimit {
-		return fmt.Sprintf("its volumes have taken no write for more than %v", stallLimit)
+		return fmt.Sprintf("a write to its volumes has been stalled for more than %v", stallLimit)
 	}
 	if r.log.failedTest != nil {
 		return fmt.Sprintf("its log can't be read: %v", r.log.failedTest)

@@ -17,20 +17,20 @@ const maxConfig = 96 << 10
 func checkConfig(c *replicapb.Config, unit int64) error {
 	switch {
 	case len(c.GetId()) != len(ID{}) || c.Term == 0:
-		return errors.New("a replica needs an identity and a term")
+		return errors.New("the replica configuration must have an ID and a term")
 	case c.MapPages == 0 || c.MapPages > maxMapPages:
-		return fmt.Errorf("a change map has 1 to %d pages", maxMapPages)
+		return fmt.Errorf("the change map must have 1 to %d pages", maxMapPages)
 	case int64(proto.Size(c)) > min(maxConfig, unit/2):
-		return fmt.Errorf("the configuration of a replica has at most %d KiB: use fewer volumes", maxConfig>>10)
+		return fmt.Errorf("the replica configuration is larger than %d KiB: use fewer volumes", maxConfig>>10)
 	}
 	for i, v := range c.Volumes {
 		switch {
 		case v.Number == 0 || i > 0 && v.Number <= c.Volumes[i-1].Number:
-			return errors.New("the volumes of a replica have rising numbers")
+			return errors.New("the volumes of a replica must be numbered in ascending order")
 		case v.Length <= 0 || v.Length > maxVolume || v.Uncopied < 0 || v.Uncopied > v.Length:
-			return fmt.Errorf("a replicated volume has at most %d TiB", maxVolume>>40)
+			return fmt.Errorf("a replicated volume must not be empty or larger than %d TiB", maxVolume>>40)
 		case v.RegionShift < 12 || v.RegionShift > 50:
-			return errors.New("a region has at least 4 KiB")
+			return errors.New("the region size must be between 4 KiB and 1 PiB")
 		}
 	}
 	return nil
@@ -39,7 +39,7 @@ func checkConfig(c *replicapb.Config, unit int64) error {
 // checkForeign checks a configuration that another member has sent.
 func (r *replica) checkForeign(c *replicapb.Config) error {
 	if own := r.table.Config; !bytes.Equal(c.GetId(), own.Id) || c.MapPages != own.MapPages {
-		return errors.New("the configuration of another replica")
+		return errors.New("the configuration belongs to another replica")
 	}
 	return checkConfig(c, r.unit)
 }

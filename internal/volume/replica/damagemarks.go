@@ -56,8 +56,8 @@ func clearDamageMarks(v *replicapb.Volume) {
 // acceptDamage clears the damage marks of a volume, because a person says so.
 func (r *replica) acceptDamage(number uint32) error {
 	if !r.waitFor(openPatience, func() bool { return r.leading && len(r.notes) == 0 }) {
-		return fmt.Errorf("this site is not the Primary, or its log takes nothing now: see holdfast replica status %s",
-			r.ref())
+		return fmt.Errorf("this site is not the Primary, or its log is not accepting writes: "+
+			"see holdfast replica status %s", r.ref())
 	}
 	r.noteVolume(number, clearDamageMarks)
 	if !r.primary() || !r.makeDurable(r.head.offset) {

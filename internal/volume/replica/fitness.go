@@ -36,7 +36,7 @@ type Facts struct {
 // and migrations all go by it: L14.
 func Judge(f Facts) *replicapb.Fitness {
 	if !f.Known {
-		return &replicapb.Fitness{Reasons: []string{"it has not been heard since this site started"}}
+		return &replicapb.Fitness{Reasons: []string{"it has not been heard from since this site started"}}
 	}
 	result := &replicapb.Fitness{Verdict: fit, Age: f.Age.Milliseconds()}
 	for _, flaw := range f.Flaws {

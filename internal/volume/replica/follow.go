@@ -186,7 +186,7 @@ func (s *session) ask() {
 func (s *session) receive(f *replicapb.Frame, data []byte) error {
 	s.waiting += int64(len(data))
 	if s.waiting > 2*windowUnits*s.unit || len(s.inbox) > 1<<14 {
-		return errors.New("more than its window")
+		return errors.New("more data than the send window allows")
 	}
 	news := f.GetBatches()
 	if news == nil {
@@ -202,7 +202,7 @@ func (s *session) receive(f *replicapb.Frame, data []byte) error {
 			return err
 		}
 		if b.end.offset-b.from > s.unit {
-			return errors.New("too long a batch")
+			return errors.New("a batch that is too long")
 		}
 		if c := b.note.GetConfig(); c != nil {
 			if err := s.checkForeign(c); err != nil {

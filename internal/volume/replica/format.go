@@ -210,7 +210,9 @@ func decodeBatch(data []byte, after mark) (*batch, error) {
 		return nil, err
 	}
 	b := &batch{from: after.offset, entries: entries}
-	b.end = mark{offset: b.from + h.length(), sum: h.sum(), writes: h.writes(), time: h.time(), logContext: after.logContext}
+	b.end = mark{
+		offset: b.from + h.length(), sum: h.sum(), writes: h.writes(), time: h.time(), logContext: after.logContext,
+	}
 	if entries[0].volume == 0 {
 		b.note = &replicapb.Note{}
 		if proto.Unmarshal(entries[0].in(data), b.note) != nil {

@@ -121,13 +121,13 @@ func (r *replica) relink() {
 func (r *replica) Connect(member string, c Conn) Receiver {
 	l := r.link(member)
 	if l == nil {
-		c.Close(fmt.Errorf("%s is no member of replica %s", member, r.name()))
+		c.Close(fmt.Errorf("%s is not a member of replica %s", member, r.name()))
 		return &end{link: &link{replica: r}}
 	}
 	if l.end == nil {
 		r.announce("replica.connected", "%s is connected", l.name)
 	} else {
-		l.end.conn.Close(errors.New("a newer connection takes its place"))
+		l.end.conn.Close(errors.New("a newer connection has replaced it"))
 	}
 	l.end = &end{link: l, conn: c}
 	l.reason = ""
@@ -221,7 +221,7 @@ func (r *replica) greetAll() {
 // checkHello refuses what the header could not keep.
 func checkHello(h *replicapb.Hello) error {
 	if proto.Size(h) > maxConfig || h.Term > maxSane || h.Horizon > maxSane || !saneLineage(h) {
-		return errors.New("a hello that no member could have")
+		return errors.New("a hello with values out of range")
 	}
 	return nil
 }
@@ -278,6 +278,6 @@ func (e *end) Receive(f *replicapb.Frame, data []byte) {
 		}
 	}
 	if err != nil {
-		l.close(fmt.Errorf("it has sent what it must not: %w", err))
+		l.close(fmt.Errorf("protocol error: %w", err))
 	}
 }

@@ -183,7 +183,7 @@ func (l *link) unlist() {
 	}
 	l.awaited = false
 	if was {
-		r.announce("replica.asynchronous", "flushes go on without %s: %s", l.name, why)
+		r.announce("replica.asynchronous", "flushes no longer wait for %s: %s", l.name, why)
 	}
 }
 

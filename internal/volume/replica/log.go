@@ -53,7 +53,8 @@ func (r *replica) space() int64 { return (r.log.length() - r.ringStart()) / page
 
 // fits reports whether another batch leaves all that recovery needs in the ring, and the index within its bound.
 func (r *replica) fits(indexed int) bool {
-	return r.appendHolds == 0 && r.index.size < indexed && r.head.offset+r.unit <= r.ring().limit(r.header.Applied.Offset)
+	return r.appendHolds == 0 && r.index.size < indexed &&
+		r.head.offset+r.unit <= r.ring().limit(r.header.Applied.Offset)
 }
 
 // requests returns those that move a range of the log: one, or two where it wraps.

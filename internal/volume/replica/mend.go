@@ -179,7 +179,7 @@ func (r *replica) mend(v *Volume, offset int64, buffer []byte) (exact bool, err 
 }
 
 func (r *replica) announceMended(v *Volume, offset int64, l *link) {
-	r.announceRarely("replica.block-mended", time.Minute, "the bad block at byte %d of volume %s has come from %s",
+	r.announceRarely("replica.block-mended", time.Minute, "the bad block at byte %d of volume %s was repaired from %s",
 		offset, v.table.Name, l.name)
 }
 

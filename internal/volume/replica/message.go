@@ -79,7 +79,7 @@ func (r *replica) registered(name string) (*application, error) {
 
 func checkTimeout(ms int64) error {
 	if ms < 0 || ms > maxTimeout.Milliseconds() {
-		return errors.New("EIBC_RANGE: a time-out is between 0 and a year")
+		return errors.New("EIBC_RANGE: the time-out must be between 0 and one year")
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (r *replica) register(q *replicapb.Registration) error {
 	_, unknown := r.registered(q.Application)
 	switch {
 	case q.Application == "" || len(q.Application) > maxName:
-		return fmt.Errorf("EIBC_RANGE: the name of an application has 1 to %d bytes", maxName)
+		return fmt.Errorf("EIBC_RANGE: the application name must be 1 to %d bytes long", maxName)
 	case checkTimeout(q.DeliverTimeout) != nil:
 		return checkTimeout(q.DeliverTimeout)
 	case unknown == nil:
@@ -142,9 +142,9 @@ func (r *replica) sendMessage(m *replicapb.Message) (*replicapb.Answer, error) {
 	case unknown != nil && m.Application != "":
 		return nil, unknown
 	case m.To != "" && r.link(m.To) == nil:
-		return nil, fmt.Errorf("EIBC_NO_RLINK: %s is no other member of this replica", m.To)
+		return nil, fmt.Errorf("EIBC_NO_RLINK: %s is not another member of this replica", m.To)
 	case int64(len(m.Body)) > min(maxBody, r.unit/2) || len(m.Snapshot) > maxLabel:
-		return nil, fmt.Errorf("EIBC_MSG_LENGTH: a message has at most %d KiB", maxBody>>10)
+		return nil, fmt.Errorf("EIBC_MSG_LENGTH: a message must not be larger than %d KiB", maxBody>>10)
 	case checkTimeout(m.FreezeTimeout) != nil:
 		return nil, checkTimeout(m.FreezeTimeout)
 	}
@@ -152,7 +152,7 @@ func (r *replica) sendMessage(m *replicapb.Message) (*replicapb.Answer, error) {
 	decided := func() bool { return !r.primary() || passes() || r.strictestThrottle().fails }
 	if !r.waitFor(maxWait/2, decided) || !passes() {
 		why := cmp.Or(r.strictestThrottle().String(), "try again")
-		return nil, fmt.Errorf("EIO: the log takes nothing now: %s", why)
+		return nil, fmt.Errorf("EIO: the log is not accepting writes: %s", why)
 	}
 	m = proto.CloneOf(m)
 	m.From = r.table.Member
@@ -197,7 +197,8 @@ func (r *replica) stopAt(b *batch) {
 	case m == nil:
 		return
 	case r.awaitsSnapshots(m) && (r.primary() || !here()):
-		r.announce("replica.message-dropped", "snapshots %s were not taken: the volumes had to go on", m.Snapshot)
+		r.announce("replica.message-dropped", "snapshots %s were not taken: the volumes could not wait for them",
+			m.Snapshot)
 		return
 	case !here():
 		return
@@ -239,7 +240,7 @@ func (r *replica) stopAt(b *batch) {
 		r.wait(func() bool { return r.frozen == nil || !here() })
 		pending.application.pending = without(pending.application.pending, pending)
 		r.frozen = nil
-		r.announce("replica.unfrozen", "this copy goes on after a message for %q", m.Application)
+		r.announce("replica.unfrozen", "this copy has resumed after a message for %q", m.Application)
 	}
 }
 

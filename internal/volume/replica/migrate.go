@@ -25,7 +25,7 @@ func (r *replica) migrate(to string) (*replicapb.Answer, error) {
 	l := r.link(to)
 	switch {
 	case l == nil:
-		return nil, fmt.Errorf("%s is no other member of this replica", to)
+		return nil, fmt.Errorf("%s is not another member of this replica", to)
 	case r.header.Offer.GetTo() == to:
 		return &replicapb.Answer{}, r.awaitAnswer(l)
 	case !r.primary():
@@ -78,7 +78,7 @@ func (r *replica) objection(l *link) string {
 	case slices.ContainsFunc(r.head.config.Volumes, copying):
 		return "volumes are still being added or grown"
 	case r.edited() || r.starting || l.acked < r.configEnd || l.condition.GetReconfiguring():
-		return "the configuration is just changing"
+		return "the configuration is being changed"
 	}
 	return ""
 }
@@ -98,7 +98,7 @@ func (r *replica) handOver(l *link) error {
 		if i >= 0 {
 			late = r.links[i]
 		}
-		return fmt.Errorf("%s has not got the last writes within %v; this site stays Primary", late.name, handOver)
+		return fmt.Errorf("%s did not receive the last writes within %v; this site stays Primary", late.name, handOver)
 	}
 	r.answer()
 	offer := &replicapb.Offer{To: l.name, At: r.head.position(), Links: r.linkRecords()}

@@ -58,7 +58,7 @@ func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
 			l.stale = false
 			return nil, nil
 		}
-		return nil, fmt.Errorf("%s is no other member of this replica", kind.Resume)
+		return nil, fmt.Errorf("%s is not another member of this replica", kind.Resume)
 	case *replicapb.Order_Mend:
 		return nil, r.suspect(kind.Mend)
 	case *replicapb.Order_Waive:

@@ -39,11 +39,11 @@ func (t throttle) String() string {
 	}
 	switch t.cause {
 	case bySynchronous:
-		return fmt.Sprintf("%s: %s does not take them, and synchronous is fail", does, t.subject)
+		return fmt.Sprintf("%s: %s is not accepting them, and synchronous is set to fail", does, t.subject)
 	case byLatency:
 		return fmt.Sprintf("%s: %s is too far behind (latency protection)", does, t.subject)
 	case byLog:
-		return fmt.Sprintf("%s: the log is full of what %s lacks (log protection)", does, t.subject)
+		return fmt.Sprintf("%s: the log is full of writes that %s has not received (log protection)", does, t.subject)
 	case byVolume:
 		return fmt.Sprintf("%s: the log is full, and %s", does, t.subject)
 	}

@@ -269,7 +269,7 @@ func (s *session) locate(c *replicapb.Chunk, longest int64) (*Volume, *replicapb
 	config := volumeIn(s.applied.config, c.GetVolume())
 	if v == nil || config == nil || c.Offset < 0 || c.Offset%page != 0 || c.Length <= 0 || c.Length > longest ||
 		c.Length > config.Length-c.Offset || !v.has(c.Offset, c.Length) {
-		return nil, nil, errors.New("it has named a range that no volume has")
+		return nil, nil, errors.New("it has named a range that is outside the volumes")
 	}
 	return v, config, nil
 }

@@ -114,7 +114,7 @@ func (r *replica) offerRescue() (*replicapb.Answer, error) {
 	r.within(2*openPatience, func() bool { return r.header == nil && r.down != nil })
 	if r.rescue == nil || r.open || r.header != nil {
 		r.reopenAfter = 0
-		return nil, errors.New("memory does not have all that its log had")
+		return nil, errors.New("the log's contents are not all in memory")
 	}
 	r.rescues[r.rescue.token] = r.rescue
 	return &replicapb.Answer{Rescue: r.rescue.token}, nil
@@ -147,7 +147,7 @@ func (r *replica) renew() error {
 	at := r.header.Applied.Offset
 	r.header.Circle = r.emptyRing(at)
 	if r.header.Bound > r.ring().limit(at) {
-		return errors.New("it is too small for what the former log had")
+		return errors.New("it is too small for the contents of the old log")
 	}
 	copy(r.changes.entries, x.changes)
 	buffer := r.Loop.Alloc(int(r.unit))

@@ -33,10 +33,10 @@ func (l *link) serve(id uint64, f *replicapb.Follow, theirs []byte) error {
 		return nil // it asks again after the next hello
 	}
 	if len(theirs) != 0 && len(theirs) != (len(r.changes.entries)+7)/8 {
-		return errors.New("a change map of another size")
+		return errors.New("a change map of the wrong size")
 	}
 	if f.From > r.head.offset || !saneOffset(f.From) && (f.From != -1 || !f.NeedsPass) {
-		return errors.New("a request for what this log never had")
+		return errors.New("a request for an offset that is not in this log")
 	}
 	s := &sender{link: l, id: id, asked: f, theirs: slices.Clone(theirs), next: f.From, said: &replicapb.Batches{}}
 	l.sender = s

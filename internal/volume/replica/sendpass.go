@@ -69,7 +69,7 @@ func isZero(block []byte) bool { return bytes.Equal(block, zeroPage[:len(block)]
 func (s *sender) takeSums(c *replicapb.Chunk, sums []byte) error {
 	i := slices.IndexFunc(s.jobs, func(j *job) bool { return j.volume.Number == c.Volume && j.offset == c.Offset })
 	if i < 0 || int64(len(sums)) != roundUpToPage(s.jobs[i].length)/page*sumSize {
-		return errors.New("sums that nobody has asked for")
+		return errors.New("checksums that were not requested")
 	}
 	s.jobs[i].sums = slices.Clone(sums)
 	return nil
@@ -106,7 +106,7 @@ func (s *sender) sendPass() {
 		return
 	}
 	s.rate = meter{} // the time before says nothing about this pass
-	r.announce("replica.resync-started", "%d MiB are compared with %s", (s.total+1<<20-1)>>20, s.name)
+	r.announce("replica.resync-started", "comparing %d MiB with %s", (s.total+1<<20-1)>>20, s.name)
 	err := s.sendSpans(from.config, pick)
 	if until := r.written; err == nil && r.makeDurable(until) {
 		s.say(&replicapb.Frame{Kind: &replicapb.Frame_PassEnd{PassEnd: &replicapb.PassEnd{Until: until}}}, nil)

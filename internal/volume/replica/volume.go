@@ -90,9 +90,9 @@ func (v *Volume) Check(t *tablepb.Table) error {
 	b, was := t.Binding, v.table.GetBinding()
 	switch {
 	case b != nil && (t.Replica != nil || len(b.Log) != len(ID{}) || b.Number == 0):
-		return errors.New("a replicated volume has a number, and another volume as its log")
+		return errors.New("a replicated volume must have a number, and another volume as its log")
 	case b != nil && t.GetRoot().GetLength() > maxVolume:
-		return fmt.Errorf("a replicated volume has at most %d TiB", maxVolume>>40)
+		return fmt.Errorf("a replicated volume must not be larger than %d TiB", maxVolume>>40)
 	case was != nil && !proto.Equal(b, was) && v.owner != nil && !v.isReleased():
 		return errors.New("its replica still has writes for it: try again")
 	case (was != nil && b != nil || v.replica != nil) && t.GetRoot().GetLength() < v.length():
@@ -100,7 +100,7 @@ func (v *Volume) Check(t *tablepb.Table) error {
 	case t.Replica == nil:
 		return nil
 	case v.replica != nil && t.Replica.Config.GetMapPages() != v.replica.table.Config.MapPages:
-		return errors.New("the change map of a replica keeps its size")
+		return errors.New("cannot resize the change map of a replica")
 	}
 	if err := checkConfig(t.Replica.Config, v.host.unit); err != nil {
 		return err

@@ -67,7 +67,7 @@ func (r *replica) keepWatching() {
 			told = t
 		case told != throttle{} && r.Loop.Now()-throttled >= throttleQuietTime:
 			told = throttle{}
-			r.announce("replica.unthrottled", "writes pass again")
+			r.announce("replica.unthrottled", "writes are no longer throttled")
 		}
 		r.expire()
 		r.rate.note(r.head.offset, r.Loop.Now())
@@ -108,7 +108,7 @@ func (l *link) watch() {
 	protected := r.primary() && l.protected()
 	percent := (r.head.offset - l.acked) * 100 / r.ring().Size
 	if begins(&l.told.filling, protected && (percent >= 80 || l.told.filling && percent >= 50)) {
-		r.announce("replica.log-filling", "what %s lacks fills %d %% of the log", l.name, percent)
+		r.announce("replica.log-filling", "writes that %s has not received fill %d %% of the log", l.name, percent)
 	}
 	overrides := l.settings().GetLatencyProtection() == replicapb.Protection_PROTECTION_OVERRIDE
 	if begins(&l.told.override, protected && overrides && !l.reachable() && l.behind(false)) {

@@ -287,7 +287,9 @@ func (r *replica) sealWrites() {
 
 func (r *replica) seal(b *batch, e *logContext, writes int64) {
 	b.from, b.own = r.head.offset, true
-	b.end = mark{offset: b.from + int64(len(b.data)), writes: r.head.writes + writes, time: r.Date().UnixNano(), logContext: e}
+	b.end = mark{
+		offset: b.from + int64(len(b.data)), writes: r.head.writes + writes, time: r.Date().UnixNano(), logContext: e,
+	}
 	encodeBatch(b, r.head.sum)
 	r.ages.note(b.from, r.Loop.Now())
 	r.overrun(b.end.offset)
