@@ -58,7 +58,10 @@ type cache struct {
 
 func newCache(v *Volume) *cache {
 	c := &cache{Set: v.set, volume: v}
-	c.headers = doubleHeader{envelope{Magic: cacheMagic, Volume: v.id}, v.set, v.home, 2 * page, cacheHeaderPages * page}
+	c.headers = doubleHeader{
+		envelope: envelope{Magic: cacheMagic, Volume: v.id},
+		set:      v.set, device: v.home, at: 2 * page, each: cacheHeaderPages * page,
+	}
 	c.spawn(c.maintain)
 	c.spawn(c.shrinker)
 	return c
@@ -68,7 +71,8 @@ func newCache(v *Volume) *cache {
 func (c *cache) maintain() {
 	for {
 		c.until(func() bool {
-			return c.volume.closed != nil || !c.loaded || c.needsReconcile || c.header.Sweeping || len(c.discardGroups) > 0
+			hasWork := !c.loaded || c.needsReconcile || c.header.Sweeping || len(c.discardGroups) > 0
+			return c.volume.closed != nil || hasWork
 		})
 		var err error
 		switch {
@@ -176,7 +180,7 @@ func (c *cache) register(rows []row) error {
 	return c.commit(func(t *commit) error {
 		t.rows = append(t.rows, rows...)
 		if len(t.rows) > maxRows {
-			return fmt.Errorf("a cache has at most %d snapshots: delete one", maxRows)
+			return fmt.Errorf("a cache can hold at most %d snapshots: delete one", maxRows)
 		}
 		slices.SortStableFunc(t.rows, func(a, b row) int { return cmp.Compare(a.Number, b.Number) })
 		return nil

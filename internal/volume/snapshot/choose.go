@@ -9,7 +9,7 @@ import (
 
 // A cache or a log may lie on a mirror that can't tell which copy is right. The layer's checksums can: S12.
 
-var errUnreviewed = errors.New("its user has not read it")
+var errUnreviewed = errors.New("the snapshot cache or log is not loaded")
 
 // checkedTransfer is for reads whose caller verifies every page that it uses.
 func checkedTransfer() transfer { return transfer{choice: &block.Choice{}} }

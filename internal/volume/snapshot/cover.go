@@ -15,7 +15,7 @@ func (v *Volume) Track(length int64, done func(error)) {
 func (v *Volume) track(length int64) error {
 	s := v.source
 	if s == nil || !s.loaded || !s.tracking || length < v.length() {
-		return errors.New("it has no snapshots, or would not grow")
+		return errors.New("it has no snapshots, or the new size is smaller than the current one")
 	}
 	if s.changes.count(length) <= s.changes.capacity() {
 		return s.cover(length)

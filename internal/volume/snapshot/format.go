@@ -22,7 +22,7 @@ var (
 
 	errDamaged = fmt.Errorf("%w: a checksum does not match", block.ErrIO)
 	errBlank   = errors.New("never written")
-	errVersion = errors.New("a newer Holdfast has written it: upgrade this node")
+	errVersion = errors.New("it was written by a newer version of Holdfast: upgrade this node")
 )
 
 func sum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }

@@ -84,7 +84,8 @@ func (l *log) compose(records []*record, b []byte) ([]mergedBlock, error) {
 func (l *log) salvage(lost *record, sectors uint8, to []byte, data func(*record) []byte) (found uint8) {
 	if !lost.damaged {
 		lost.damaged = true
-		_ = l.source.recordFlushResult(fmt.Errorf("the snapshot log lost a write at %d: %w", lost.block*page, errDamaged))
+		err := fmt.Errorf("the snapshot log lost a write at %d: %w", lost.block*page, errDamaged)
+		_ = l.source.recordFlushResult(err)
 	}
 	for _, b := range l.batches {
 		for i := range b.records {
@@ -156,8 +157,8 @@ func (l *log) carry(blocks []mergedBlock, n int) error {
 			newer[r.block] |= r.sectors
 		}
 	}
-	stuck := fmt.Errorf("%w: the block at byte %d takes no write, which stays in the snapshot log: write all its 4 KiB",
-		block.ErrIO, blocks[0].block*page)
+	stuck := fmt.Errorf("%w: the block at byte %d can't be written, so its data stays in the snapshot log: "+
+		"overwrite all 4 KiB", block.ErrIO, blocks[0].block*page)
 	blocks = slices.DeleteFunc(blocks, func(a mergedBlock) bool { return a.sectors&^newer[a.block] == 0 })
 	buffer := s.Loop.Alloc((1 + len(blocks)) * page)
 	defer s.Loop.Free(buffer)

@@ -173,7 +173,7 @@ type Taking struct {
 	released bool
 }
 
-var errReleased = errors.New("the snapshot was given up")
+var errReleased = errors.New("the snapshot was cancelled")
 
 // BeginsFill reports whether a table gives a volume that has a log another fill.
 func (s *Set) BeginsFill(t *tablepb.Table) bool {
@@ -306,7 +306,7 @@ func (t *Taking) prepareSource(s *source, moments []*tablepb.Moment) error {
 		}
 		// A cache that hangs must show that before anybody is held.
 		if err := c.commit(func(*commit) error { return c.flush(c.volume.home) }); err != nil {
-			return fmt.Errorf("the snapshot cache fails: %w", err)
+			return fmt.Errorf("the snapshot cache has failed: %w", err)
 		}
 	}
 	s.awaitBypassed()

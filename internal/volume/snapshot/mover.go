@@ -27,7 +27,8 @@ func (l *log) due() bool { return l.ready > 0 || l.enough(l.start, l.records) }
 
 // enough: so many records from a position on are worth a round.
 func (l *log) enough(from int64, records int) bool {
-	return l.drainWaiters > 0 || l.full || records >= l.window/2 || l.head-from >= min(l.pages/4, int64(l.source.round()))
+	awaited := l.drainWaiters > 0 || l.full
+	return awaited || records >= l.window/2 || l.head-from >= min(l.pages/4, int64(l.source.round()))
 }
 
 // mover empties the log, for as long as the source lives.

@@ -79,7 +79,7 @@ func Judge(f *Facts) Verdict {
 	case doubt != "":
 		return Verdict{Unavailable, doubt}
 	case f.moment(f.Own).GetBroken() != "":
-		return Verdict{Torn, "its disks have gone back, and may show another moment: refresh it, or dissociate it"}
+		return Verdict{Torn, "its disks were rolled back, and may show another moment: refresh it, or dissociate it"}
 	case f.Torn:
 		return Verdict{Torn, "it may be a mix of older and newer blocks"}
 	}

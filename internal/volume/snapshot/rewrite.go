@@ -21,7 +21,7 @@ type Above interface {
 	EachLost(func(offset int64))
 }
 
-var errWithdrawn = errors.New("the table no longer asks for it")
+var errWithdrawn = errors.New("the restore was cancelled")
 
 // rewriter restores a source by writing to it as a user does, so that a replica logs the writes. Unlike a fill it has
 // no plan: nobody uses the volume meanwhile, so a start simply compares again.

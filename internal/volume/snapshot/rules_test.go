@@ -501,7 +501,7 @@ func TestRefusedTables(t *testing.T) {
 		"multiple of 4":    func(t *tablepb.Table) { t.Root.Length += sector },
 		"in another cache": func(t *tablepb.Table) { t.Snapshots.Cache = idOf("other") },
 		"as their log":     func(t *tablepb.Table) { t.Snapshots.Log = t.Volume },
-		"of its own":       func(t *tablepb.Table) { t.Snapshots.Moments[0].Id = 0 },
+		"a unique ID":      func(t *tablepb.Table) { t.Snapshots.Moments[0].Id = 0 },
 	} {
 		table := proto.CloneOf(w.tables["v"])
 		edit(table)

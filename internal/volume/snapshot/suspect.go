@@ -105,7 +105,7 @@ func (s *source) probe(m *moment, at, length int64) error {
 	b := s.Loop.Alloc(int(length))
 	defer s.Loop.Free(b)
 	if err := s.readMoment(m, b, at); err != nil {
-		return fmt.Errorf("a read of %d bytes at %d fails: %w", length, at, err)
+		return fmt.Errorf("a read of %d bytes at offset %d failed: %w", length, at, err)
 	}
 	return nil
 }

@@ -75,10 +75,10 @@ func (v *Volume) Check(t *tablepb.Table) error {
 	c := v.cache
 	shrinksTooEarly := c != nil && length < v.length() && (!c.fits || length < c.goal) // S13
 	if c != nil && t.Cache == nil || shrinksTooEarly {
-		return errors.New("a cache stays one, and can't shrink before it has moved its blocks")
+		return errors.New("a cache must remain a cache, and can't shrink before it has moved its blocks")
 	}
 	if t.Snapshots.GetRewrite() != nil && (v.Above == nil || t.Snapshots.Rewrite.From == nil) {
-		return errors.New("a rewrite needs a volume to read, and a way to write")
+		return errors.New("a rewrite needs a volume to read from and a layer to write through")
 	}
 	if v.source == nil {
 		return nil
@@ -110,15 +110,15 @@ func checkTable(t *tablepb.Table) error {
 	another := func(id []byte) bool { return len(id) == len(ID{}) && !bytes.Equal(id, t.Volume) }
 	switch {
 	case t.Cache != nil && (s != nil || view != nil):
-		return errors.New("a cache can't have snapshots, or be one")
+		return errors.New("a cache can't have snapshots or be a snapshot")
 	case t.Cache != nil && (length < minCache || length > maxCache):
-		return fmt.Errorf("a cache has %d KiB to %d TiB", minCache>>10, maxCache>>40)
+		return fmt.Errorf("the cache size must be between %d KiB and %d TiB", minCache>>10, maxCache>>40)
 	case t.Cache.GetGoal() != 0 && t.Cache.Goal < minCache:
-		return fmt.Errorf("a cache keeps at least %d KiB", minCache>>10)
+		return fmt.Errorf("a cache can't shrink below %d KiB", minCache>>10)
 	case (s != nil || view != nil) && length%page != 0:
 		return errors.New("snapshots need a length that is a multiple of 4 KiB: grow the volume")
 	case view != nil && (!another(view.Volume) || view.Moment == 0):
-		return errors.New("a view names another volume and a moment")
+		return errors.New("a view must name another volume and a moment")
 	case s != nil && !another(s.Log):
 		return errors.New("snapshots need another volume as their log")
 	case len(s.GetMoments()) > maxMoments:
@@ -128,13 +128,13 @@ func checkTable(t *tablepb.Table) error {
 	}
 	for _, m := range s.GetMoments() {
 		if m.Id == 0 || named(s, m.Id) != m || m.Saved && !another(s.Cache) {
-			return errors.New("each moment needs an identity of its own, and a saved one a cache")
+			return errors.New("each moment needs a unique ID, and a saved moment needs a cache")
 		}
 	}
 	return nil
 }
 
-var errTooMany = fmt.Errorf("a volume has at most %d snapshots: delete one", maxMoments)
+var errTooMany = fmt.Errorf("a volume can have at most %d snapshots: delete one", maxMoments)
 
 func named(s *tablepb.Snapshots, id uint64) *tablepb.Moment {
 	for _, m := range s.GetMoments() {

@@ -151,7 +151,8 @@ func (w *world) run(what string, so func() bool) {
 func (w *world) settle() {
 	w.run("rest", func() bool {
 		c := w.volume("cache").cache
-		return c.loaded && !c.needsReconcile && !c.header.Sweeping && len(c.discardGroups) == 0 && !c.committing.Held() &&
+		return c.loaded && !c.needsReconcile && !c.header.Sweeping && len(c.discardGroups) == 0 &&
+			!c.committing.Held() &&
 			!slices.ContainsFunc(w.set.sources, func(s *source) bool {
 				return !s.loaded || s.needsReconcile || s.edits != s.durableEdits || !s.log.empty() ||
 					!s.fill.planned() || s.fill.active()
