@@ -54,14 +54,18 @@ func (v *Volume) build(t *tablepb.Table) (*plan, error) {
 	case err != nil:
 		return nil, err
 	case v.table != nil && id != v.id:
-		return nil, fmt.Errorf("it is volume %s's, not %s's", id, v.id)
+		return nil, fmt.Errorf("the table is for volume %s, not %s", id, v.id)
 	case t.GetGeneration() < v.table.GetGeneration():
-		return nil, fmt.Errorf("generation %d is older than %d, which is in force", t.GetGeneration(), v.table.GetGeneration())
+		return nil, fmt.Errorf("generation %d is older than the current generation %d",
+			t.GetGeneration(), v.table.GetGeneration())
 	case t.GetBlockSize() != 512 && t.GetBlockSize() != 4096:
-		return nil, fmt.Errorf("blocks of %d bytes: 512 or 4096 it is", t.GetBlockSize())
+		return nil, fmt.Errorf("block size %d must be 512 or 4096", t.GetBlockSize())
 	}
 	p := &plan{id: id, table: t, disks: disks{}}
-	b := builder{volume: v, plan: p, blockSize: int64(t.GetBlockSize()), had: v.disks, uses: p.disks, diskReopened: &p.diskReopened}
+	b := builder{
+		volume: v, plan: p, blockSize: int64(t.GetBlockSize()),
+		had: v.disks, uses: p.disks, diskReopened: &p.diskReopened,
+	}
 	if p.root, err = b.target(t.GetRoot(), 0); err != nil {
 		return nil, err
 	}
@@ -89,9 +93,9 @@ type builder struct {
 func (b *builder) target(t *tablepb.Target, depth int) (block.Device, error) {
 	switch {
 	case depth > maxDepth:
-		return nil, fmt.Errorf("more than %d targets on top of each other", maxDepth)
+		return nil, fmt.Errorf("targets are nested more than %d deep", maxDepth)
 	case t.GetLength() <= 0 || t.GetLength()%b.blockSize != 0:
-		return nil, fmt.Errorf("a target of %d bytes is not made of whole blocks", t.GetLength())
+		return nil, fmt.Errorf("target length %d must be a positive multiple of the block size", t.GetLength())
 	}
 	info := block.Info{Size: t.Length, BlockSize: int(b.blockSize), Ordered: true, FastZero: true}
 	switch kind := t.Kind.(type) {
@@ -110,18 +114,18 @@ func (b *builder) target(t *tablepb.Target, depth int) (block.Device, error) {
 		return &zero{core: &b.volume.core, info: info}, nil
 	case *tablepb.Target_View:
 		if depth > 0 {
-			return nil, errors.New("a view is a whole volume, not a part of one")
+			return nil, errors.New("a view must be the whole volume, not a part of it")
 		}
 		info.FastZero = false
 		return &zero{core: &b.volume.core, info: info}, nil // the layer serves it; only the last flush comes here
 	case *tablepb.Target_Missing:
 		reason := kind.Missing.GetReason()
 		if reason == "" {
-			reason = "nothing here has this part of the volume"
+			reason = "this part of the volume is not available on this node"
 		}
 		return &missing{core: &b.volume.core, info: info, err: fmt.Errorf("%w: %s", block.ErrGone, reason)}, nil
 	}
-	return nil, errors.New("a target of no kind that is known here")
+	return nil, errors.New("unknown kind of target")
 }
 
 func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, error) {
@@ -141,9 +145,10 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 	have := disk.Info()
 	switch {
 	case int64(have.BlockSize) > b.blockSize:
-		return nil, fmt.Errorf("disk %s has blocks of %d bytes, the volume of %d", id, have.BlockSize, b.blockSize)
+		return nil, fmt.Errorf("disk %s has block size %d, more than the volume's %d", id, have.BlockSize, b.blockSize)
 	case e.Offset < 0 || e.Offset%b.blockSize != 0 || info.Size > have.Size || e.Offset > have.Size-info.Size:
-		return nil, fmt.Errorf("disk %s has no %d bytes from %d on", id, info.Size, e.Offset)
+		return nil, fmt.Errorf("disk %s: extent of %d bytes at offset %d is unaligned or out of range",
+			id, info.Size, e.Offset)
 	}
 	info.ReadOnly = have.ReadOnly
 	info.Rotating = have.Rotating
@@ -155,7 +160,7 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 // parts are built alike for all targets that have several.
 func (b *builder) parts(of []*tablepb.Target, info *block.Info, depth int) ([]block.Device, error) {
 	if len(of) == 0 || len(of) > maxParts {
-		return nil, fmt.Errorf("a target of %d parts: 1 to %d it is", len(of), maxParts)
+		return nil, fmt.Errorf("a target has %d parts, but must have 1 to %d", len(of), maxParts)
 	}
 	parts := make([]block.Device, len(of))
 	for i, t := range of {
@@ -183,7 +188,7 @@ func (b *builder) concat(c *tablepb.Concat, info block.Info, depth int) (block.D
 		t.starts[i+1] = t.starts[i] + part.Info().Size
 	}
 	if end := t.starts[len(parts)]; end != info.Size {
-		return nil, fmt.Errorf("parts of %d bytes make no target of %d", end, info.Size)
+		return nil, fmt.Errorf("the parts add up to %d bytes, but the target has %d", end, info.Size)
 	}
 	return t, nil
 }
@@ -195,11 +200,12 @@ func (b *builder) stripe(s *tablepb.Stripe, info block.Info, depth int) (block.D
 	}
 	unit := int64(s.GetUnit())
 	if bits.OnesCount64(uint64(unit)) != 1 || unit < b.blockSize {
-		return nil, fmt.Errorf("a stripe unit of %d bytes is no power of two of at least one block", unit)
+		return nil, fmt.Errorf("stripe unit %d must be a power of two and at least one block", unit)
 	}
 	for _, column := range columns {
 		if size := column.Info().Size; size%unit != 0 || size*int64(len(columns)) != info.Size+max(s.GetSlack(), 0) {
-			return nil, fmt.Errorf("a column of %d bytes is not one of %d that make %d bytes in units of %d", size, len(columns), info.Size, unit)
+			return nil, fmt.Errorf("column size %d does not fit a stripe of %d columns, %d bytes and unit %d",
+				size, len(columns), info.Size, unit)
 		}
 	}
 	return &stripe{core: &b.volume.core, info: info, columns: columns, shift: bits.TrailingZeros64(uint64(unit))}, nil

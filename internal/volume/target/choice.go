@@ -226,7 +226,8 @@ type crosscheck struct {
 // crosscheck the piece if that is due. False: it may be sent.
 func (j *copyJob) crosscheck() bool {
 	m := j.c.m
-	if !j.c.disputes.needsComparison(m.core, j.from) || !m.cannotVerify(j.from, j.to) || bits.OnesCount32(m.sources(j.from, j.to)) < 2 {
+	if !j.c.disputes.needsComparison(m.core, j.from) || !m.cannotVerify(j.from, j.to) ||
+		bits.OnesCount32(m.sources(j.from, j.to)) < 2 {
 		return false
 	}
 	x := &crosscheck{j: j, choice: block.Choice{Mode: block.Compare}}

@@ -59,7 +59,7 @@ func closeAll(c *core, all []*mirror, done func(error)) {
 		}
 		m := left[0]
 		if m.failing() {
-			end(errors.New("a plex has failed, and no table says so yet"))
+			end(errors.New("a plex has failed and is not detached yet"))
 			return
 		}
 		m.maps.closing = func(err error) {

@@ -331,7 +331,8 @@ func (j *journal) send(fua bool, each func(p *plex), then func(error)) {
 			case l.Err != nil:
 				l.plex.openFlushFailures--
 				forgot = true
-			case l.plex.flushFailures != j.flushFailures[l.plex.number]: // another flush has failed there since pages were sent
+			case l.plex.flushFailures != j.flushFailures[l.plex.number]:
+				// Another flush has failed there since the pages were sent.
 				j.missed |= 1 << l.plex.number
 				j.err = errConcurrentFlush
 			}

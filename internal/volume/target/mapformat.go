@@ -140,7 +140,7 @@ func (im *image) encode(b []byte) {
 }
 
 var (
-	errForeign = errors.New("nothing of this mirror")
+	errForeign = errors.New("no map of this mirror was found")
 	errDamaged = errors.New("damaged")
 )
 
@@ -154,7 +154,7 @@ func (im *image) head(b []byte, mirror ID, slot uint64) (length int64, err error
 		return 0, errDamaged
 	}
 	if v := le.Uint16(b[8:]); v != mapVersion {
-		return 0, fmt.Errorf("the map has version %d, this program knows %d: use a newer one", v, mapVersion)
+		return 0, fmt.Errorf("the map has version %d, but this program reads version %d: upgrade it", v, mapVersion)
 	}
 	im.mirror, im.seq = mirror, le.Uint64(b[32:])
 	im.region, im.regions = le.Uint32(b[12:]), int64(le.Uint64(b[40:]))

@@ -49,16 +49,17 @@ func (b *builder) mirror(conf *tablepb.Mirror, info block.Info, depth int) (bloc
 	case bits.OnesCount32(region) != 1 || region < page:
 		return nil, fmt.Errorf("region size %d must be a power of two and at least %d", region, page)
 	case regionsOf(info.Size, int64(region)) > MaxRegions:
-		return nil, fmt.Errorf("%d bytes have more than %d regions of %d", info.Size, MaxRegions, region)
+		return nil, fmt.Errorf("a mirror of %d bytes needs more than %d regions of %d bytes",
+			info.Size, MaxRegions, region)
 	case slices.ContainsFunc(b.plan.mirrors, func(p *mirrorPlan) bool { return p.mirror.id == id }):
-		return nil, fmt.Errorf("mirror %s is there twice", id)
+		return nil, fmt.Errorf("mirror %s appears twice in the table", id)
 	}
 	plan.regions = regionsOf(info.Size, int64(region))
 	for _, m := range b.volume.mirrors {
 		if m.id == id {
 			plan.mirror, plan.begun = m, true
 			if 1<<m.shift != region {
-				return nil, fmt.Errorf("mirror %s has regions of %d bytes, for good", id, 1<<m.shift)
+				return nil, fmt.Errorf("cannot change the region size of mirror %s from %d bytes", id, 1<<m.shift)
 			}
 		}
 	}
@@ -84,7 +85,7 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 	seen, active := uint32(0), 0
 	for _, t := range plan.conf.GetPlexes() {
 		if t.GetNumber() >= maxPlexes || seen&(1<<t.GetNumber()) != 0 {
-			return fmt.Errorf("plex %d is there twice, or beyond %d", t.GetNumber(), maxPlexes-1)
+			return fmt.Errorf("plex number %d is used twice or is greater than %d", t.GetNumber(), maxPlexes-1)
 		}
 		seen |= 1 << t.GetNumber()
 		p := &plex{mirror: plan.mirror, number: t.GetNumber(), state: t.GetState(), table: t, disks: disks{}}
@@ -96,7 +97,7 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 			active++
 		case tablepb.PlexState_PLEX_STATE_RETURNING, tablepb.PlexState_PLEX_STATE_NEW:
 		default:
-			return fmt.Errorf("plex %d is %s", p.number, p.state)
+			return fmt.Errorf("plex %d has the invalid state %s", p.number, p.state)
 		}
 		b.had = nil
 		b.uses = p.disks
@@ -110,7 +111,7 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 		}
 		have := p.data.Info()
 		if have.Size != plan.size {
-			return fmt.Errorf("plex %d has %d bytes, the mirror %d", p.number, have.Size, plan.size)
+			return fmt.Errorf("plex %d has %d bytes, but the mirror has %d", p.number, have.Size, plan.size)
 		}
 		// A plex that takes no writes fails at the first one, if another one takes it.
 		info.ReadOnly = info.ReadOnly && (have.ReadOnly || !p.active())
@@ -121,7 +122,8 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 				return fmt.Errorf("checksums of plex %d: %w", p.number, err)
 			}
 			if want := SumsLength(plan.size); p.sums.Info().Size < want {
-				return fmt.Errorf("the checksums of plex %d have %d bytes, %d are needed", p.number, p.sums.Info().Size, want)
+				return fmt.Errorf("the checksums of plex %d have %d bytes, but need %d",
+					p.number, p.sums.Info().Size, want)
 			}
 		}
 		if t.GetMap() == nil {
@@ -131,7 +133,7 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 			return fmt.Errorf("map of plex %d: %w", p.number, err)
 		}
 		if want := MapLength(plan.size, plan.conf.GetRegion()); p.maps.Info().Size < want {
-			return fmt.Errorf("the map of plex %d has %d bytes, %d are needed", p.number, p.maps.Info().Size, want)
+			return fmt.Errorf("the map of plex %d has %d bytes, but needs %d", p.number, p.maps.Info().Size, want)
 		}
 	}
 	if active == 0 {

@@ -241,7 +241,8 @@ func (r *read) Completed(*block.Request) {
 	r.plex.reading--
 	r.plex.latency += (int64(r.m.core.Loop.Now()-r.begun) - r.plex.latency) / 8
 	err := r.leg.Err
-	if err == nil && r.flushFailures != r.plex.flushFailures && r.m.choose(r.user.Offset, r.user.Length, 1<<r.plex.number) != nil {
+	flushFailedSince := r.flushFailures != r.plex.flushFailures
+	if err == nil && flushFailedSince && r.m.choose(r.user.Offset, r.user.Length, 1<<r.plex.number) != nil {
 		r.resume() // it may have forgotten meanwhile what others have
 	} else {
 		r.answered(err)
@@ -285,7 +286,8 @@ func (r *read) mended(rotten uint32, wrong []wrongBlock, err error) {
 		return
 	}
 	r.mixed, r.wrong = rotten != 0, wrong
-	if !r.m.inRecovery(r.user.Offset, r.user.End()) { // else a checksum may be older than the data, and all get it anyway
+	// In recovery a checksum may be older than the data, and all plexes get the data anyway.
+	if !r.m.inRecovery(r.user.Offset, r.user.End()) {
 		r.tried |= rotten
 	}
 	if err != nil {

@@ -73,14 +73,14 @@ func (b *builder) relayout(conf *tablepb.Relayout, info block.Info, depth int) (
 	r := b.volume.relayout
 	switch {
 	case b.plan.relayout != nil:
-		return nil, errors.New("a table has one relayout at most")
+		return nil, errors.New("a table can have only one relayout")
 	case conf.GetFrom().GetLength() != info.Size || conf.GetTo().GetLength() != info.Size:
 		return nil, fmt.Errorf("both layouts must have %d bytes", info.Size)
 	case min(border, goal) < 0 || max(border, goal) > info.Size || (border|goal|info.Size)%page != 0,
 		border == goal && border != 0 && border != info.Size:
-		return nil, fmt.Errorf("a relayout of %d bytes has no step from %d to %d", info.Size, border, goal)
+		return nil, fmt.Errorf("a relayout of %d bytes can't step from byte %d to %d", info.Size, border, goal)
 	case r == nil && b.volume.table != nil && border != 0:
-		return nil, errors.New("a relayout begins at byte 0")
+		return nil, errors.New("a relayout must begin at byte 0")
 	case r == nil:
 		r = &relayout{volume: b.volume}
 		r.copy.init(r)

@@ -28,9 +28,9 @@ func TestRelayoutRefusesTables(t *testing.T) {
 		}
 	}
 	b.load(tableOf(extentOf(0, 0, movedSize)))
-	refuses(moving(page, movedSize), "begins at byte 0")
-	refuses(moving(0, movedSize+page), "no step")
-	refuses(moving(0, 512), "no step")
+	refuses(moving(page, movedSize), "must begin at byte 0")
+	refuses(moving(0, movedSize+page), "can't step")
+	refuses(moving(0, 512), "can't step")
 	paused := moving(0, movedSize)
 	paused.Root.GetRelayout().CopyPaused = true
 	b.load(paused)

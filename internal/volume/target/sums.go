@@ -80,9 +80,9 @@ const sumPageSize = 4096 + 160
 func NewSumCache(bytes int) *SumCache { return &SumCache{limit: max(bytes/sumPageSize, 64)} }
 
 // errSuspended ends work of a mirror's own that goes on under the next table.
-var errSuspended = errors.New("the table changes")
+var errSuspended = errors.New("the table is being changed")
 
-var errChecksum = errors.Join(block.ErrIO, errors.New("no plex has what its checksum says"))
+var errChecksum = errors.Join(block.ErrIO, errors.New("no plex has data that matches the checksum"))
 
 func (s *sums) init(m *mirror) {
 	s.m, s.cache = m, m.core.Sums

@@ -20,7 +20,7 @@ func (id ID) String() string {
 
 func idOf(b []byte) (id ID, err error) {
 	if len(b) != len(id) {
-		return id, fmt.Errorf("an identity has %d bytes, this one %d", len(id), len(b))
+		return id, fmt.Errorf("an ID must have %d bytes, not %d", len(id), len(b))
 	}
 	return ID(b), nil
 }
@@ -460,7 +460,7 @@ func (v *Volume) resume() {
 	v.admit()
 }
 
-var errDiskReopened = errors.New("a disk was away, and may have forgotten what was not flushed")
+var errDiskReopened = errors.New("a disk was disconnected, and may have lost unflushed writes")
 
 // Refuse has every request fail with err from now on, also those that are held or
 // wait for vold: the end of a lease, or of iod. With nil the volume serves again.
