@@ -12,8 +12,8 @@ import (
 // progressUnits of an added range are copied between two notes that say so.
 const progressUnits = 256
 
-// beingAdded: the volume has content that only its source has. The new space of a grown volume has none, since all
-// writes to it pass the log.
+// beingAdded reports whether the volume has content that only its source has. The new space of a grown volume has none,
+// since all writes to it pass the log.
 func beingAdded(v *replicapb.Volume) bool { return v.GetUncopied() > 0 && !v.Grown }
 
 // isSource reports whether a member that has reached this context has all of a volume that is being added.
@@ -64,7 +64,7 @@ func (r *replica) droppedByRevert() (names []string) {
 }
 
 // carryProgress notes in a volume of a new configuration how far it is copied. was is the volume in the configuration
-// before; nil: it is new.
+// before, or nil if the volume is new.
 func (r *replica) carryProgress(v, was *replicapb.Volume) {
 	v.Uncopied = min(v.Length, max(0, was.GetUncopied()+v.Length-was.GetLength()))
 	v.Grown = v.Uncopied > 0 && was != nil && !beingAdded(was)

@@ -254,7 +254,7 @@ func (r *replica) load(round []*batch) (changes []change, release func(), _ erro
 	return changes, release, nil
 }
 
-// dropped: the volume was never created here, and never will be.
+// dropped reports whether the volume was never created here, and never will be.
 func (r *replica) dropped(number uint32) bool {
 	bound := func(v *Volume) bool { return v.number() == number }
 	return volumeIn(r.table.Config, number) == nil && !slices.ContainsFunc(r.bound, bound) &&

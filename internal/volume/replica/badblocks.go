@@ -25,7 +25,7 @@ const (
 
 var errLost = fmt.Errorf("%w: this copy lacks a block, and no other site could supply it", block.ErrIO)
 
-// A blockAddress is a block of 4 KiB.
+// A blockAddress names a block of 4 KiB.
 type blockAddress struct {
 	volume uint32
 	offset int64
@@ -149,7 +149,7 @@ func (r *replica) noteLost(v *Volume, offset int64) bool {
 	return true
 }
 
-// noteUnmended: no member has given a block.
+// noteUnmended records that no member has given a block.
 func (r *replica) noteUnmended(v *Volume, offset int64) {
 	p := blockAddress{v.number(), offset}
 	if _, known := r.bad[p]; !known && len(r.bad) < maxLost {
@@ -179,7 +179,7 @@ func (r *replica) announceRarely(code string, pause time.Duration, format string
 // blockLength is 4 KiB, but for the last block of some volumes.
 func (v *Volume) blockLength(offset int64) int64 { return min(page, v.length()-offset) }
 
-// overwritten: the whole blocks of a range are sound again.
+// overwritten records that the whole blocks of a range are sound again.
 func (r *replica) overwritten(v *Volume, from, to int64) {
 	for at := roundUpToPage(from); len(r.bad) > 0 && at < to && at+v.blockLength(at) <= to; at += page {
 		r.noteSound(blockAddress{v.number(), at})
@@ -204,7 +204,7 @@ func (r *replica) lacks(v *Volume, q *block.Request, visible int64) bool {
 // ComparisonLabel begins the label of snapshots that are only compared between members.
 const ComparisonLabel = "~verify"
 
-// wouldMislead: people would find older data in these snapshots, where a block is lost.
+// wouldMislead reports whether people would find older data in these snapshots, where a block is lost.
 func (r *replica) wouldMislead(label string) bool {
 	forPeople := label == "" || r.need.GetPurpose() == replicapb.Purpose_PURPOSE_MESSAGE
 	return forPeople && !strings.HasPrefix(label, ComparisonLabel) && len(r.lostBlocks()) > 0

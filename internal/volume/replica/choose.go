@@ -191,7 +191,7 @@ func (r *replica) needed() int64 {
 	return max(from, r.ring().oldest(r.head.offset))
 }
 
-// offsetAt is the offset of the log that a page of its volume has; false: none.
+// offsetAt returns the offset of the log that a page of its volume holds. used is false if it holds none.
 func (r *replica) offsetAt(at int64) (offset int64, used bool) {
 	c := r.ring()
 	for offset = c.oldest(r.head.offset); offset < r.written; {

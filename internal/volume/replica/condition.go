@@ -89,7 +89,7 @@ func (r *replica) fallback() mark {
 	return r.head
 }
 
-// volumeFault says what keeps the volumes from serving; "": nothing.
+// volumeFault says what keeps the volumes from serving, or returns "" if nothing does.
 func (r *replica) volumeFault() string {
 	if fault := cmp.Or(r.absent(r.applied.config), r.applyError); fault != "" {
 		return fault

@@ -67,13 +67,13 @@ func (r *replica) hasRivalConfig(hello *replicapb.Hello) bool {
 	})
 }
 
-// edited: this Primary's manager has made a configuration that the log does not have yet.
+// edited reports whether this Primary's manager has made a configuration that the log does not have yet.
 func (r *replica) edited() bool {
 	c := r.table.Config
 	return r.primary() && !r.table.Leaving && c.Term == r.header.Term && c.Version > r.head.config.GetVersion()
 }
 
-// wantedConfig is the configuration that the volumes have reached and the table has not; nil: there is none.
+// wantedConfig is the configuration that the volumes have reached and the table has not, or nil if there is none.
 func (r *replica) wantedConfig() *replicapb.Config {
 	c, table := r.applied.config, r.table.Config
 	if c == nil || sameVersion(c, table) || r.table.Abandoned {
@@ -91,7 +91,7 @@ func (r *replica) wantedConfig() *replicapb.Config {
 	return c
 }
 
-// covers: a configuration has all volumes of another one, and none is shorter.
+// covers reports whether a configuration has all volumes of another one, and none is shorter.
 func covers(c, other *replicapb.Config) bool {
 	return !slices.ContainsFunc(other.Volumes, func(v *replicapb.Volume) bool {
 		return volumeIn(c, v.Number).GetLength() < v.Length

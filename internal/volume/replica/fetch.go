@@ -43,7 +43,7 @@ func (t *takeoverCheck) beginFetch(answer *replicapb.Answer, unlock func()) *fet
 	return f
 }
 
-// await the end of the fetch for as long as an order may; false: it goes on.
+// await waits for the end of the fetch for as long as an order may, and reports whether it has ended.
 func (f *fetch) await() bool {
 	r := f.replica
 	f.askedAt = r.Loop.Now()
@@ -57,7 +57,7 @@ func (f *fetch) await() bool {
 
 func (f *fetch) abandoned() bool { return f.replica.Loop.Now() >= f.askedAt+repeatPatience }
 
-// wanted: somebody still waits for the takeover, and no Primary has returned that would end it.
+// wanted reports whether somebody still waits for the takeover, and no Primary has returned that would end it.
 func (f *fetch) wanted() bool {
 	r := f.replica
 	returned := func(l *link) bool { return l.end != nil && f.isPrimary(l) }

@@ -22,13 +22,13 @@ type Facts struct {
 	Age time.Duration
 	// Flaws of its log, its volumes and its disk group.
 	Flaws []*replicapb.Flaw
-	// Primary: it has the role.
+	// Primary is true if the member has the role.
 	Primary bool
-	// Listed: it lacked no answered flush when its link with the Primary was last up.
+	// Listed is true if the member lacked no answered flush when its link with the Primary was last up.
 	Listed bool
-	// Linked: that link is up now.
+	// Linked is true if that link is up now.
 	Linked bool
-	// Strict: its setting is synchronous fail, so the Primary does not go on without it.
+	// Strict is true if the member's setting is synchronous fail, so the Primary does not go on without it.
 	Strict bool
 }
 

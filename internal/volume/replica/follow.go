@@ -77,7 +77,7 @@ func (s *session) alive() bool {
 	return s.session == s && !s.closing() && s.link.hello == s.hello && s.link.greetings == s.greetings && s.goesOn()
 }
 
-// await a condition; false: the session has ended.
+// await waits for a condition. It returns false if the session has ended.
 func (s *session) await(holds func() bool) bool {
 	s.wait(func() bool { return !s.alive() || holds() })
 	return s.alive()
@@ -90,7 +90,7 @@ func (s *session) say(f *replicapb.Frame, data []byte) {
 	}
 }
 
-// source is the Primary that this member is to follow now; nil: none.
+// source is the Primary that this member is to follow now, or nil if there is none.
 func (r *replica) source() *link {
 	if r.primary() || r.changing.Held() || r.table.Paused || r.header.Repair.GetReverting() || r.logRefuses() {
 		return nil
@@ -292,7 +292,7 @@ func (s *session) keepAcknowledging() {
 	}
 }
 
-// caughtUp: the log durably has all that the Primary had when it last spoke.
+// caughtUp reports whether the log durably has all that the Primary had when it last spoke.
 func (r *replica) caughtUp() bool { return r.lastUpdate != nil && r.durable >= r.lastUpdate.End }
 
 // writesAt counts the writes up to the end of a batch.

@@ -127,7 +127,7 @@ func (r *replica) awaitVolumes(failure error) {
 	r.applyPauses--
 }
 
-// complete: volumes that have the log up to an offset are a state that the Primary had.
+// complete reports whether volumes that have the log up to an offset are a state that the Primary had.
 func complete(repair *replicapb.Repair, applied int64) bool {
 	return repair.GetUntil() > 0 && !repair.Reverting && applied >= repair.Until
 }

@@ -25,7 +25,7 @@ func (e *logContext) after(n *replicapb.Note) *logContext {
 	return e
 }
 
-// epoch is the newest; nil: there is none.
+// epoch is the newest, or nil if there is none.
 func (e *logContext) epoch() *replicapb.Epoch { return lastEpoch(e.epochs) }
 
 func lastEpoch(epochs []*replicapb.Epoch) *replicapb.Epoch {
@@ -35,7 +35,8 @@ func lastEpoch(epochs []*replicapb.Epoch) *replicapb.Epoch {
 	return epochs[len(epochs)-1]
 }
 
-// outlived: the last of these epochs has ended here. Who still speaks for it is a node that has lost its disk group.
+// outlived reports whether the last of these epochs has ended here. Who still speaks for it is a node that has lost its
+// disk group.
 func (e *logContext) outlived(epochs []*replicapb.Epoch) bool {
 	if len(epochs) == 0 {
 		return true
@@ -96,7 +97,7 @@ func historyOf(hello *replicapb.Hello) history {
 	return history{hello.Epochs, hello.End}
 }
 
-// find an epoch, and where it ends in this history; -1: it is not there.
+// find returns the index of an epoch, and where it ends in this history. The index is -1 if it is not there.
 func (h history) find(id uint64) (index int, end int64) {
 	index = slices.IndexFunc(h.epochs, func(e *replicapb.Epoch) bool { return e.GetId() == id })
 	if index >= 0 && index+1 < len(h.epochs) {
@@ -105,8 +106,8 @@ func (h history) find(id uint64) (index int, end int64) {
 	return index, h.end
 }
 
-// common returns the offset up to which two histories are the same; -1: nowhere. tentative says that what h has beyond
-// it is only what its Primary has lost in a crash, before that was durable there: L5.
+// common returns the offset up to which two histories are the same, or -1 if they share no epoch. tentative says that
+// what h has beyond it is only what its Primary has lost in a crash, before that was durable there: L5.
 func (h history) common(other history) (offset int64, tentative bool) {
 	for _, e := range slices.Backward(h.epochs) {
 		there, theirs := other.find(e.Id)

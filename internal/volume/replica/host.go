@@ -31,7 +31,7 @@ type Config struct {
 	Date func() time.Time
 	// News of the replica that has this log.
 	News func(log ID, n *replicapb.News)
-	// Changed reports a replica's new table to the driver of links; nil: the replica has ended here.
+	// Changed reports a replica's new table to the driver of links. The table is nil if the replica has ended here.
 	Changed func(log ID, t *replicapb.Table)
 	// Room reports whether the snapshots of a volume survive so many more overwritten bytes.
 	Room func(volume ID, bytes int64) bool
@@ -68,7 +68,7 @@ func NewHost(c Config) *Host {
 // Kill ends all work where it is, as the death of the process would. It is for simulations.
 func (h *Host) Kill() { h.fibers.Kill() }
 
-// Endpoint is the replica that has a log; nil: there is none.
+// Endpoint is the replica that has a log, or nil if there is none.
 func (h *Host) Endpoint(log ID) Endpoint {
 	if r := h.replica(log[:]); r != nil {
 		return r

@@ -72,18 +72,20 @@ func (r *replica) safe() int64 {
 	return offset
 }
 
-// hasAllFlushes: the member lacks no flush that was answered. A listed one does while it refills a damaged log.
+// hasAllFlushes reports whether the member lacks no flush that was answered. A listed one lacks some while it refills a
+// damaged log.
 func (l *link) hasAllFlushes() bool { return l.listed && l.acked >= l.replica.answeredFlush }
 
-// overdue: the member is not reachable, and has had its time to connect again.
+// overdue reports whether the member is not reachable, and has had its time to connect again.
 func (l *link) overdue() bool { return !l.reachable() && !l.mayReturn() }
 
-// mayReturn: nothing but its connection is missing, and only since a moment. Its data path may just be restarting.
+// mayReturn reports whether nothing but its connection is missing, and only since a moment. Its data path may just be
+// restarting.
 func (l *link) mayReturn() bool {
 	return l.end == nil && l.activity() == 0 && l.replica.Loop.Now() < l.patientUntil
 }
 
-// flushBlocker says why a member can't take flushes now; "": it can.
+// flushBlocker says why a member can't take flushes now. The result is empty if the member can.
 func (l *link) flushBlocker() string {
 	switch {
 	case l.activity() == stopped:
@@ -131,7 +133,7 @@ func (r *replica) unsynchronised() error {
 	return nil
 }
 
-// unstartable returns why a Primary's start does not end by itself; nil: it will.
+// unstartable returns why a Primary's start does not end by itself, or nil if it will.
 func (r *replica) unstartable() error {
 	if !r.leading && r.applyError != "" && len(r.notes) > 0 { // its epoch finds no room
 		return throttle{byVolume, r.applyError, true}.err()
@@ -214,8 +216,8 @@ func (r *replica) keepList() {
 	}
 }
 
-// started: the listed members have this epoch (L5), and all others had a moment to report a higher term. After a
-// hand-over nobody has a tail that this log lacks, so the listed members need not confirm that.
+// started reports whether the listed members have this epoch (L5), and all others had a moment to report a higher term.
+// After a hand-over nobody has a tail that this log lacks, so the listed members need not confirm that.
 func (r *replica) started() bool {
 	unheard := func(l *link) bool { // one that has not read its log knows no term
 		return l.hello.GetRole() == 0 && l.hello.GetTerm() == 0 && l.activity() != stopped

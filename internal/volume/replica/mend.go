@@ -241,7 +241,8 @@ func (l *link) takeLoan(id uint64, answer *replicapb.Lend, data []byte) {
 	}
 }
 
-// positioned: the log alone says what a volume is to have up to some byte, from the applied batch to the last.
+// positioned reports whether the log alone says what a volume is to have up to some byte, from the applied batch to the
+// last.
 func (r *replica) positioned(v *Volume, end int64) bool {
 	uncopied := func(c *replicapb.Config) bool {
 		x := volumeIn(c, v.number())
@@ -257,7 +258,7 @@ func (r *replica) unchangedSince(v *Volume, offset int64) int64 {
 	return max(changed, r.header.Horizon, r.head.epochs[0].GetFrom()+page)
 }
 
-// positionAt names an offset of this history; nil: its epoch is forgotten.
+// positionAt names an offset of this history, or nil if its epoch is forgotten.
 func (r *replica) positionAt(offset int64) *replicapb.Position {
 	for _, e := range slices.Backward(r.head.epochs) {
 		if e.GetFrom() < offset {
@@ -267,12 +268,13 @@ func (r *replica) positionAt(offset int64) *replicapb.Position {
 	return nil
 }
 
-// reached: the log has a position.
+// reached reports whether the log has a position.
 func (r *replica) reached(p *replicapb.Position) bool {
 	return p.GetEpoch() != 0 && p.Offset <= r.written && history{r.head.epochs, r.written}.has(p)
 }
 
-// matches: the loan's position lies in this history, and no batch between there and the volumes touches the block.
+// matches reports whether the loan's position lies in this history, and no batch between there and the volumes touches
+// the block.
 func (r *replica) matches(x *loan) bool {
 	if x.data == nil || !r.positioned(x.volume, x.offset+x.length) || !r.reached(x.at) {
 		return false

@@ -33,10 +33,10 @@ const (
 type application struct {
 	name       string
 	registered bool
-	// deliverTimeout counts from the arrival or the registration, whichever is later. 0: none.
+	// deliverTimeout counts from the arrival or the registration, whichever is later. With 0 there is no time-out.
 	deliverTimeout time.Duration
 	since          time.Duration
-	// unregistered: it has left, and wants no more messages.
+	// unregistered is true if the application has left, and wants no more messages.
 	unregistered bool
 	pending      []*message
 	dropped      uint32
@@ -261,7 +261,7 @@ func (r *replica) untakenSnapshots() (labels []string) {
 	return labels
 }
 
-// deliver a message to its application's queue; nil: that wants none.
+// deliver puts a message in its application's queue. It returns nil if the application has unregistered.
 func (r *replica) deliver(m *replicapb.Message) *message {
 	a := r.application(m.Application, true)
 	i := slices.IndexFunc(a.pending, func(p *message) bool { return p.Offset == m.Offset })

@@ -44,7 +44,7 @@ func (r *replica) migrate(to string) (*replicapb.Answer, error) {
 }
 
 // awaitSuccessor gives a member some time to examine itself and come close. It returns why the member can't get the
-// role; "": it can.
+// role, or "" if the member can.
 func (r *replica) awaitSuccessor(l *link) string {
 	examined := l.askToExamine()
 	hopeless := func() bool { return l.end == nil || l.activity() != 0 || r.outranked() }
@@ -59,7 +59,7 @@ func (r *replica) awaitSuccessor(l *link) string {
 	}
 }
 
-// objection to handing the role to a member now; "": there is none.
+// objection says why a member can't get the role now, or returns "" if it can.
 func (r *replica) objection(l *link) string {
 	copying := func(v *replicapb.Volume) bool { return v.Uncopied > 0 }
 	switch fitness := l.fitness(); {
@@ -126,7 +126,7 @@ func (r *replica) awaitAnswer(l *link) error {
 	return nil
 }
 
-// offeredBy returns the member whose offer waits for this one's answer; nil: none.
+// offeredBy returns the member whose offer waits for this one's answer, or nil if there is none.
 func (r *replica) offeredBy() *link {
 	for _, l := range r.links {
 		offer := l.hello.GetOffer()
@@ -178,7 +178,7 @@ func (r *replica) accept(from *link, offer *replicapb.Offer) {
 	r.inherit(records)
 }
 
-// refusedBy returns the member that has durably refused this one's offer; nil: none.
+// refusedBy returns the member that has durably refused this one's offer, or nil if there is none.
 func (r *replica) refusedBy() *link {
 	offer := r.header.Offer
 	if offer == nil {

@@ -25,7 +25,7 @@ func (r *replica) proceed(id uint64) {
 	}
 }
 
-// currentNeed is what the volume manager is to do now; nil: nothing.
+// currentNeed returns what the volume manager is to do now, or nil if there is nothing to do.
 func (r *replica) currentNeed() *replicapb.Need {
 	switch c := r.wantedConfig(); {
 	case r.need != nil && !r.need.met:
@@ -64,7 +64,7 @@ func (r *replica) awaitRoom(bytes int64, goesOn func() bool) bool {
 	return goesOn() && !r.closing()
 }
 
-// applyBlocker says what a Secondary waits for before it applies more; "": nothing.
+// applyBlocker says what a Secondary waits for before it applies more, or returns "" if it does not wait.
 func (r *replica) applyBlocker() string {
 	switch {
 	case r.applyError != "":
@@ -81,7 +81,7 @@ func (r *replica) applyBlocker() string {
 	return ""
 }
 
-// absent says which volume of a configuration the replica can't use; "": it has all.
+// absent says which volume of a configuration the replica can't use. The result is empty if the replica can use all.
 func (r *replica) absent(c *replicapb.Config) string {
 	for _, want := range c.GetVolumes() {
 		if v := r.volume(want.Number); v == nil || v.length() < want.Length {

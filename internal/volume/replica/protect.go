@@ -68,7 +68,7 @@ func (r *replica) strictestThrottle() (strictest throttle) {
 	return strictest
 }
 
-// protected: the log keeps what the member lacks, and protections count.
+// protected reports whether the log keeps what the member lacks, and protections count.
 func (l *link) protected() bool { return l.logged && l.activity() != stopped }
 
 // behind reports whether the member lags beyond its marks: the high ones, or the low ones.

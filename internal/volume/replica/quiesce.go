@@ -20,9 +20,10 @@ func (s *Quiescence) Release() {
 	s.host.wake()
 }
 
-// Quiesce brings the volumes that are replicated to one position, and calls done; nil: none of them is. On a Primary
-// they then have all that was acknowledged before. Users go on writing to the log, unless the volumes belong to
-// several replicas or some to none. With a label they must stand where their replica asks for that snapshot.
+// Quiesce brings the volumes that are replicated to one position, and calls done. If none is replicated, it returns nil
+// and calls nothing. On a Primary they then have all that was acknowledged before. Users go on writing to the log,
+// unless the volumes belong to several replicas or some to none. With a label they must stand where their replica asks
+// for that snapshot.
 func (h *Host) Quiesce(volumes []ID, label string, done func(error)) *Quiescence {
 	return h.quiesce(&Quiescence{host: h}, volumes, label, done)
 }

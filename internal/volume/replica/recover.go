@@ -85,8 +85,8 @@ func (r *replica) recover() error {
 	return nil
 }
 
-// noteDamage: the log has lost what was durable, and the volumes may have parts of that. Another member's data or a
-// person must decide what they are to be.
+// noteDamage records that the log has lost what was durable. The volumes may have parts of that, so another member's
+// data or a person must decide what they are to be.
 func (r *replica) noteDamage(h *replicapb.Header) {
 	h.Repair = &replicapb.Repair{
 		Base: -1, Label: h.Repair.GetLabel(), Kept: h.Repair.GetKept(), Reverting: h.Repair.GetReverting(),

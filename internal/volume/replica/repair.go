@@ -123,7 +123,7 @@ func (s *session) beginRepair() bool {
 	return saved && s.await(func() bool { return s.wantedConfig() == nil && s.absent(at.config) == "" })
 }
 
-// branch describes the writes that only this member has; nil: there are none.
+// branch describes the writes that only this member has, or nil if there are none.
 func (s *session) branch() *replicapb.Branch {
 	if !s.diverged {
 		return nil
@@ -203,7 +203,7 @@ func forgetKept(repair *replicapb.Repair) {
 	repair.Damage = "it is being resynchronised without snapshots"
 }
 
-// hasBranch: it has writes that its Primary never had, and has not kept them yet.
+// hasBranch reports whether this member has writes that its Primary never had, and has not kept them yet.
 func (r *replica) hasBranch() bool {
 	l := r.link(r.header.Primary)
 	if l == nil || l.hello.GetRole() != primary || !r.usable() {

@@ -148,7 +148,8 @@ func (r *replica) primary() bool { return r.role == primary }
 func (r *replica) closing() bool { return r.failure != nil || r.stopped }
 func (r *replica) name() string  { return r.table.Config.Name }
 
-// usable: the volumes with the log are a state that a Primary had. What people are told needs more: see [Judge].
+// usable reports whether the volumes with the log are a state that a Primary had. What people are told needs more: see
+// [Judge].
 func (r *replica) usable() bool { return r.open && r.header.Repair == nil }
 
 // ref is how commands name the replica. The name of its log begins with that of the disk group.

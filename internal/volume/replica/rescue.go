@@ -78,7 +78,7 @@ func (r *replica) keepRescue() {
 	r.rescue = x
 }
 
-// copyOf a batch, from memory or from a log that can still be read; nil: neither has it.
+// copyOf returns a batch's bytes from memory or from a log that can still be read, or nil if neither has them.
 func (r *replica) copyOf(b *batch, before mark) []byte {
 	if b.data != nil {
 		return bytes.Clone(b.data)
@@ -94,7 +94,7 @@ func (r *replica) copyOf(b *batch, before mark) []byte {
 	return bytes.Clone(buffer)
 }
 
-// forgetRescue: the log works, and goes on beyond it.
+// forgetRescue drops what was kept of a failed log, because the log works and goes on beyond it.
 func (r *replica) forgetRescue() {
 	maps.DeleteFunc(r.rescues, func(_ uint64, x *rescue) bool {
 		return bytes.Equal(x.header.Replica, r.header.Replica)

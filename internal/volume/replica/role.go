@@ -21,7 +21,7 @@ func (r *replica) keepRole() {
 	}
 }
 
-// roleStep returns the change that is due; nil: none.
+// roleStep returns the change that is due, or nil if there is none.
 func (r *replica) roleStep() func(*replica) {
 	switch {
 	case r.outranked():

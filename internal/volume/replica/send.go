@@ -46,10 +46,10 @@ func (l *link) serve(id uint64, f *replicapb.Follow, theirs []byte) error {
 
 func (s *sender) alive() bool { return s.sender == s && !s.replica.closing() }
 
-// held: the member gets nothing until a person resumes it.
+// held reports whether the member gets nothing until a person resumes it.
 func (s *sender) held() bool { return s.replica.primary() && (s.activity() != 0 || s.stale) }
 
-// wait for a condition, and for the link not to be paused; false: the sender has ended.
+// wait blocks until a condition holds and the link is not paused. It returns false if the sender has ended.
 func (s *sender) wait(holds func() bool) bool {
 	s.replica.wait(func() bool { return !s.alive() || !s.held() && holds() })
 	return s.alive()
@@ -164,7 +164,7 @@ func (s *sender) stream(has func() bool) {
 	}
 }
 
-// fetch whole batches from the next one on; nil: the log does not have it any more, or has it damaged.
+// fetch returns whole batches from the next one on, or nil if the log has overwritten or damaged that one.
 func (s *sender) fetch(buffer []byte) []byte {
 	r, n := s.replica, 0
 	if cached := r.cached(s.next); cached != nil {

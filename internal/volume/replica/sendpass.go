@@ -42,7 +42,7 @@ type pass struct {
 
 type job struct {
 	span
-	// sums of the member; nil: they have not come. A hole needs none.
+	// sums are the member's hashes of the chunk, or nil until they arrive. A hole needs none.
 	sums  []byte
 	hole  bool
 	patch *replicapb.Patch

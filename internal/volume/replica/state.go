@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// State of the replica whose log this is; nil: it is none.
+// State describes the replica whose log this is. It returns nil if the volume is not a log.
 func (v *Volume) State() *replicapb.State {
 	r := v.replica
 	if r == nil {

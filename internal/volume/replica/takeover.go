@@ -117,8 +117,8 @@ func (r *replica) raiseTerm(next term) {
 	}
 }
 
-// beginRevert durably orders the volumes back to the state that was kept; false: the repair has just ended. The term
-// is that of the order, however long going back takes.
+// beginRevert durably orders the volumes back to the state that was kept. It returns false if the repair has just
+// ended. The term is that of the order, however long going back takes.
 func (r *replica) beginRevert(next term) bool {
 	saved := r.save(func(h *replicapb.Header) {
 		if h.Repair != nil {

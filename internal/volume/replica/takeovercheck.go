@@ -23,7 +23,7 @@ const (
 type takeoverCheck struct {
 	replica *replica
 	force   bool
-	// wasPrimary: the member had the role when it got the order.
+	// wasPrimary is true if the member had the role when it got the order.
 	wasPrimary bool
 	// before has the hello of each member from before the probe.
 	before map[*link]*replicapb.Hello
@@ -54,7 +54,7 @@ func (r *replica) prepareTakeover(force bool) *takeoverCheck {
 	return t
 }
 
-// pending: the member looks connected, and has not said since the probe what its log has.
+// pending reports whether the member looks connected, and has not said since the probe what its log has.
 func (t *takeoverCheck) pending(l *link) bool {
 	if l.end == nil {
 		return false
@@ -65,7 +65,7 @@ func (t *takeoverCheck) pending(l *link) bool {
 	return l.hello.Role == 0 && !l.logFailed()
 }
 
-// logFailed: the member has said so.
+// logFailed reports whether the member has said that its log has failed.
 func (l *link) logFailed() bool {
 	return slices.ContainsFunc(l.condition.GetFlaws(), func(f *replicapb.Flaw) bool {
 		return f.GetKind() == replicapb.Flaw_KIND_LOG_FAILED
@@ -123,8 +123,8 @@ func (t *takeoverCheck) refuseToPassOver(l *link) error {
 		"with --force", l.name)
 }
 
-// fetchHazard says why another member's log would spoil this member's whole volumes; empty: it would not. That log
-// may end in the middle of a restore, and this member may have the last whole copy.
+// fetchHazard says why another member's log would spoil this member's whole volumes. The result is empty if that log is
+// harmless. That log may end in the middle of a restore, and this member may have the last whole copy.
 func (t *takeoverCheck) fetchHazard(l *link) string {
 	if slices.ContainsFunc(t.replica.facts().Flaws, ofHistory) {
 		return ""
@@ -196,8 +196,8 @@ func (t *takeoverCheck) openOffer(offer *replicapb.Offer, made term, to *link) b
 	return !samePosition(to.hello.GetRefused().GetAt(), offer.At)
 }
 
-// newerMembers compares the connected Secondaries with the state that this member would begin with. It returns the
-// one with the most writes that can be fetched (nil: none), and the names of those whose writes can't.
+// newerMembers compares the connected Secondaries with the state that this member would begin with. It returns the one
+// with the most writes that can be fetched (or nil), and the names of those whose writes can't.
 func (t *takeoverCheck) newerMembers() (source *link, passedOver []string) {
 	r, own := t.replica, t.replica.fallback()
 	for _, l := range r.links {
@@ -242,7 +242,8 @@ func isNewer(one, other *replicapb.Hello) bool {
 	) > 0
 }
 
-// answer judges this member as it will be when it has the log of a source; nil: as it is.
+// answer judges this member as it will be when it has the log of a source. With a nil source it judges the member as it
+// is.
 func (t *takeoverCheck) answer(source *link) *replicapb.Answer {
 	r := t.replica
 	state := r.fallback()
@@ -267,7 +268,7 @@ func (t *takeoverCheck) answer(source *link) *replicapb.Answer {
 	return answer
 }
 
-// ofHistory: the flaw lies in what the log says, and not in the member's disks.
+// ofHistory reports whether the flaw lies in what the log says, and not in the member's disks.
 func ofHistory(f *replicapb.Flaw) bool {
 	return f.GetKind() == replicapb.Flaw_KIND_INCOMPLETE || f.GetKind() == replicapb.Flaw_KIND_LOG_GAP
 }

@@ -22,7 +22,8 @@ func termOf(hello *replicapb.Hello) term {
 
 func (t term) is(other term) bool { return t.number == other.number && t.primary == other.primary }
 
-// traced: the lineage belongs to this term. The first term has none, nor has one that an older release has recorded.
+// traced reports whether the lineage belongs to this term. The first term has none, nor has one that an older release
+// has recorded.
 func (t term) traced() bool { return t.lineage != nil && t.lineage.Terms[t.primary] == t.number }
 
 // succeeds reports whether this term began in order to end the other one, or one of its successors.
@@ -81,12 +82,12 @@ func (t term) addTo(lineage *replicapb.Lineage) {
 	}
 }
 
-// outranked: a member knows a term that succeeds this one.
+// outranked reports whether a member knows a term that succeeds this one.
 func (r *replica) outranked() bool {
 	return slices.ContainsFunc(r.links, func(l *link) bool { return termOf(l.hello).succeeds(r.term()) })
 }
 
-// conflicts: the member has or follows a rival Primary.
+// conflicts reports whether the member has or follows a rival Primary.
 func (l *link) conflicts() bool {
 	r := l.replica
 	return l.hello != nil && r.header != nil && termOf(l.hello).rivals(r.term())
@@ -112,7 +113,7 @@ func (r *replica) learnTerm() {
 	}
 }
 
-// saneLineage: a term succeeds no higher one.
+// saneLineage reports whether the lineage in a hello names no term above the hello's own.
 func saneLineage(hello *replicapb.Hello) bool {
 	for _, number := range hello.GetLineage().GetTerms() {
 		if number > hello.Term {

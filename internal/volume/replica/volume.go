@@ -185,7 +185,7 @@ func (v *Volume) prepare() {
 	v.ready = true
 }
 
-// volume returns a bound one that the replica can use; nil: there is none.
+// volume returns a bound one that the replica can use, or nil if there is none.
 func (r *replica) volume(number uint32) *Volume {
 	i, found := slices.BinarySearchFunc(r.bound, number, func(v *Volume, n uint32) int {
 		return cmp.Compare(v.number(), n)
@@ -341,7 +341,7 @@ func (v *Volume) Close(err error) {
 	}
 }
 
-// Needs is the log that a volume with this table uses; nil: none.
+// Needs returns the log that a volume with this table uses, or nil if it uses none.
 func Needs(t *tablepb.Table) []byte { return t.GetBinding().GetLog() }
 
 func volumeIn(c *replicapb.Config, number uint32) *replicapb.Volume {

@@ -169,7 +169,8 @@ func take(list *[]*op, which func(*op) bool) []*op {
 	return taken
 }
 
-// note appends a note before all writes that wait, and returns its end; nil: this is no Primary any more.
+// note appends a note before all writes that wait, and returns its end. It returns nil if the member loses the role, or
+// the log closes, before the note is sealed.
 func (r *replica) note(note *replicapb.Note) *replicapb.Position {
 	n := &pendingNote{note: note}
 	r.notes = append(r.notes, n)

@@ -133,7 +133,7 @@ func (r *replica) retryWrites(goesOn func() bool, step func() error) error {
 	return err
 }
 
-// cannotWrite: the member says that its log or its volumes take no writes.
+// cannotWrite reports whether the member says that its log or its volumes take no writes.
 func (l *link) cannotWrite() bool {
 	return slices.ContainsFunc(l.condition.GetFlaws(), func(f *replicapb.Flaw) bool {
 		return f.Kind == replicapb.Flaw_KIND_LOG_FAILED || f.Kind == replicapb.Flaw_KIND_VOLUME_FAILED ||
@@ -153,7 +153,7 @@ func (l *link) watchProgress() {
 	l.stalledAt = l.acked
 }
 
-// disabled: the member answers, but has been unable to write for its time-out. It counts as away.
+// disabled reports whether the member answers, but has been unable to write for its time-out. It counts as away.
 func (l *link) disabled() bool {
 	return l.stalledSince > 0 && l.replica.Loop.Now()-l.stalledSince > l.timeout()
 }
