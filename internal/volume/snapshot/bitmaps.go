@@ -28,7 +28,7 @@ func (a changeRun) or(b changeRun) changeRun {
 	return changeRun{min(a.length, b.length), false}
 }
 
-// parent is the source that a view shows; nil: there is none.
+// parent is the source that a view shows, or nil if there is none.
 func (v *Volume) parent() *source {
 	if v.view == nil || v.set.served(v.view.Volume) == nil {
 		return nil
@@ -100,7 +100,7 @@ func (s *source) diverged(m *tablepb.Moment, at, most int64) changeRun {
 	return since
 }
 
-// logEmpty: the cache has all that was written to a view.
+// logEmpty reports whether the cache has all that was written to a view.
 func (v *Volume) logEmpty() bool {
 	s := v.source
 	return s == nil || s.loaded && s.log.empty() && s.wanted.Fill == nil

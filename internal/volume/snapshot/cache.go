@@ -139,7 +139,7 @@ func (c *cache) usedBytes() int64 {
 	return min((overhead(c.slots())+c.space.used+reserve)*page, c.volume.length())
 }
 
-// reportUsage reports each twentieth from the half on, and each that it gets emptier.
+// reportUsage reports a change when the used space falls by a twentieth, or rises by one in the upper half.
 func (c *cache) reportUsage() {
 	level := 20 * c.usedBytes() / (c.slots() * page)
 	if level < c.level || level > c.level && level >= 10 {
@@ -226,7 +226,7 @@ func (c *cache) save(s *source, moments []*moment, items []item) error {
 	return err
 }
 
-// holder of a moment; nil: its source is not served, or has forgotten it.
+// holder returns a moment and its source. Both are nil if the source is not served, or has forgotten the moment.
 func (s *Set) holder(id uint64) (*source, *moment) {
 	for _, source := range s.sources {
 		if m := source.moment(id); m != nil {

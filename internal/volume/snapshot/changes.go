@@ -96,7 +96,7 @@ func (v *Volume) written(at, end int64, yield func(from, to int64) bool) error {
 // Changes is a part of what has changed in a volume.
 type Changes struct {
 	Ranges []Range
-	// Next is the offset to ask for; 0: these are the last. Region is the bytes that are told apart.
+	// Next is the offset to ask for, or 0 if these ranges are the last. Region is the bytes that are told apart.
 	Next, Region int64
 }
 

@@ -137,7 +137,7 @@ func (c *cache) repair(pages []int64) (lost []int64, _ error) {
 	return r.lost, err
 }
 
-// disputed: a page is in use, and its copies differ even now. Mostly it was free when they did.
+// disputed reports whether a page is in use, and its copies differ even now. Mostly it was free when they did.
 func (c *cache) disputed(at int64, p []byte) bool {
 	if !c.space.has(at / page) {
 		return false

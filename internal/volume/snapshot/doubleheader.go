@@ -20,7 +20,7 @@ type doubleHeader struct {
 	each int64
 }
 
-// read the newer copy; nil: the volume is new.
+// read returns the body of the newer copy. Both results are nil if the volume is new.
 func (t *doubleHeader) read() (body []byte, err error) {
 	// A killed predecessor may have left writes that can be read and are not durable.
 	if err := t.set.flush(t.device); err != nil {

@@ -37,7 +37,7 @@ type fill struct {
 	failed uint64
 }
 
-// planned: the plan is that of the table's fill, if there is one.
+// planned reports whether the plan is that of the table's fill, if there is one.
 func (f *fill) planned() bool {
 	wanted := f.source.wanted.Fill
 	return wanted == nil || wanted.Id == f.id
@@ -327,7 +327,7 @@ func (f *fill) copyAll(from *tablepb.Point, regions []int64) error {
 	return nil
 }
 
-// rewrites: the volume is filled from itself, so that its mirrors note the regions as written.
+// rewrites reports whether the volume is filled from itself, so that its mirrors note the regions as written.
 func (f *fill) rewrites(from *tablepb.Point) bool {
 	return from.Moment == 0 && bytes.Equal(from.Volume, f.source.volume.id[:])
 }

@@ -114,9 +114,9 @@ type momentRecord struct {
 	Number uint32
 	Saved  bool
 	Broken reason
-	// Spared: it broke during a fill of its source. What that has not copied yet is intact.
+	// Spared is true if the moment broke during a fill of its source. What that has not copied yet is intact.
 	Spared bool
-	// Doubted: a part of it could not be read.
+	// Doubted is true if a part of the moment could not be read.
 	Doubted bool
 }
 
@@ -136,9 +136,9 @@ type cacheHeader struct {
 	Bitmaps uint32
 	Groups  uint16
 	Rows    uint16
-	// Height of the index; 0: it is empty.
+	// Height is that of the index, or 0 if the index is empty.
 	Height uint8
-	// Sweeping: the index may have entries that no row needs.
+	// Sweeping is true if the index may have entries that no row needs.
 	Sweeping bool
 	_        [6]byte
 }
@@ -151,7 +151,7 @@ type row struct {
 	Number uint32
 	// Saved and Written blocks that take space.
 	Saved, Written uint32
-	// Touched: its view was written to, if only with zeroes.
+	// Touched is true if its view was written to, if only with zeroes.
 	Touched bool
 	_       [3]byte
 }
@@ -207,7 +207,7 @@ func (b *batch) encode(p []byte, salt uint32) {
 	order.PutUint32(p, b.sum)
 }
 
-// decodeBatch from its first page; nil: that is none.
+// decodeBatch decodes a batch from its first page. It returns nil if the page is not that of a batch.
 func decodeBatch(p []byte, salt uint32) *batch {
 	n := order.Uint32(p[20:])
 	if n > maxRecords || order.Uint32(p) != saltedSum(salt, p[4:batchHead+n*recordSize]) {

@@ -35,7 +35,8 @@ func (k key) next() key            { return keyOf(k.owner(), k.block(), k.number
 type entry struct {
 	key
 	ref
-	// present: a lookup has found it; a change puts it, and does not delete it.
+	// present is set by a lookup that finds the entry. A change puts an entry that has it, and deletes one that does
+	// not.
 	present bool
 }
 

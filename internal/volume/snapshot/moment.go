@@ -61,7 +61,7 @@ type moment struct {
 
 func (m *moment) whole() bool { return m.Saved && m.Broken == 0 }
 
-// needed: somebody may read its blocks.
+// needed reports whether somebody may read its blocks.
 func (m *moment) needed() bool { return m.whole() || m.Saved && m.Spared }
 
 func (s *source) keeps() bool { return slices.ContainsFunc(s.moments, (*moment).whole) }
@@ -120,8 +120,8 @@ func (s *source) maintainMoments() {
 	}
 }
 
-// wentBack: the cache has a decided moment that is newer than all of the log's. So the source's disks are an older
-// copy, and its next moment would read blocks that were saved for that one.
+// wentBack reports whether the cache has a decided moment that is newer than all of the log's. So the source's disks
+// are an older copy, and its next moment would read blocks that were saved for that one.
 func (s *source) wentBack(c *cache) bool {
 	return slices.ContainsFunc(c.rows, func(r row) bool {
 		return r.Family == s.header.Family && r.Number > s.header.Current && named(s.wanted, r.ID) != nil
@@ -162,7 +162,7 @@ func (s *source) reconcile() {
 
 // A Taking is moments of several volumes at one instant.
 type Taking struct {
-	// Held is told when the hold begins; nil: nobody.
+	// Held is called when the hold begins, unless it is nil.
 	Held func()
 
 	set      *Set

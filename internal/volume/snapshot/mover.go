@@ -22,10 +22,10 @@ const (
 // round is how many pages a mover takes at a time.
 func (s *Set) round() int { return max(s.Memory/4/page/(s.moving+1), 1) }
 
-// due: the mover has no reason to wait for more.
+// due reports whether the mover has no reason to wait for more.
 func (l *log) due() bool { return l.ready > 0 || l.enough(l.start, l.records) }
 
-// enough: so many records from a position on are worth a round.
+// enough reports whether so many records from a position on are worth a round.
 func (l *log) enough(from int64, records int) bool {
 	awaited := l.drainWaiters > 0 || l.full
 	return awaited || records >= l.window/2 || l.head-from >= min(l.pages/4, int64(l.source.round()))
@@ -225,7 +225,7 @@ func (s *source) noteHoles(items []item) {
 	}
 }
 
-// stalled: a user may be waiting for the mover. A fill alone can wait for as long as it takes.
+// stalled reports whether a user may be waiting for the mover. A fill alone can wait for as long as it takes.
 func (s *source) stalled() bool {
 	waitsForRoom := s.log.full && slices.ContainsFunc(s.log.waiting, func(o *op) bool { return !o.own })
 	waitsForCopy := len(s.fill.waiting) > 0

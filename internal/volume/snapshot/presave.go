@@ -36,7 +36,7 @@ type presaver struct {
 func (a *presaver) least() int64 { return int64(a.source.Memory) / 32 }
 func (a *presaver) most() int64  { return int64(a.source.Memory) / 4 }
 
-// goal is the offset up to which blocks are to be saved; 0: the run is too short. Nobody may ever write what lies
+// goal is the offset up to which blocks are to be saved, or 0 if the run is too short. Nobody may ever write what lies
 // beyond the run, so that is at most a quarter of it.
 func (a *presaver) goal() int64 {
 	if a.written/4 < a.least() {
@@ -67,8 +67,8 @@ func (a *presaver) follow(r *block.Request) {
 	}
 }
 
-// possible: no moment is being taken, and the cache has plenty of room. So blocks that nobody writes break nothing,
-// and take no room from a restore.
+// possible reports whether no moment is being taken, and the cache has plenty of room. So blocks that nobody writes
+// break nothing, and take no room from a restore.
 func (a *presaver) possible() bool {
 	s := a.source
 	c := s.cache()
@@ -80,7 +80,7 @@ func (a *presaver) due() bool {
 	return a.goal() > a.next && (a.goal()-a.next >= a.least() || a.next < a.end) && a.possible()
 }
 
-// coming: the blocks of a write are about to be saved.
+// coming reports whether the blocks of a write are about to be saved.
 func (a *presaver) coming(r *block.Request) bool {
 	return a.busy && !a.late && r.End() > a.from && (r.Offset < a.to || r.Offset >= a.start && r.End() <= a.goal())
 }

@@ -9,18 +9,18 @@ import (
 
 // The states of a snapshot, as people and the API have them.
 const (
-	// Ready: it is complete, and no block is known or suspected to be unreadable.
+	// Ready means that it is complete, and no block is known or suspected to be unreadable.
 	Ready = "ready"
-	// Filling: it reads as it should, but still needs its source.
+	// Filling means that it reads as it should, but still needs its source.
 	Filling     = "filling"
 	Restoring   = "restoring"
 	Reattaching = "reattaching"
-	// Damaged: some blocks can't be read. Broken: none can, for good.
+	// Damaged means that some blocks can't be read. Broken means that none can, for good.
 	Damaged = "damaged"
 	Broken  = "broken"
-	// Torn: it can be read, but may not show one moment.
+	// Torn means that it can be read, but may not show one moment.
 	Torn = "torn"
-	// Unavailable: something that it needs is away, or is being checked.
+	// Unavailable means that something which it needs is away, or is being checked.
 	Unavailable = "unavailable"
 	Deleted     = "deleted"
 )
@@ -28,7 +28,7 @@ const (
 // Facts are what is known of a volume, and of those that it reads through.
 type Facts struct {
 	Name string
-	// Absent is why it is not served with complete data; "": it is.
+	// Absent is why the volume is not served with complete data. It is empty while the volume is served.
 	Absent string
 	// Live is what the data path says of it.
 	Live *iodpb.VolumeState
@@ -41,7 +41,7 @@ type Facts struct {
 	Own uint64
 	// Broken is a reason that was recorded earlier.
 	Broken string
-	// Torn: its source was so, or it has gone on from an older copy or older records.
+	// Torn is true if its source was torn, or it has gone on from an older copy or older records.
 	Torn bool
 	// Source and Cache are set if it needs the source's old blocks of a moment.
 	Source, Cache *Facts
@@ -51,7 +51,7 @@ type Facts struct {
 // A Verdict is the state of a snapshot, and why it is not ready.
 type Verdict struct{ State, Reason string }
 
-// Readable: all of it reads as it should.
+// Readable reports whether all of it reads as it should.
 func (v Verdict) Readable() bool {
 	return v.State == Ready || v.State == Torn || v.State == Filling && v.Reason == ""
 }
@@ -95,7 +95,7 @@ func (f *Facts) moment(id uint64) *iodpb.MomentState {
 	return nil
 }
 
-// Lost says why the content of a snapshot is lost; "": it is not, or this is no snapshot.
+// Lost says why the content of a snapshot is lost. The result is empty if nothing is lost, or this is not a snapshot.
 func (f *Facts) Lost() string {
 	if f.Source == nil {
 		return ""
@@ -103,7 +103,7 @@ func (f *Facts) Lost() string {
 	return cmp.Or(f.Broken, f.Source.moment(f.Moment).GetBroken(), f.Source.Lost())
 }
 
-// Away says why a volume, or one that it reads through, is not served now; "": all are.
+// Away says why a volume, or one that it reads through, is not served now. The result is empty if all are served.
 func (f *Facts) Away() string {
 	log := f.Live.GetSnapshots()
 	cache := f.Live.GetCache()

@@ -30,7 +30,7 @@ type regions struct {
 	values []uint32
 	// changes lists what the next write must make durable.
 	changes []change
-	// writing is held by the fiber that writes, repairs or resizes the map.
+	// writing is held by the fiber that writes or repairs the map, or changes shift.
 	writing fiber.Lock
 }
 

@@ -163,8 +163,8 @@ func (o *op) end(err error) {
 
 func (s *source) flushHome() error { return s.recordFlushResult(s.flush(s.volume.home)) }
 
-// recordFlushResult passes on the outcome of a flush. One that fails may lose the writes of anybody, and only one
-// caller is told.
+// recordFlushResult remembers a failed flush, and returns err. Such a flush may lose the writes of anybody, and the
+// disk tells only one caller.
 func (s *source) recordFlushResult(err error) error {
 	if err != nil {
 		s.flushFailures++

@@ -86,7 +86,7 @@ func (c *cache) checkPages(s *scrub) bool {
 	return wanted()
 }
 
-// ScrubState of a cache or a log; nil: there is none.
+// ScrubState describes the scrub of a cache or a log. It returns nil if there is none.
 func (v *Volume) ScrubState() *iodpb.ScrubState {
 	s, length := v.scrub, v.length()
 	if s == nil {

@@ -29,7 +29,8 @@ type Config struct {
 	Loop block.Loop
 	// Changed is told that the state of a volume is worth a look. It must not call the set.
 	Changed func(ID)
-	// Memory that the loop has for requests, in bytes; buffers and the index take a part as large. 0: 32 MiB.
+	// Memory that the loop has for requests, in bytes; buffers and the index take a part as large. The default is 32
+	// MiB.
 	Memory int
 }
 
@@ -105,7 +106,7 @@ func (s *Set) all(steps ...func() error) error {
 	return s.together(len(steps), func(i int) error { return steps[i]() })
 }
 
-// served is a volume that has a table; nil: none.
+// served returns a volume if it has a table, and else nil.
 func (s *Set) served(id []byte) *Volume {
 	if len(id) == len(ID{}) {
 		if v := s.volumes[ID(id)]; v != nil && v.table != nil {
@@ -115,7 +116,7 @@ func (s *Set) served(id []byte) *Volume {
 	return nil
 }
 
-// ready: a volume is served, and has read its log if it has one.
+// ready reports whether a volume is served, and has read its log if it has one.
 func (s *Set) ready(id []byte) bool {
 	v := s.served(id)
 	return v != nil && (v.source == nil || v.source.loaded)

@@ -126,7 +126,7 @@ func (s *source) report(err error) {
 	}
 }
 
-// idle: nothing needs the log.
+// idle reports whether nothing needs the log.
 func (s *source) idle() bool {
 	return s.loaded && !s.tracking && s.log.empty() && len(s.held) == 0 && s.fill.planned() && !s.fill.active() &&
 		s.flushErr == nil

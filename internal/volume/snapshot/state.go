@@ -16,7 +16,7 @@ func text(err error) string {
 	return err.Error()
 }
 
-// State of a volume that has a log; nil: it has none.
+// State describes a volume that has a log. It returns nil for any other.
 func (v *Volume) State() *iodpb.SnapshotsState {
 	s := v.source
 	if s == nil {
@@ -86,7 +86,7 @@ func (v *Volume) Logged() int64 {
 	return int64(len(v.source.log.index)) * page
 }
 
-// CacheState of a volume that is a cache; nil: it is none.
+// CacheState describes a volume that is a cache. It returns nil for any other.
 func (v *Volume) CacheState() *iodpb.CacheState {
 	c := v.cache
 	if c == nil {

@@ -20,7 +20,7 @@ const (
 // suspectRanges are the ranges of a moment that may be unreadable. The moment is not ready until all have been read:
 // S14.
 type suspectRanges struct {
-	// ranges are read one after the other. A fiber does that while there are any.
+	// ranges are read one after the other. A fiber does that for as long as the moment is readable.
 	ranges []Range
 	// failure is why the last read of the first range has failed, or nil.
 	failure error

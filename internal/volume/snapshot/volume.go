@@ -34,7 +34,7 @@ type Body interface {
 type Volume struct {
 	// Above is needed for a table that asks for a rewrite.
 	Above Above
-	// EachDamaged tells the blocks that the body is known to have lost; nil: it knows of none.
+	// EachDamaged tells the blocks that the body is known to have lost. It may be nil.
 	EachDamaged func(func(offset int64))
 
 	set    *Set
