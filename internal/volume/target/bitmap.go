@@ -55,7 +55,7 @@ func (b bitmap) empty() bool {
 	return true
 }
 
-// next set bit from i on; -1: none.
+// next returns the first set bit from i on, or -1 if there is none.
 func (b bitmap) next(i int64) int64 {
 	for w := i >> 6; w < int64(len(b)); w++ {
 		word := b[w]

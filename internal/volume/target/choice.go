@@ -42,7 +42,7 @@ func (r *read) noteChoice() {
 	}
 }
 
-// compares: the user's data is not read into, but compared with all plexes.
+// compares reports whether the user's data is not read into, but compared with all plexes.
 func (r *read) compares() bool {
 	return r.choice != nil && (r.choice.Mode == block.Compare || r.choice.Mode == block.Spread)
 }
@@ -128,7 +128,7 @@ func (r *read) endComparison() {
 	r.comparison = comparison{}
 }
 
-// reviewable: a layer has checksums for the volume's content.
+// reviewable reports whether a layer has checksums for the volume's content.
 func (c *core) reviewable() bool { return c.Review != nil && c.table.GetChecked() }
 
 // review pages of a mirror by the layer above. done gets those of which any copy will do now.
@@ -195,7 +195,7 @@ func outerOffset(t *tablepb.Target, mirror ID, at int64) (offset int64, found bo
 type disputes struct {
 	reviewed map[int64]bool // by offset
 	open     int
-	// unanswered: the layer can't tell. Redundancy must not wait for it.
+	// unanswered is true if the layer can't tell. Redundancy must not wait for it.
 	unanswered bool
 }
 
@@ -223,7 +223,8 @@ type crosscheck struct {
 	j      *copyJob
 }
 
-// crosscheck the piece if that is due. False: it may be sent.
+// crosscheck begins to compare the piece with the other sources, if that is due. If it returns false, the piece may be
+// sent.
 func (j *copyJob) crosscheck() bool {
 	m := j.c.m
 	if !j.c.disputes.needsComparison(m.core, j.from) || !m.cannotVerify(j.from, j.to) ||

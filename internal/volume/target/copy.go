@@ -345,8 +345,8 @@ func (j *copyJob) resume() { j.locked() }
 // abandon implements [step].
 func (j *copyJob) abandon(error) { j.end(false) }
 
-// mended: it is what the checksums say, as far as any plex has it. What none has is
-// copied as it is, so that plexes are alike; whoever reads it is told.
+// mended is called when the piece matches its checksums, as far as any plex has such data. What none has is copied as
+// it is, so that plexes are alike; whoever reads it is told.
 func (j *copyJob) mended(rotten uint32, wrong []wrongBlock, _ error) {
 	j.rotten, j.wrong = rotten, wrong
 	if j.c.m.suspended {
@@ -416,7 +416,8 @@ func (l *copyLeg) Completed(*block.Request) {
 	j.c.m.core.release()
 }
 
-// copied: all plexes have it. Where they differed, the checksums are made anew, but damaged blocks stay damaged.
+// copied is called when all plexes have the piece. Where they differed, the checksums are made anew, but damaged blocks
+// stay damaged.
 func (j *copyJob) copied() {
 	if m := j.c.m; m.sums != nil && m.recovery.has(j.region) {
 		for at := j.from; at < j.to; at += page {
@@ -489,13 +490,13 @@ func (c *copier) persistProgress() {
 	}
 }
 
-// unsummed: some plex in service does not have all checksums, or it is not sure that all have the same.
+// unsummed reports whether some plex in service does not have all checksums, or it is not sure that all have the same.
 func (m *mirror) unsummed() bool {
 	lacks := func(p *plex) bool { return p.inService() && m.summed&(1<<p.number) == 0 }
 	return m.uncompared() || m.sums != nil && slices.ContainsFunc(m.plexes, lacks)
 }
 
-// uncompared: several plexes are in service whose checksums may differ.
+// uncompared reports whether several plexes are in service whose checksums may differ.
 func (m *mirror) uncompared() bool {
 	some := 0
 	for _, p := range m.plexes {
@@ -527,7 +528,7 @@ func (c *copier) later(err error) {
 	}
 }
 
-// durable: regions copied before the last flush are alike on the media.
+// durable records that the regions copied before the last flush are alike on the media.
 func (c *copier) durable() {
 	m := c.m
 	c.copied = slices.DeleteFunc(c.copied, func(r copiedRegion) bool {
@@ -549,7 +550,7 @@ func (c *copier) durable() {
 	})
 }
 
-// noted: the maps say so, too.
+// noted is called when the maps have a new image. It reports the plexes that are ready.
 func (c *copier) noted() {
 	m := c.m
 	if c.news {
@@ -569,7 +570,7 @@ func (c *copier) noted() {
 	}
 }
 
-// covered: a write has given all plexes the same for this range.
+// covered counts as copied the whole regions for which a write has given all plexes the same data.
 func (c *copier) covered(from, to int64) {
 	m := c.m
 	if to-from < 1<<m.shift && to != m.size {
@@ -583,7 +584,7 @@ func (c *copier) covered(from, to int64) {
 	}
 }
 
-// again: whatever was copied there, plexes may differ.
+// again has a region copied once more: its plexes may differ, whatever was copied there.
 func (c *copier) again(region int64) {
 	if !c.given.has(region) {
 		return

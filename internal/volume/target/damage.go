@@ -22,8 +22,8 @@ func addWrongBlock(all []wrongBlock, at int64, plex uint32) []wrongBlock {
 	return all
 }
 
-// mended: a plex has got what others have, for a range. Blocks that are known to have been wrong are counted and told
-// one by one; what could not be read counts as one.
+// mended reports that a plex has got the data of the others for a range. Blocks that are known to have been wrong are
+// counted and told one by one; what could not be read counts as one.
 func (m *mirror) mended(p *plex, wrong []wrongBlock, from, length int64) {
 	e := Healed{Mirror: m.id, Plex: p.number}
 	for _, w := range wrong {

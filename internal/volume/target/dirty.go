@@ -71,7 +71,7 @@ func (d *dirty) init(m *mirror, usual int) {
 	d.resize(m.regions)
 }
 
-// take slots for the regions of a write; false: there are not enough now.
+// take reserves slots for the regions of a write. It returns false if there are not enough now.
 func (d *dirty) take(first, last int64) bool {
 	want := 0
 	for r := first; r <= last; r++ {
@@ -137,7 +137,7 @@ func (d *dirty) unlink(i int32) {
 	}
 }
 
-// durable: the maps have all regions of a write.
+// durable reports whether the maps have all regions of a write.
 func (d *dirty) durable(first, last int64) bool {
 	for r := first; r <= last; r++ {
 		if s := &d.slots[d.slotOf[r]-1]; !s.logged || s.leaving {
@@ -269,7 +269,7 @@ func (d *dirty) hasIdleRegion() bool {
 	return false
 }
 
-// cleaned: the maps have forgotten what was leaving.
+// cleaned is called when the maps have forgotten what was leaving.
 func (d *dirty) cleaned() {
 	for _, i := range d.leaving {
 		s := &d.slots[i]

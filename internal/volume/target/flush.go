@@ -186,7 +186,7 @@ func (m *mirror) markDirtyForRecovery() {
 	}
 }
 
-// persisted: the checksums of what was flushed are durable, too.
+// persisted is called when the checksums of what was flushed are durable, too.
 func (f *flush) persisted(err error) {
 	if err == nil {
 		f.m.dirty.flushed = max(f.m.dirty.flushed, f.epoch)

@@ -8,7 +8,7 @@ type Layer interface {
 	Submit(r *block.Request)
 }
 
-// SetLayer for the requests that begin from now on; nil: none.
+// SetLayer sets the layer for the requests that begin from now on. With nil they go straight to the root.
 func (v *Volume) SetLayer(l Layer) {
 	if l != v.layer {
 		v.layer = l
@@ -24,7 +24,7 @@ func (v *Volume) SubmitBelow(r *block.Request) { v.submit(r, true) }
 // Bypassed reports whether requests of users are under way that the present layer has not seen.
 func (v *Volume) Bypassed() bool { return v.bypassing+v.former > 0 }
 
-// LayerChanged: the state of the volume's layer is worth a look.
+// LayerChanged reports that the state of the volume's layer is worth a look.
 type LayerChanged struct{}
 
 func (LayerChanged) event() {}

@@ -72,7 +72,8 @@ type image struct {
 	// begun has, for each plex, 1 more than the table's Begun. Another value means another plex with the same number.
 	begun  [maxPlexes]uint64
 	damage damage
-	// planes of what each plex lacks, then active, recovery, unwritten. nil: no bit is set.
+	// planes has what each plex lacks, then the active, recovery and unwritten regions. A plane is nil if no bit is
+	// set.
 	planes [planes]bitmap
 }
 

@@ -302,7 +302,7 @@ func (l *mapLeg) Completed(*block.Request) {
 	m.core.release()
 }
 
-// logged: every map has the regions on their way, or its plex has failed (M3).
+// logged is called when every map has the regions on their way, or its plex has failed (M3).
 func (s *segment) logged() {
 	w := s.w
 	if s.failed != 0 && !w.handleFailure(&s.mapWrite) {
@@ -325,7 +325,7 @@ func (s *segment) logged() {
 	w.kick()
 }
 
-// imaged: every map has the image, or its plex has failed.
+// imaged is called when every map has the image, or its plex has failed.
 func (w *mapWriter) imaged() {
 	o := &w.image
 	if o.failed != 0 && !w.handleFailure(o) {

@@ -19,11 +19,11 @@ type mend struct {
 	flushFailures int // of the plex when its read began, without those that were open
 	tried         uint32
 	until         time.Duration
-	// salvage: the plex lacks the range, and is not to blame for what it has there.
+	// salvage is true if the plex lacks the range, and is not to blame for what it has there.
 	salvage bool
 	wrong   []wrongBlock
 	unread  error // of a plex that may have what it says
-	// tolerant: after a crash a checksum may be older than the data. What no plex matches stays as it is.
+	// tolerant is true if after a crash a checksum may be older than the data. What no plex matches stays as it is.
 	tolerant bool
 	then     func(rotten uint32, wrong []wrongBlock, err error)
 }

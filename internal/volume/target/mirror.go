@@ -122,8 +122,8 @@ type plex struct {
 	// flushFailures counts the flushes that the plex has failed. With each it may have lost acknowledged writes, so a
 	// request that sees the count change distrusts its answer.
 	flushFailures int
-	// openFlushFailures counts those of them that other plexes have yet to answer. While it is above 0, nothing is read
-	// from this plex that another one has.
+	// openFlushFailures counts those of them that other plexes have yet to answer. While it is above 0, reads and
+	// copies take no data from this plex that another one has.
 	openFlushFailures int
 
 	// reading counts the reads that the plex has now.
@@ -205,7 +205,7 @@ func (m *mirror) failing() bool {
 	return false
 }
 
-// readable: some plex takes reads.
+// readable reports whether some plex takes reads.
 func (m *mirror) readable() bool { return slices.ContainsFunc(m.plexes, (*plex).active) }
 
 // countWhole counts plexes that have everything.
@@ -272,7 +272,7 @@ func (m *mirror) waiting(all []Event) []Event {
 	return all
 }
 
-// leave: what is inside must end before the next table, which has no such mirror.
+// leave makes Prepare wait for all requests in flight, because the next table drops or shrinks the mirror.
 func (m *mirror) leave() {
 	m.leaving = true
 	m.core.busy += m.inFlight
@@ -418,7 +418,7 @@ func (m *mirror) plexesWith(from, to int64) (all uint32) {
 	return all
 }
 
-// nearest plex whose last read this one continues; nil: none.
+// nearest returns the plex whose last read this one continues, or nil if there is none.
 func (m *mirror) nearest(offset int64) (nearest *plex) {
 	best := int64(nearRead)
 	for _, p := range m.plexes {
@@ -448,7 +448,7 @@ func (m *mirror) startDeadline(until *time.Duration, p *plex, err error) {
 	}
 }
 
-// deadline is when a plex has failed that does not answer.
+// deadline is the time at which a plex counts as failed if it has not answered by then.
 func (m *mirror) deadline() time.Duration { return m.core.Loop.Now() + m.core.Patience }
 
 var errNoPlex = fmt.Errorf("%w: no plex is in service", block.ErrGone)

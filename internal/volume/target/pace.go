@@ -36,7 +36,7 @@ func smooth(old *int64, took time.Duration) {
 	*old += (int64(took) - *old) / 8
 }
 
-// behind: a plex takes so many times as long as the best other one.
+// behind reports whether a plex takes so many times as long as the best other one.
 func (m *mirror) behind(p *plex, times int64) bool {
 	read, write := int64(0), int64(0)
 	for _, q := range m.plexes {

@@ -9,7 +9,7 @@ import (
 // A checksum is one of a whole block of 4 KiB. Who reads or writes a part of a block, as file systems with smaller
 // blocks do, needs the rest of it, too: to know whether it is right, and what its next checksum is.
 
-// partial: the range has a part of a block that has a checksum.
+// partial reports whether the range has a part of a block that has a checksum.
 func (m *mirror) partial(from, to int64) bool {
 	return m.sums != nil && (from%page != 0 || to%page != 0 && to != m.size)
 }
@@ -84,11 +84,11 @@ type rest struct {
 	block.Request
 	w    *write
 	busy bool
-	// known: Data is the block as it was before.
+	// known is true if Data is the block as it was before.
 	known bool
 }
 
-// rests asks for the blocks at the ends of a write. False: it is resumed when they are here.
+// rests asks for the blocks at the ends of a write. If it returns false, the write is resumed when they are here.
 func (w *write) rests() bool {
 	m, waiting := w.m, false
 	if !w.asked {

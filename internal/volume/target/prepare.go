@@ -202,7 +202,7 @@ func (p *mirrorPlan) prepare(done func(error)) {
 	})
 }
 
-// allActive: what the mirror grows by was zeroed on every plex. Otherwise it is copied to the others.
+// allActive reports whether what the mirror grows by was zeroed on every plex. Otherwise it is copied to the others.
 func (p *mirrorPlan) allActive() bool {
 	return !slices.ContainsFunc(p.plexes, func(q *plex) bool { return q.state != tablepb.PlexState_PLEX_STATE_ACTIVE })
 }

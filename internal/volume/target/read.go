@@ -45,13 +45,13 @@ type read struct {
 type readStage uint8
 
 const (
-	// plain: any whole plex will do.
+	// plain means that any whole plex will do.
 	plain readStage = iota
-	// claims: it has the range, but somebody who is away must learn that it is in use.
+	// claims means that the read has locked the range, but a plex that is away must learn that the range is in use.
 	claims
-	// alone: it has the range, and need not wait for anything else.
+	// alone means that the read has locked the range, and need not wait for anything else.
 	alone
-	// back: all plexes have what was read.
+	// back means that the data was read, and is written back to the plexes that need it.
 	back
 )
 
@@ -207,13 +207,13 @@ func (r *read) claim() bool {
 	return true
 }
 
-// unclaimed: nobody has written in a part of the range, and some plex is away.
+// unclaimed reports whether nobody has written in a part of the range, and some plex is away.
 func (r *read) unclaimed() bool {
 	next := r.m.unwritten.next(r.user.Offset >> r.m.shift)
 	return next >= 0 && next <= (r.user.End()-1)>>r.m.shift && r.m.degraded()
 }
 
-// degraded: some plex is out of service.
+// degraded reports whether some plex is out of service.
 func (m *mirror) degraded() bool {
 	for _, p := range m.plexes {
 		if !p.inService() {
@@ -279,7 +279,7 @@ func (r *read) answered(err error) {
 	}
 }
 
-// mended: what was read is what the checksums say, as far as any plex has it.
+// mended is called when what was read is what the checksums say, as far as any plex has it.
 func (r *read) mended(rotten uint32, wrong []wrongBlock, err error) {
 	if err == errSuspended { // it is read again under the next table
 		r.resume()

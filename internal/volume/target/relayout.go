@@ -51,7 +51,7 @@ func (RelayoutReady) event() {}
 type RelayoutState struct {
 	// Copied bytes, and bytes per second lately.
 	Copied, Rate int64
-	// Ready: the next table may move the border to the goal, or end the relayout if it is there.
+	// Ready is true if the next table may move the border to the goal, or end the relayout if it is there.
 	Ready bool
 	// Err is why the copy does not get on.
 	Err error
@@ -129,7 +129,7 @@ func (r *relayout) mayEnd(next *plan) error {
 	return nil
 }
 
-// adopt the plan; nil: the table has no relayout.
+// adopt puts the plan in force. It returns nil if the table has no relayout.
 func (p *relayoutPlan) adopt() *relayout {
 	if p == nil {
 		return nil

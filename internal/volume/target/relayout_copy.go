@@ -73,7 +73,7 @@ func (c *windowCopier) begin() {
 	c.err = nil
 }
 
-// again: a range may differ between the trees. The copy goes back there after a pause.
+// again notes that a range may differ between the trees. The copy goes back there after a pause.
 func (c *windowCopier) again(from, to int64, why error) {
 	if first, end := c.r.window(); from < end && first < to {
 		c.rewinds++
@@ -125,7 +125,8 @@ func (c *windowCopier) start() {
 	}
 }
 
-// writesInPieces: some write has not locked all of its range yet. A read waits for all others that it overlaps (M2).
+// writesInPieces reports whether some write has not locked all of its range yet. A read waits for all others that it
+// overlaps (M2).
 func (m *mirror) writesInPieces() bool {
 	return slices.ContainsFunc(m.lock.entries, func(e lockEntry) bool {
 		w, ok := e.holder.(*write)

@@ -16,7 +16,7 @@ type scrub struct {
 	m       *mirror
 	state   ScrubState
 	stopped bool
-	// asked: another one begins at next when the piece in work is done.
+	// asked is true if another scrub is to begin at next when the piece in work is done.
 	asked bool
 	next  int64
 	busy  bool
@@ -36,7 +36,8 @@ type scrub struct {
 	good     *scrubLeg
 	until    time.Duration
 
-	// reviewing: the layer above has the piece. Afterwards reviewed is set, and any copy of the settled pages will do.
+	// reviewing is true while the layer above has the piece. Afterwards reviewed is set, and any copy of the settled
+	// pages will do.
 	reviewing, reviewed bool
 	settled             []int64
 }
@@ -316,7 +317,7 @@ func (s *scrub) compareBlock(at, to int64) {
 	}
 }
 
-// summed: the mirror has the checksum of a block.
+// summed reports whether the mirror has the checksum of a block.
 func (s *scrub) summed(at int64) bool {
 	m := s.m
 	return m.sums != nil && at+page <= m.size && m.sums.pages[at/page/sumsPerPage].sums[at/page%sumsPerPage] != 0
@@ -368,7 +369,8 @@ func (s *scrub) review(pages []int64) {
 	})
 }
 
-// decide a block without a checksum: the first buffer gets what is right. False: nothing tells what that is.
+// decide puts the right content of a block without a checksum in the first buffer. It returns false if nothing tells
+// what that is.
 func (s *scrub) decide(at, to int64) bool {
 	if s.reviewed {
 		agreeing, read := s.agreeing(s.good, at, to)
@@ -391,7 +393,7 @@ func (s *scrub) decide(at, to int64) bool {
 	return false
 }
 
-// undecided: every plex keeps its block.
+// undecided counts a block for which nothing tells the right copy. Every plex keeps its own.
 func (s *scrub) undecided(at int64) {
 	if s.state.Undecided == 0 {
 		s.state.FirstUndecided, _ = outerOffset(s.m.core.table.GetRoot(), s.m.id, at)
@@ -412,7 +414,7 @@ func (s *scrub) count() {
 	}
 }
 
-// differs: a plex has a wrong block.
+// differs records that a plex has a wrong block.
 func (s *scrub) differs(p *plex, at int64) {
 	s.bad |= 1 << p.number
 	s.count()
@@ -442,7 +444,7 @@ func (s *scrub) written() {
 	s.end()
 }
 
-// again: the piece is read once more.
+// again has the piece read once more.
 func (s *scrub) again() {
 	s.end()
 	s.to = s.from

@@ -7,10 +7,11 @@ import "time"
 // them. A crash costs more while that lasts, so the budget narrows as soon as the load is over or outgrows it.
 type spread struct {
 	wide bool
-	// Before: writes since some time that made a region dirty and did not continue the one before it.
+	// jumps counts the writes that made a region dirty and did not continue the one before it. The count began at
+	// since.
 	jumps int
 	since time.Duration
-	// Meanwhile: when regions are forgotten next, namely those not written since this flush.
+	// While the budget is wide, the regions that were not written since the flush swept become clean at sweepAt.
 	sweepAt time.Duration
 	swept   uint64
 }
@@ -35,7 +36,8 @@ func (d *dirty) limit() int {
 	return d.usual
 }
 
-// adapt a budget that is nearly used up. True: it is wide now, and nothing has to be cleaned.
+// adapt widens or narrows a budget that is nearly used up. It returns true if the budget is wide now, so that nothing
+// has to be cleaned.
 func (d *dirty) adapt() bool {
 	now := d.m.core.Loop.Now()
 	brisk := d.jumps >= d.usual/16 && now-d.since <= widenWithin*time.Duration(d.jumps)/time.Duration(d.usual)
@@ -44,7 +46,7 @@ func (d *dirty) adapt() bool {
 	return d.wide
 }
 
-// fits: a wide budget would hold all zones that have a dirty region.
+// fits reports whether a wide budget would hold all zones that have a dirty region.
 func (d *dirty) fits() bool {
 	clear(d.zones)
 	for i := d.oldest; i != none; i = d.slots[i].newer {
@@ -53,7 +55,7 @@ func (d *dirty) fits() bool {
 	return d.zones.count()*d.zone() <= int64(d.m.core.SpreadRegions)
 }
 
-// missed: a write that begins in this region has to wait for the maps.
+// missed is called when a write that begins in this region has to wait for the maps.
 func (d *dirty) missed(region int64) {
 	if region > 0 && d.slotOf[region-1] == 0 {
 		d.jumps++

@@ -11,7 +11,7 @@ import (
 type State struct {
 	ID    ID
 	Table *tablepb.Table // nil: none yet
-	// Held for so long; 0: not held.
+	// Held is how long the volume has been held, or 0 if it is not.
 	Held     time.Duration
 	Counters block.Counters // since it was made
 	Mirrors  []MirrorState
@@ -54,7 +54,7 @@ type PlexProgress struct {
 	Missing int64
 	// Rate in bytes per second lately.
 	Rate int64
-	// Slow: it takes ten times as long as another one, and is read last.
+	// Slow is true if the plex takes ten times as long as another one, and is read last.
 	Slow bool
 }
 
@@ -73,37 +73,38 @@ type ScrubState struct {
 // An Event is something that only vold can end, or wants to know.
 type Event interface{ event() }
 
-// PlexFailed: a write did not reach this plex. Writes that it lacks are held until a table says DETACHED.
+// PlexFailed reports that a write did not reach this plex. Writes that it lacks are held until a table says DETACHED.
 type PlexFailed struct {
 	Mirror ID
 	Plex   uint32
-	// Disk that is to blame; zero: not one disk.
+	// Disk is the one to blame. It is zero if the plex is not a single extent.
 	Disk ID
 	Err  error
 }
 
-// MapFailed: the map of the last plex can't be written. Writes that need it are held until it can, or until a table
-// names no map for this plex: then every crash means a copy of everything. Writes to the log of a replica fail instead.
+// MapFailed reports that the map of the last plex can't be written. Writes that need it are held until it can, or until
+// a table names no map for this plex: then every crash means a copy of everything. Writes to the log of a replica fail
+// instead.
 type MapFailed struct {
 	Mirror ID
 	Plex   uint32
 	Err    error
 }
 
-// PlexReady: a returning plex has everything. It may become ACTIVE.
+// PlexReady reports that a returning plex has everything. It may become ACTIVE.
 type PlexReady struct {
 	Mirror ID
 	Plex   uint32
 }
 
-// Healed: a plex was read wrongly, and has been rewritten from another one.
+// Healed reports that a plex was read wrongly, and has been rewritten from another one.
 type Healed struct {
 	Mirror         ID
 	Plex           uint32
 	Offset, Length int64 // bytes of the mirror
 }
 
-// PlexSlow: a plex takes ten times as long as another one, or no longer.
+// PlexSlow reports that a plex takes ten times as long as another one, or no longer.
 type PlexSlow struct {
 	Mirror ID
 	Plex   uint32
@@ -111,7 +112,7 @@ type PlexSlow struct {
 	Over   bool
 }
 
-// DiskFailed: requests of users have failed because of this disk, or would.
+// DiskFailed reports that requests of users have failed because of this disk, or would.
 type DiskFailed struct {
 	Disk ID
 	Err  error

@@ -17,7 +17,7 @@ const (
 	journalEntries = (sumsJournal/page - 1) * journalPage
 	journalHeader  = 48
 
-	// sumsPerPage: blocks of 4 KiB whose checksums one page holds.
+	// sumsPerPage is the number of 4 KiB blocks whose checksums one page holds.
 	sumsPerPage = (page - 32) / 4
 )
 
@@ -44,7 +44,7 @@ func encodeJournal(b []byte, mirror ID, epoch uint64, place int, entries []sumEn
 	le.PutUint32(b[4:], crc32.Checksum(b[8:page], castagnoli))
 }
 
-// decodeJournal appends the entries of a page; false: the journal ends before it.
+// decodeJournal appends the entries of a page. It returns false if the journal ends before it.
 func decodeJournal(b []byte, mirror ID, epoch *uint64, place int, entries []sumEntry) ([]sumEntry, bool) {
 	le := binary.LittleEndian
 	n := le.Uint32(b[36:])

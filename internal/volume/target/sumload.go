@@ -36,7 +36,7 @@ func (s *sums) recheck(p *sumPage) {
 	p.load.next()
 }
 
-// source is the next plex to ask, one with all checksums first; nil: none.
+// source is the next plex to ask, one with all checksums first, or nil if there is none.
 func (l *sumLoad) source() (other *plex) {
 	for _, p := range l.s.m.plexes {
 		switch bit := uint32(1) << p.number; {

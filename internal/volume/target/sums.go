@@ -100,8 +100,8 @@ func (s *sums) init(m *mirror) {
 
 func sumOf(b []byte) uint32 { return max(crc32.Checksum(b, castagnoli), 1) }
 
-// ensure that the pages of a range are in memory, and stay there until release: what is compared
-// with them may come late. False: step is resumed when more of them are.
+// ensure brings the pages of a range into memory, and keeps them there until release: what is compared with them may
+// come late. If it returns false, the step is resumed when more pages have come.
 func (s *sums) ensure(from, to int64, who step) bool {
 	first := from / page / sumsPerPage
 	last := (to - 1) / page / sumsPerPage
@@ -203,7 +203,7 @@ func (s *sums) relieve() {
 	}
 }
 
-// close: the mirror is over. What somebody still uses stays.
+// close gives the pages of a closed mirror back to the cache. Those that somebody still uses stay.
 func (s *sums) close() {
 	s.m.core.Loop.Stop(&s.relief)
 	for n, entries := range s.overlay {
@@ -263,7 +263,7 @@ func (s *sums) fetch(n int64) *sumPage {
 	return p
 }
 
-// write notes the sums of what has been written to all plexes; data nil: zeroes.
+// write notes the sums of what has been written to all plexes. If data is nil, zeroes were written.
 func (s *sums) write(from, to int64, data []byte) {
 	for at := from &^ (page - 1); at < to; at += page {
 		sum := uint32(0) // a part of a block was written: nothing is known of it
@@ -295,7 +295,8 @@ func (s *sums) set(b int64, sum uint32) {
 	}
 }
 
-// wrong finds the first block from at on that is not what its sum says; -1: none. The caller has ensured the pages.
+// wrong finds the first block from at on that is not what its sum says, or -1 if there is none. The caller has ensured
+// the pages.
 func (s *sums) wrong(at, from int64, data []byte) int64 {
 	to := from + int64(len(data))
 	for at = (at + page - 1) &^ (page - 1); at+page <= to; at += page {

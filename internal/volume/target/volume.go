@@ -28,24 +28,25 @@ func idOf(b []byte) (id ID, err error) {
 // Config of a volume.
 type Config struct {
 	Loop block.Loop
-	// Disk finds an open disk by its identity; nil: it is not here. A disk stays open while a table uses it.
+	// Disk finds an open disk by its identity, or returns nil if it is not here. A disk stays open while a table uses
+	// it.
 	Disk func(ID) block.Device
 	// Event is told what only somebody outside can end, or wants to know. It is called within the loop and must not
 	// call the volume. Events() repeats those that still wait.
 	Event func(Event)
 	// Review asks the layer above, if the table says that it has checksums. It is called within the loop.
 	Review block.Review
-	// Patience with a plex that does not answer although another one has. 0: 23 s, so that the pause ends
+	// Patience is how long a plex may take after another one has answered. The default is 23 s, so that the pause ends
 	// within 30 s even if recording the detach waits 5 s for the same disk.
 	Patience time.Duration
-	// Sums is shared by the volumes of a loop; nil: this one has 24 MiB of its own.
+	// Sums is shared by the volumes of a loop. If it is nil, this volume gets 24 MiB of its own.
 	Sums *SumCache
 	// Epoch is the time of day, since 1970, when the loop's clock was 0. Maps that can't be read are older than it
 	// says.
 	Epoch time.Duration
-	// DirtyRegions is how many regions of one mirror may be dirty at a time: what a crash costs. 0: 4,096.
+	// DirtyRegions is how many regions of one mirror may be dirty at a time: what a crash costs. The default is 4,096.
 	DirtyRegions int
-	// SpreadRegions is how many more may be dirty while fast random writes need them. If both are 0: 65,536.
+	// SpreadRegions is how many more may be dirty while fast random writes need them. If both are 0, it is 65,536.
 	SpreadRegions int
 }
 
@@ -516,7 +517,7 @@ func (v *Volume) stopIfIdle() {
 	}
 }
 
-// finalFlush is the last flush.
+// A finalFlush is the one with which Stop ends a volume.
 type finalFlush struct {
 	block.Request
 	volume *Volume
