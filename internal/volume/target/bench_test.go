@@ -236,7 +236,15 @@ func mirrorTable() *tablepb.Table {
 	id := ID{15: 1}
 	m := &tablepb.Mirror{Id: id[:], Region: 65536}
 	for i := range 2 {
-		m.Plexes = append(m.Plexes, &tablepb.Plex{Number: uint32(i), State: tablepb.PlexState_PLEX_STATE_ACTIVE, Data: extentOf(i, 0, size), Map: extentOf(i, size, MapLength(size, 65536))})
+		m.Plexes = append(
+			m.Plexes,
+			&tablepb.Plex{
+				Number: uint32(i),
+				State:  tablepb.PlexState_PLEX_STATE_ACTIVE,
+				Data:   extentOf(i, 0, size),
+				Map:    extentOf(i, size, MapLength(size, 65536)),
+			},
+		)
 	}
 	return tableOf(&tablepb.Target{Length: size, Kind: &tablepb.Target_Mirror{Mirror: m}})
 }

@@ -13,7 +13,15 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write the golden bytes")
 
 func goldenImage() *image {
-	im := &image{mirror: ID{1, 2, 3, 15: 16}, seq: 7, region: 65536, regions: 130, inService: 0b001, known: 0b110, summed: 0b001}
+	im := &image{
+		mirror:    ID{1, 2, 3, 15: 16},
+		seq:       7,
+		region:    65536,
+		regions:   130,
+		inService: 0b001,
+		known:     0b110,
+		summed:    0b001,
+	}
 	im.copying[2] = 0xabcdef
 	im.had[1] = 6
 	im.written, im.checked, im.begun[2] = 0b101, 0b001, 9

@@ -34,7 +34,12 @@ func newBench(t interface {
 	Helper()
 	Fatalf(string, ...any)
 }, seed uint64, disks int, size int64, blockSize int) *bench {
-	b := &bench{t: t, loop: volsim.NewLoop(time.Hour), rand: rand.New(rand.NewPCG(seed, 1)), disks: map[ID]*volsim.Disk{}}
+	b := &bench{
+		t:     t,
+		loop:  volsim.NewLoop(time.Hour),
+		rand:  rand.New(rand.NewPCG(seed, 1)),
+		disks: map[ID]*volsim.Disk{},
+	}
 	for i := range disks {
 		b.disks[diskID(i)] = volsim.NewDisk(b.loop, b.rand, string(rune('a'+i)), size, blockSize)
 	}
@@ -109,7 +114,10 @@ func (b *bench) do(op block.Op, offset, length int64, data []byte) error {
 
 func extentOf(disk int, offset, length int64) *tablepb.Target {
 	id := diskID(disk)
-	return &tablepb.Target{Length: length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id[:], Offset: offset}}}
+	return &tablepb.Target{
+		Length: length,
+		Kind:   &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id[:], Offset: offset}},
+	}
 }
 
 func concatOf(parts ...*tablepb.Target) *tablepb.Target {
@@ -121,7 +129,10 @@ func concatOf(parts ...*tablepb.Target) *tablepb.Target {
 }
 
 func stripeOf(unit uint32, columns ...*tablepb.Target) *tablepb.Target {
-	return &tablepb.Target{Length: columns[0].Length * int64(len(columns)), Kind: &tablepb.Target_Stripe{Stripe: &tablepb.Stripe{Unit: unit, Columns: columns}}}
+	return &tablepb.Target{
+		Length: columns[0].Length * int64(len(columns)),
+		Kind:   &tablepb.Target_Stripe{Stripe: &tablepb.Stripe{Unit: unit, Columns: columns}},
+	}
 }
 
 var volumeID = ID{0: 0xf0, 15: 1}
@@ -160,7 +171,8 @@ func TestLayouts(t *testing.T) {
 			from := rapid.Int64Range(0, length/bs-1).Draw(t, "from") * bs
 			n := rapid.Int64Range(1, (length-from)/bs).Draw(t, "blocks") * bs
 			data := make([]byte, n)
-			switch op := rapid.SampledFrom([]block.Op{block.Read, block.Write, block.Zero, block.Flush}).Draw(t, "op"); op {
+			op := rapid.SampledFrom([]block.Op{block.Read, block.Write, block.Zero, block.Flush}).Draw(t, "op")
+			switch op {
 			case block.Read:
 				if err := b.do(op, from, n, data); err != nil || !bytes.Equal(data, model[from:from+n]) {
 					t.Fatalf("read %d bytes at %d wrongly: %v", n, from, err)
@@ -258,7 +270,13 @@ func TestTableChangesUnderLoad(t *testing.T) {
 	held := b.submit(block.Read, 0, 512, 512, make([]byte, 512))
 	b.loop.RunFor(time.Second)
 	if !ready || held.done || b.volume.Info().Size != 8192 || b.volume.State().Held < time.Second {
-		t.Fatalf("ready %t, a held request done %t, size %d, held %v", ready, held.done, b.volume.Info().Size, b.volume.State().Held)
+		t.Fatalf(
+			"ready %t, a held request done %t, size %d, held %v",
+			ready,
+			held.done,
+			b.volume.Info().Size,
+			b.volume.State().Held,
+		)
 	}
 	b.volume.Resume(true)
 	b.loop.RunFor(time.Second)
@@ -266,7 +284,8 @@ func TestTableChangesUnderLoad(t *testing.T) {
 		t.Fatalf("after an abort: done %t, %v, %d", held.done, held.Err, held.Data[0])
 	}
 	b.load(grown)
-	if err := b.do(block.Write, 8192, 512, bytes.Repeat([]byte{3}, 512)); err != nil || b.disks[diskID(1)].Bytes()[4096] != 3 {
+	if err := b.do(block.Write, 8192, 512, bytes.Repeat([]byte{3}, 512)); err != nil ||
+		b.disks[diskID(1)].Bytes()[4096] != 3 {
 		t.Fatalf("the grown part: %v", err)
 	}
 
@@ -353,7 +372,10 @@ func TestBadTables(t *testing.T) {
 func TestZeroAndMissing(t *testing.T) {
 	b := newBench(t, 1, 1, 1<<20, 512)
 	hole := &tablepb.Target{Length: 4096, Kind: &tablepb.Target_Zero{}}
-	gone := &tablepb.Target{Length: 4096, Kind: &tablepb.Target_Missing{Missing: &tablepb.Missing{Reason: "disk d7 was removed"}}}
+	gone := &tablepb.Target{
+		Length: 4096,
+		Kind:   &tablepb.Target_Missing{Missing: &tablepb.Missing{Reason: "disk d7 was removed"}},
+	}
 	b.load(tableOf(concatOf(extentOf(0, 0, 4096), gone)))
 	if err := b.do(block.Write, 0, 4096, make([]byte, 4096)); err != nil {
 		t.Errorf("what is here: %v", err)
@@ -476,7 +498,9 @@ func TestChecked(t *testing.T) {
 // forgotten what was not flushed: whoever flushes next is told.
 func TestLastDiskIsBack(t *testing.T) {
 	for name, table := range map[string]*tablepb.Table{
-		"extent": tableOf(extentOf(0, 0, mirrorSize)), "mirror": summedOf(region, mirrorSize, 0), "two plexes": summedOf(region, mirrorSize, 0, 1),
+		"extent":     tableOf(extentOf(0, 0, mirrorSize)),
+		"mirror":     summedOf(region, mirrorSize, 0),
+		"two plexes": summedOf(region, mirrorSize, 0, 1),
 	} {
 		for _, unflushed := range []bool{true, false} {
 			b := newBench(t, 1, 2, 8<<20, 512)

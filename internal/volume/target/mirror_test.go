@@ -89,12 +89,18 @@ func TestNothingIsAcknowledgedBeforeTheDetach(t *testing.T) {
 	flush := b.submit(block.Flush, 0, 0, 0, nil)
 	b.loop.RunFor(time.Hour)
 	if write.done || other.done || flush.done {
-		t.Fatalf("acknowledged while plex 1 counts as ACTIVE: write %t, another %t, flush %t", write.done, other.done, flush.done)
+		t.Fatalf(
+			"acknowledged while plex 1 counts as ACTIVE: write %t, another %t, flush %t",
+			write.done,
+			other.done,
+			flush.done,
+		)
 	}
 	if err := b.do(block.Read, 2*region, 4096, make([]byte, 4096)); err != nil {
 		t.Errorf("a read elsewhere: %v", err)
 	}
-	if all := b.volume.Events(); len(all) != 1 || all[0].(PlexFailed).Plex != 1 || all[0].(PlexFailed).Disk != diskID(1) {
+	if all := b.volume.Events(); len(all) != 1 || all[0].(PlexFailed).Plex != 1 ||
+		all[0].(PlexFailed).Disk != diskID(1) {
 		t.Errorf("what waits for vold: %+v", all)
 	}
 	b.load(next(table, active, detached))
@@ -158,7 +164,8 @@ func TestReadErrors(t *testing.T) {
 		})
 		got := make([]byte, 4096)
 		for range 4 {
-			if err := b.do(block.Read, 4096, 4096, got); err != nil || !bytes.Equal(got, pattern(mirrorSize, 1)[4096:8192]) {
+			if err := b.do(block.Read, 4096, 4096, got); err != nil ||
+				!bytes.Equal(got, pattern(mirrorSize, 1)[4096:8192]) {
 				t.Fatalf("sticky %t: %v", sticky, err)
 			}
 		}
@@ -353,7 +360,8 @@ func TestGrownMirror(t *testing.T) {
 	small.Root = mirrorOf(1, region, 4*region, 0, 1)
 	b.load(small)
 	got := make([]byte, region)
-	if err := b.do(block.Read, region, region, got); err != nil || !bytes.Equal(got, pattern(mirrorSize, 1)[region:2*region]) {
+	if err := b.do(block.Read, region, region, got); err != nil ||
+		!bytes.Equal(got, pattern(mirrorSize, 1)[region:2*region]) {
 		t.Errorf("after shrinking: %v", err)
 	}
 }
@@ -373,7 +381,9 @@ func TestBadMirrors(t *testing.T) {
 		"no state":               func(m *tablepb.Mirror) { m.Plexes[1].State = 0 },
 		"a stranger":             func(m *tablepb.Mirror) { m.Plexes[1].Number = 7 },
 		"sudden checksums":       func(m *tablepb.Mirror) { m.Checksums = true },
-		"nobody":                 func(m *tablepb.Mirror) { m.Plexes[0].State, m.Plexes[1].State = detached, returning },
+		"nobody": func(m *tablepb.Mirror) {
+			m.Plexes[0].State, m.Plexes[1].State = detached, returning
+		},
 	} {
 		bad := next(table)
 		change(bad.Root.GetMirror())
@@ -600,11 +610,16 @@ func TestReadPolicies(t *testing.T) {
 		step   int64
 		want   func(first, second int) bool
 	}{
-		{"preferred", tablepb.ReadPolicy_READ_POLICY_PREFER, false, 4096, func(first, second int) bool { return first == 0 && second == reads }},
-		{"in turn, where one does not continue the other", tablepb.ReadPolicy_READ_POLICY_ROUND, false, 300 << 10, func(first, second int) bool { return first == reads/2 && second == reads/2 }},
-		{"in turn, although one is slow", tablepb.ReadPolicy_READ_POLICY_ROUND, true, 300 << 10, func(first, second int) bool { return first == reads/2 && second == reads/2 }},
-		{"in turn, and one goes on where it is", tablepb.ReadPolicy_READ_POLICY_ROUND, false, 4096, func(first, second int) bool { return first == 0 || second == 0 }},
-		{"the faster one", tablepb.ReadPolicy_READ_POLICY_SELECT, true, 300 << 10, func(first, second int) bool { return second > reads*9/10 }},
+		{"preferred", tablepb.ReadPolicy_READ_POLICY_PREFER, false, 4096,
+			func(first, second int) bool { return first == 0 && second == reads }},
+		{"in turn, where one does not continue the other", tablepb.ReadPolicy_READ_POLICY_ROUND, false, 300 << 10,
+			func(first, second int) bool { return first == reads/2 && second == reads/2 }},
+		{"in turn, although one is slow", tablepb.ReadPolicy_READ_POLICY_ROUND, true, 300 << 10,
+			func(first, second int) bool { return first == reads/2 && second == reads/2 }},
+		{"in turn, and one goes on where it is", tablepb.ReadPolicy_READ_POLICY_ROUND, false, 4096,
+			func(first, second int) bool { return first == 0 || second == 0 }},
+		{"the faster one", tablepb.ReadPolicy_READ_POLICY_SELECT, true, 300 << 10,
+			func(first, second int) bool { return second > reads*9/10 }},
 	} {
 		b, table := mirrorBench(t)
 		table = next(table)

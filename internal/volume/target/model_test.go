@@ -84,7 +84,11 @@ func (m *model) prune(i int) {
 		oldest = min(oldest, begun)
 	}
 	m.blocks[i] = slices.DeleteFunc(slices.Clone(h), func(v version) bool {
-		return v.ended != 0 && slices.ContainsFunc(h, func(w version) bool { return m.durable(w) && w.begun > v.ended && w.ended < oldest })
+		return v.ended != 0 &&
+			slices.ContainsFunc(
+				h,
+				func(w version) bool { return m.durable(w) && w.begun > v.ended && w.ended < oldest },
+			)
 	})
 }
 

@@ -204,7 +204,8 @@ func (w *world) others(i int) bool {
 		return false
 	}
 	for _, p := range w.volume.mirrors[0].plexes {
-		if t := w.trouble[p.number]; int(p.number) != i && p.whole() && t.flushes == 0 && t.writes == 0 && !w.disks[p.number].Hung {
+		if t := w.trouble[p.number]; int(p.number) != i && p.whole() && t.flushes == 0 && t.writes == 0 &&
+			!w.disks[p.number].Hung {
 			return true
 		}
 	}
@@ -215,12 +216,20 @@ func (w *world) others(i int) bool {
 func (w *world) boot() {
 	w.life++
 	w.preparing, w.todo = false, nil
-	w.volume = New(Config{Loop: w.loop, DirtyRegions: 16, Patience: 20 * time.Millisecond, Event: w.event, Disk: func(id ID) block.Device {
-		if i := int(id[15]); i < len(w.disks) {
-			return w.disks[i]
-		}
-		return nil
-	}})
+	w.volume = New(
+		Config{
+			Loop:         w.loop,
+			DirtyRegions: 16,
+			Patience:     20 * time.Millisecond,
+			Event:        w.event,
+			Disk: func(id ID) block.Device {
+				if i := int(id[15]); i < len(w.disks) {
+					return w.disks[i]
+				}
+				return nil
+			},
+		},
+	)
 	if w.seed%7 < 4 { // some budgets hold the whole load, some are outgrown
 		w.volume.SpreadRegions, w.volume.sweep = 24+12*int(w.seed%7), 20*time.Millisecond
 	}
@@ -448,7 +457,8 @@ func (u *user) Completed(*block.Request) {
 		if u.Err != nil {
 			return
 		}
-		if err := w.model.read(u.first, u.begun, u.Data, simBlock); err != nil && w.history == nil { // it has its own judge
+		if err := w.model.read(u.first, u.begun, u.Data, simBlock); err != nil &&
+			w.history == nil { // it has its own judge
 			w.fail("%v", err)
 		}
 	case block.Flush:
@@ -578,11 +588,33 @@ func (w *world) heal() {
 	}
 	if !w.loop.RunUntil(quiet, 2*time.Minute) {
 		for _, m := range w.volume.mirrors {
-			w.say("suspended %t, inside %d, lock %d, dirty: cleaning %t, wanting %d; maps: busy %d, due %t, waiting %d, pending %d; copier: busy %d, flush %t, region %d, copied %d, open %v, timer %d",
-				m.suspended, m.inFlight, len(m.lock.entries), m.dirty.cleaning, len(m.dirty.slotWaiters.steps), m.maps.image.busy, m.maps.due, len(m.maps.waiting.steps), len(m.maps.pending),
-				m.copy.busy, m.copy.flush, m.copy.region, len(m.copy.copied), m.copy.open, m.copy.timer.Index)
+			w.say(
+				"suspended %t, inside %d, lock %d, dirty: cleaning %t, wanting %d; "+
+					"maps: busy %d, due %t, waiting %d, pending %d; "+
+					"copier: busy %d, flush %t, region %d, copied %d, open %v, timer %d",
+				m.suspended,
+				m.inFlight,
+				len(m.lock.entries),
+				m.dirty.cleaning,
+				len(m.dirty.slotWaiters.steps),
+				m.maps.image.busy,
+				m.maps.due,
+				len(m.maps.waiting.steps),
+				len(m.maps.pending),
+				m.copy.busy,
+				m.copy.flush,
+				m.copy.region,
+				len(m.copy.copied),
+				m.copy.open,
+				m.copy.timer.Index,
+			)
 		}
-		w.fail("it does not come to rest: preparing %t, %s, %+v", w.preparing, states(w.table), w.volume.State().Mirrors)
+		w.fail(
+			"it does not come to rest: preparing %t, %s, %+v",
+			w.preparing,
+			states(w.table),
+			w.volume.State().Mirrors,
+		)
 	}
 }
 

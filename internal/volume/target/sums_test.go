@@ -59,7 +59,8 @@ func TestRot(t *testing.T) {
 		for at := int64(0); at < size; at += 16 * page {
 			got := make([]byte, 16*page)
 			for range 6 { // from whichever plex
-				if err := b.do(block.Read, at, int64(len(got)), got); err != nil || !bytes.Equal(got, want[at:at+int64(len(got))]) {
+				if err := b.do(block.Read, at, int64(len(got)), got); err != nil ||
+					!bytes.Equal(got, want[at:at+int64(len(got))]) {
 					t.Fatalf("restart %t: %d is read wrongly: %v", restart, at, err)
 				}
 			}
@@ -109,7 +110,8 @@ func TestRotBesideParts(t *testing.T) {
 				b.disks[diskID(int(i%2))].Rot(at &^ (page - 1))
 			}
 			for range 4 { // from whichever plex
-				if err := b.do(block.Read, from, length, got[:length]); err != nil || !bytes.Equal(got[:length], want[from:from+length]) {
+				if err := b.do(block.Read, from, length, got[:length]); err != nil ||
+					!bytes.Equal(got[:length], want[from:from+length]) {
 					t.Fatalf("%d bytes at %d, after a write %t: read wrongly: %v", length, from, write, err)
 				}
 			}
@@ -308,7 +310,19 @@ func TestSumCache(t *testing.T) {
 		m := table.Root.GetMirror()
 		m.Checksums = true
 		p := m.Plexes[0]
-		p.Data, p.Map, p.Sums = extentOf(0, at, size), extentOf(0, at+size, MapLength(size, 1<<20)), extentOf(0, at+size+1<<20, SumsLength(size))
+		p.Data, p.Map, p.Sums = extentOf(
+			0,
+			at,
+			size,
+		), extentOf(
+			0,
+			at+size,
+			MapLength(size, 1<<20),
+		), extentOf(
+			0,
+			at+size+1<<20,
+			SumsLength(size),
+		)
 		b.volume.Config.Sums = cache
 		b.load(table)
 		all = append(all, b.volume)
@@ -329,7 +343,8 @@ func TestSumCache(t *testing.T) {
 		got := make([]byte, page)
 		for n := range int64(pages) {
 			err := b.do(block.Read, n*each, page, got)
-			if rotten := n == 2; errors.Is(err, errChecksum) != rotten || !rotten && !bytes.Equal(got, pattern(page, uint64(i)<<32|uint64(n)<<16|1)) {
+			if rotten := n == 2; errors.Is(err, errChecksum) != rotten ||
+				!rotten && !bytes.Equal(got, pattern(page, uint64(i)<<32|uint64(n)<<16|1)) {
 				t.Errorf("volume %d, page %d: %v", i, n, err)
 			}
 		}
