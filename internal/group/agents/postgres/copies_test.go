@@ -44,7 +44,7 @@ func newPGCopies(t *testing.T, count int, settings string, attributes ...string)
 		r := first
 		if i > 0 {
 			r = &agenttest.Rig{T: t, Options: host.Options{Node: node, RunDir: t.TempDir(),
-				CgroupRoot: first.Options.CgroupRoot}}
+				CgroupRoot: first.Options.CgroupRoot, Families: families}}
 			r.Open()
 			t.Cleanup(func() {
 				_ = host.Place{Host: r.Host, Group: "web", Resource: node}.Kill(context.Background())

@@ -1,17 +1,9 @@
 package postgres
 
 import (
-	"testing"
-
-	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/clusterstate"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
 // families are the agents that these tests use.
 var families = []host.Family{Family, clusterstate.Family}
-
-func newRig(t *testing.T, mode string) *agenttest.Rig {
-	t.Helper()
-	return agenttest.NewRig(t, mode, families...)
-}
