@@ -132,7 +132,7 @@ func (s *Server) Resource(h *host.Host, c agent.Call) Served {
 		r.Argv = append(s.Command(r.Program, a), attr.Words(a["Options"])...)
 	}
 	if s.AsUser {
-		r.Attributes["User"] = a["User"]
+		r.Daemon.Attributes["User"] = a["User"]
 	}
 	return r
 }
