@@ -6,7 +6,7 @@ SEED ?=
 RUNS ?= 5
 VOLUMES ?=
 DESTDIR ?=
-FROM ?= all
+FROM ?= releases
 ALL ?=
 
 # The packages are built with this flag. With it everywhere, Go compiles the tree once for all targets.
@@ -79,7 +79,7 @@ test-import: ## as root: imports nine sample clusters, runs each in a lab, and k
 	$(GO) run ./internal/dev/testrun -only needs
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
 
-test-upgrade: ## as root: upgrades under load, from the release and from each later format; or FROM="COMMIT ..."
+test-upgrade: ## as root: upgrades under load from both releases; FROM=all adds each later format; or FROM="COMMIT ..."
 	$(GO) run ./internal/dev/testrun -only needs
 	$(INSTALLTEST) -timeout 0 -run TestUpgrade -from "$(FROM)"
 

@@ -11,32 +11,38 @@ import (
 	"testing"
 )
 
-// released is the oldest commit from which clusters upgrade.
-const released = "d5e8bfb"
+// The releases from which clusters upgrade. The second one brought protocol 2, snapshots and replicas.
+const (
+	firstRelease  = "d5e8bfb"
+	secondRelease = "a475cdc"
+)
 
-var from = flag.String("from", released,
-	`commits to upgrade from; "all": the release and each later change of a format`)
+var from = flag.String("from", firstRelease,
+	`commits to upgrade from; "releases": each release; "all": also each change of a format since the last one`)
 
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	commits := *from
-	if commits == "all" {
+	if commits == "releases" || commits == "all" {
+		commits = firstRelease + " " + secondRelease
+	}
+	if *from == "all" {
 		// Every format has a page, which changes with it.
 		const changes = `git log --reverse --format=%h --invert-grep --grep ^docs: "$1..HEAD" -- docs/formats`
-		commits = released + " " + onHost(t, changes, released)
-		t.Logf("upgrades from %v", strings.Fields(commits))
+		commits += " " + onHost(t, changes, secondRelease)
 	}
+	t.Logf("upgrades from %v", strings.Fields(commits))
 	for _, commit := range strings.Fields(commits) {
 		t.Run(commit, func(t *testing.T) { upgradeFrom(t, commit) })
 	}
 }
 
 // The upgrade then finds the release in Go's cache, and no compiler disturbs the machines of other tests.
-func TestBuildOfTheRelease(t *testing.T) { program(t, released) }
+func TestBuildOfTheRelease(t *testing.T) { program(t, firstRelease) }
 
 // program builds an earlier commit.
 func program(t *testing.T, commit string) string {
-	if _, err := host(`git cat-file -e "$1"`, commit); err != nil && commit == released &&
+	if _, err := host(`git cat-file -e "$1"`, commit); err != nil && commit == firstRelease &&
 		onHost(t, "git rev-parse --is-shallow-repository") == "true" {
 		t.Skip("this shallow clone lacks the release: git fetch --unshallow")
 	}
@@ -53,6 +59,16 @@ func upgradeFrom(t *testing.T, commit string) {
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
 	load := s.startLoad()
 	s.n1.await("holdfast status", "healthy: …")
+	// goesOn is checked after each step of the upgrade.
+	goesOn := load.goesOn
+	var data *copies
+	if _, err := host(`git merge-base --is-ancestor "$1" "$2"`, secondRelease, commit); err == nil {
+		data = s.makeCopies()
+		goesOn = func() {
+			load.goesOn()
+			data.check()
+		}
+	}
 	script := s.n1.run("./old-script")
 	s.n1.run("holdfast export >before.yaml")
 	history := s.n1.run("holdfast events --limit 1000 -o json")
@@ -60,15 +76,16 @@ func upgradeFrom(t *testing.T, commit string) {
 	s.follow("upgrade.md", "Before you begin", "If you wrote the units yourself", "The first node")
 	s.n1.allRun("/usr/bin/holdfast", 5)
 	s.n2.allRun("/root/old", 5)
-	load.goesOn()
+	goesOn()
 	s.follow("upgrade.md", "The way back")
 	s.n1.allRun("/root/old", 5)
-	load.goesOn()
+	goesOn()
 	s.follow("upgrade.md", "The first node", "The other machines")
 	s.n1.allRun("/usr/bin/holdfast", 5)
 	s.n2.allRun("/usr/bin/holdfast", 5)
 	s.n3.allRun("/usr/bin/holdfast", 1)
-	if commit == released {
+	goesOn()
+	if commit == firstRelease {
 		s.n1.refuses("holdfast upgrade --back", "…there is no way back: the cluster uses protocol…")
 	}
 
@@ -79,6 +96,9 @@ func upgradeFrom(t *testing.T, commit string) {
 	s.n1.await("./old status", "healthy: …")
 	check(t, kept("events", events(t, history), events(t, s.n1.run("holdfast events --limit 1000 -o json"))))
 
+	if data != nil {
+		data.swapRoles()
+	}
 	s.follow("database.md", "Cut the power")
 	load.verify()
 }
