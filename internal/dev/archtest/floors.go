@@ -114,6 +114,7 @@ var cores = []string{
 	"internal/group/planner",
 	"internal/group/agent",
 	"internal/volume/block",
+	"internal/volume/block/onloop",
 	"internal/volume/ondisk",
 	"internal/volume/target",
 	"internal/volume/volsim",

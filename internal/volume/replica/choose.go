@@ -124,9 +124,9 @@ func (r *replica) readMapPages(first int, buffer []byte) error {
 
 // Review implements [block.Review] for a log.
 func (v *Volume) Review(pages []int64, done func(lost []int64, err error)) {
-	v.host.spawn(func() {
+	v.host.Spawn(func() {
 		open := func() bool { return v.replica != nil && v.replica.open && !v.replica.closing() }
-		v.host.within(logWaitTimeout, func() bool { return v.closed != nil || open() })
+		v.host.Within(logWaitTimeout, func() bool { return v.closed != nil || open() })
 		if !open() {
 			done(nil, errors.New("the log has not been read"))
 			return

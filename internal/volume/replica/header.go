@@ -21,7 +21,7 @@ const (
 // save a change of the header. It writes one copy after the other, so a crash spoils one at most, and later damage
 // to one does not bring an older header back.
 func (r *replica) save(edit func(h *replicapb.Header)) bool {
-	defer r.fibers.Lock(&r.saving)()
+	defer r.Lock(&r.saving)()
 	if r.closing() {
 		return false
 	}
@@ -53,7 +53,7 @@ func (r *replica) save(edit func(h *replicapb.Header)) bool {
 
 // checkpoint makes durable what the volumes have got, and then frees that part of the log. edit may change more.
 func (r *replica) checkpoint(edit func(h *replicapb.Header)) bool {
-	defer r.fibers.Lock(&r.checkpointing)()
+	defer r.Lock(&r.checkpointing)()
 	return r.checkpointLocked(edit)
 }
 
@@ -168,7 +168,7 @@ func (r *replica) configMoved() bool {
 
 // restart the log at a mark: all that it has is dropped. The caller has stopped appending and applying.
 func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
-	defer r.fibers.Lock(&r.checkpointing)()
+	defer r.Lock(&r.checkpointing)()
 	if !r.awaitIdleLog() || !r.wait(func() bool { return !r.applying && !r.atMessage }) {
 		return false
 	}

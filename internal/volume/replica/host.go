@@ -2,12 +2,11 @@ package replica
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/block/onloop"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -40,9 +39,7 @@ type Config struct {
 // A Host is the volumes of one loop. Requests of users run as callbacks; all that has many steps runs in fibers.
 type Host struct {
 	Config
-	fibers  fiber.Scheduler
-	timer   block.Timer
-	woken   bool
+	*onloop.Fibers
 	volumes map[ID]*Volume
 	// rescues wait for their new logs, by token.
 	rescues map[uint64]*rescue
@@ -52,21 +49,9 @@ type Host struct {
 
 // NewHost without volumes.
 func NewHost(c Config) *Host {
-	h := &Host{Config: c, volumes: map[ID]*Volume{}, rescues: map[uint64]*rescue{}, unit: MaxData}
-	h.fibers.Now = c.Loop.Now
-	h.timer.Fire = func() {
-		h.woken = true // Run looks again by itself
-		next := h.fibers.Run()
-		h.woken = false
-		if next != fiber.Never {
-			h.Loop.Set(&h.timer, next)
-		}
-	}
-	return h
+	return &Host{Config: c, Fibers: onloop.New(c.Loop), volumes: map[ID]*Volume{}, rescues: map[uint64]*rescue{},
+		unit: MaxData}
 }
-
-// Kill ends all work where it is, as the death of the process would. It is for simulations.
-func (h *Host) Kill() { h.fibers.Kill() }
 
 // Endpoint is the replica that has a log, or nil if there is none.
 func (h *Host) Endpoint(log ID) Endpoint {
@@ -85,36 +70,10 @@ func (h *Host) replica(log []byte) *replica {
 	return nil
 }
 
-// wake the fibers: something has happened that one of them may wait for.
-func (h *Host) wake() {
-	if !h.woken {
-		h.woken = true
-		h.Loop.Set(&h.timer, h.Loop.Now())
-	}
-}
-
-func (h *Host) spawn(run func()) {
-	h.fibers.Go(run)
-	h.wake()
-}
-
-func (h *Host) until(holds func() bool) { h.fibers.Until(context.Background(), holds) }
-
-func (h *Host) within(d time.Duration, holds func() bool) bool {
-	return holds() || h.fibers.Within(context.Background(), d, holds)
-}
-
 // together runs f for each item in a fiber, and returns the first error when all have ended.
-func together[T any](h *Host, items []T, f func(T) error) (first error) {
-	left := len(items)
-	for _, item := range items {
-		h.spawn(func() {
-			err := f(item)
-			first, left = cmp.Or(first, err), left-1
-		})
-	}
-	h.until(func() bool { return left == 0 })
-	return first
+func together[T any](h *Host, items []T, f func(T) error) error {
+	items = slices.Clone(items) // the list may change before a fiber first runs
+	return h.Together(len(items), func(i int) error { return f(items[i]) })
 }
 
 // A transfer is requests that one fiber waits for.
@@ -133,13 +92,13 @@ func (t *transfer) submit(to func(*block.Request), r *block.Request) {
 // Completed implements [block.Owner].
 func (t *transfer) Completed(r *block.Request) {
 	t.left, t.err = t.left-1, cmp.Or(t.err, r.Err)
-	t.host.wake()
+	t.host.Wake()
 }
 
 // drain waits until at most so many requests are under way.
 func (t *transfer) drain(to int) error {
 	if t.left > to {
-		t.host.until(func() bool { return t.left <= to })
+		t.host.Until(func() bool { return t.left <= to })
 	}
 	return t.err
 }

@@ -134,7 +134,7 @@ func (r *replica) Connect(member string, c Conn) Receiver {
 	l.hello = nil
 	l.sender = nil
 	l.greet()
-	r.wake()
+	r.Wake()
 	return l.end
 }
 
@@ -169,7 +169,7 @@ func (e *end) Closed(why error) {
 	if !r.stopped {
 		r.announce("replica.disconnected", "%s is disconnected: %v", l.name, why)
 	}
-	r.wake()
+	r.Wake()
 }
 
 func (l *link) send(f *replicapb.Frame, data []byte) {
@@ -249,7 +249,7 @@ func (e *end) Receive(f *replicapb.Frame, data []byte) {
 		return
 	}
 	r := l.replica
-	defer r.wake()
+	defer r.Wake()
 	var err error
 	switch kind := f.Kind.(type) {
 	case *replicapb.Frame_Hello:

@@ -169,7 +169,7 @@ func (r *replica) append(b *batch) {
 // Completed implements [block.Owner].
 func (a *logWrite) Completed(q *block.Request) {
 	r, b := a.replica, a.batch
-	defer r.wake()
+	defer r.Wake()
 	if q.Err != nil {
 		r.logWriteFailed = true
 		r.fail(fmt.Errorf("the log can't be written: %w", q.Err))
@@ -205,7 +205,7 @@ func (r *replica) keepFlushing() {
 
 // flushLog, one flush at a time: a disk reports a loss to one flush only, and another one beside it would succeed.
 func (r *replica) flushLog() error {
-	defer r.fibers.Lock(&r.flushes)()
+	defer r.Lock(&r.flushes)()
 	upTo := r.written
 	if r.failure == nil {
 		if err := r.do(r.log.below, &block.Request{Op: block.Flush}); err != nil {

@@ -83,7 +83,7 @@ func (r *replica) eachBlock(from, to int64, f func(offset int64) error) (failed 
 	}
 	for some := range slices.Chunk(all, mendsAtOnce) {
 		err = together(r.Host, some, func(offset int64) error {
-			r.until(func() bool { return r.mending < mendsAtOnce })
+			r.Until(func() bool { return r.mending < mendsAtOnce })
 			r.mending++
 			defer func() { r.mending-- }()
 			err := f(offset)
@@ -309,7 +309,7 @@ func (r *replica) writeBack(x *loan, buffer []byte) (exact bool, _ error) {
 // borrowHalted is for a block in a busy region. The volumes stand still during the question, and then go on exactly
 // to the position of the answer.
 func (r *replica) borrowHalted(earlier *loan, buffer []byte) (exact bool, _ error) {
-	defer r.fibers.Lock(&r.halting)()
+	defer r.Lock(&r.halting)()
 	r.haltAt = max(r.applied.offset, 1)
 	defer func() { r.haltAt = 0 }()
 	if !r.wait(func() bool { return !r.applying }) {

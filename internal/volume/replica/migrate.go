@@ -21,7 +21,7 @@ const (
 
 // migrate hands the role to a member: L10.
 func (r *replica) migrate(to string) (*replicapb.Answer, error) {
-	defer r.fibers.Lock(&r.changing)()
+	defer r.Lock(&r.changing)()
 	l := r.link(to)
 	switch {
 	case l == nil:

@@ -19,12 +19,12 @@ func (v *Volume) Order(o *replicapb.Order, done func(*replicapb.Answer, error)) 
 		done(nil, errors.New("it is not the log of a replica"))
 		return
 	}
-	r.spawn(func() {
+	r.Spawn(func() {
 		if o.GetRescue() {
 			done(r.offerRescue())
 			return
 		}
-		if !r.within(openPatience, func() bool { return r.open && !r.closing() }) {
+		if !r.Within(openPatience, func() bool { return r.open && !r.closing() }) {
 			done(nil, fmt.Errorf("its log is not ready: %w", cmp.Or(r.down, errors.New("try again"))))
 			return
 		}

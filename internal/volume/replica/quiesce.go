@@ -17,7 +17,7 @@ type Quiescence struct {
 // Release the volumes. After that done is not called.
 func (s *Quiescence) Release() {
 	s.released = true
-	s.host.wake()
+	s.host.Wake()
 }
 
 // Quiesce brings the volumes that are replicated to one position, and calls done. If none is replicated, it returns nil
@@ -52,7 +52,7 @@ func (h *Host) quiesce(s *Quiescence, volumes []ID, label string, done func(erro
 	if replicas == nil && unserved == nil {
 		return nil
 	}
-	h.spawn(func() {
+	h.Spawn(func() {
 		var undo []func()
 		err := unserved
 		for i := 0; err == nil && i < len(replicas); i++ {
@@ -63,7 +63,7 @@ func (h *Host) quiesce(s *Quiescence, volumes []ID, label string, done func(erro
 		if !s.released {
 			done(err)
 		}
-		h.until(func() bool { return s.released || err != nil })
+		h.Until(func() bool { return s.released || err != nil })
 		for _, f := range undo {
 			f()
 		}

@@ -97,7 +97,7 @@ func (r *replica) overlay(v *Volume, q *block.Request, visible int64, covered bo
 }
 
 func (r *replica) readPiece(p piece, q *block.Request) error {
-	r.until(func() bool { return r.logReaders < maxLogReaders })
+	r.Until(func() bool { return r.logReaders < maxLogReaders })
 	r.logReaders++
 	defer func() { r.logReaders-- }()
 	at := p.batch.from + int64(p.at)

@@ -16,7 +16,7 @@ const witnessUnits = 8
 // recover reads the log: its header, its change map, and the longest run of batches in which each names the one before.
 func (r *replica) recover() error {
 	if r.table.Leaving && r.table.Abandoned {
-		r.until(r.closing)
+		r.Until(r.closing)
 		return nil
 	}
 	r.changes = newChangeMap(r.table.Config.MapPages)

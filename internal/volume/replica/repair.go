@@ -177,7 +177,7 @@ func (s *session) keepBeforeRepair() bool {
 
 // waive the snapshots that keep the last usable state, because a person says so. The session begins again.
 func (r *replica) waive(label string) error {
-	defer r.fibers.Lock(&r.changing)()
+	defer r.Lock(&r.changing)()
 	if !r.wait(func() bool { return r.session == nil }) {
 		return errStopped
 	}

@@ -158,26 +158,26 @@ func (r *replica) ref() string { return path.Join(path.Dir(r.log.table.GetName()
 // fail closes the log because of an error. The replica opens it again when all workers have returned.
 func (r *replica) fail(err error) {
 	r.failure = cmp.Or(r.failure, err)
-	r.wake()
+	r.Wake()
 }
 
 // wait blocks until a condition holds. It returns false if the log is closing.
 func (r *replica) wait(holds func() bool) bool {
 	if !r.closing() && !holds() {
-		r.until(func() bool { return r.closing() || holds() })
+		r.Until(func() bool { return r.closing() || holds() })
 	}
 	return !r.closing()
 }
 
 // waitFor a condition, for a limited time, and report whether it holds.
 func (r *replica) waitFor(d time.Duration, holds func() bool) bool {
-	return r.within(d, func() bool { return r.closing() || holds() }) && !r.closing()
+	return r.Within(d, func() bool { return r.closing() || holds() }) && !r.closing()
 }
 
 // startWorker runs a function in a fiber. The replica does not open its log again before that fiber returns.
 func (r *replica) startWorker(run func()) {
 	r.workers++
-	r.spawn(func() {
+	r.Spawn(func() {
 		run()
 		r.workers--
 	})
@@ -204,20 +204,20 @@ func (r *replica) run() {
 				r.startWorker(run)
 			}
 		}
-		r.until(r.closing)
+		r.Until(r.closing)
 		served := r.open
 		r.open = false
 		r.greetAll()
-		r.until(func() bool { return r.workers == 0 })
+		r.Until(func() bool { return r.workers == 0 })
 		if served {
 			r.keepRescue()
 		}
 		again := r.down != nil
 		r.discardLogState()
 		if again {
-			r.within(retry, func() bool { return r.stopped })
+			r.Within(retry, func() bool { return r.stopped })
 		}
-		r.within(r.reopenAfter-r.Loop.Now(), func() bool { return r.stopped || r.reopenAfter <= r.Loop.Now() })
+		r.Within(r.reopenAfter-r.Loop.Now(), func() bool { return r.stopped || r.reopenAfter <= r.Loop.Now() })
 	}
 	r.ended = true
 }
@@ -274,7 +274,7 @@ func (r *replica) retable(t *replicapb.Table) {
 		t = nil
 	}
 	r.Changed(r.log.id, t)
-	r.wake()
+	r.Wake()
 }
 
 // stop for good. What is under way still ends.
@@ -283,6 +283,6 @@ func (r *replica) stop() {
 		r.stopped = true
 		r.relink()
 		r.Changed(r.log.id, nil)
-		r.wake()
+		r.Wake()
 	}
 }

@@ -111,7 +111,7 @@ func (r *replica) offerRescue() (*replicapb.Answer, error) {
 		r.startWorker(r.giveUpLog)
 	}
 	r.reopenAfter = r.Loop.Now() + rescuePatience
-	r.within(2*openPatience, func() bool { return r.header == nil && r.down != nil })
+	r.Within(2*openPatience, func() bool { return r.header == nil && r.down != nil })
 	if r.rescue == nil || r.open || r.header != nil {
 		r.reopenAfter = 0
 		return nil, errors.New("the log's contents are not all in memory")

@@ -13,7 +13,7 @@ const listenFirst = time.Second
 // keepRole makes the changes of role that no order asks for.
 func (r *replica) keepRole() {
 	for r.wait(func() bool { return !r.changing.Held() && r.roleStep() != nil }) {
-		unlock := r.fibers.Lock(&r.changing)
+		unlock := r.Lock(&r.changing)
 		if step := r.roleStep(); step != nil {
 			step(r)
 		}

@@ -31,7 +31,7 @@ func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
 		return t.decide()
 	}
 	for {
-		unlock := r.fibers.Lock(&r.changing)
+		unlock := r.Lock(&r.changing)
 		if !r.wait(func() bool { return r.session == nil }) {
 			unlock()
 			return nil, errStopped

@@ -122,7 +122,7 @@ func (v *Volume) Apply(t *tablepb.Table) (layered bool) {
 	}
 	if t.Replica != nil && v.replica == nil {
 		v.replica = &replica{Host: h, log: v, downSince: h.Loop.Now()}
-		h.spawn(v.replica.run)
+		h.Spawn(v.replica.run)
 	}
 	if v.replica != nil && !proto.Equal(v.replica.table, t.Replica) {
 		v.replica.retable(t.Replica)
@@ -132,13 +132,13 @@ func (v *Volume) Apply(t *tablepb.Table) (layered bool) {
 		v.ready, v.released = false, false
 	}
 	if rebound && t.Binding != nil {
-		h.spawn(v.prepare)
+		h.Spawn(v.prepare)
 	}
 	if rebound || (was.GetReplica() == nil) != (t.Replica == nil) {
 		h.bind()
 	}
 	if v.owner != nil || v.replica != nil {
-		h.wake()
+		h.Wake()
 	}
 	return t.Binding != nil
 }
@@ -162,7 +162,7 @@ func (h *Host) bind() {
 			v.owner.bound = append(v.owner.bound, v)
 		}
 	}
-	h.wake()
+	h.Wake()
 }
 
 // isFree reports whether no earlier owner writes to the volume any more.
@@ -177,7 +177,7 @@ func (v *Volume) isFree() bool {
 func (v *Volume) prepare() {
 	h := v.host
 	for v.body.Bypassed() && v.closed == nil {
-		h.within(time.Millisecond, never)
+		h.Within(time.Millisecond, never)
 	}
 	err := h.do(v.below, &block.Request{Op: block.Flush})
 	v.flushErr = cmp.Or(v.flushErr, err)
@@ -218,7 +218,7 @@ func (v *Volume) Submit(q *block.Request) {
 	if len(v.waiting) == 0 && v.admits(q) {
 		v.take(q)
 	} else if v.waiting = append(v.waiting, q); len(v.waiting) == 1 {
-		v.host.spawn(v.admit)
+		v.host.Spawn(v.admit)
 	}
 }
 
@@ -235,7 +235,7 @@ func (v *Volume) admit() {
 		case r != nil && r.down != nil && now-r.downSince >= logWaitTimeout:
 			h.Loop.Complete(q, fmt.Errorf("%w: %v", block.ErrIO, r.down))
 		default:
-			h.within(tick, func() bool { return v.admits(q) })
+			h.Within(tick, func() bool { return v.admits(q) })
 			continue
 		}
 		v.waiting = v.waiting[1:]
@@ -287,7 +287,7 @@ func (v *Volume) Stop(done func(error)) {
 		done(nil)
 		return
 	}
-	v.host.spawn(func() {
+	v.host.Spawn(func() {
 		lost, busy := v.flushErr, r.open && !r.closing()
 		if busy {
 			r.startWorker(func() {
@@ -302,7 +302,7 @@ func (v *Volume) Stop(done func(error)) {
 				busy = false
 			})
 		}
-		v.host.until(func() bool { return !busy })
+		v.host.Until(func() bool { return !busy })
 		unflushedEarlier := r.promised.written > r.promised.durable
 		unflushedNow := r.failure != nil && r.primary() && r.acknowledged > r.durable
 		if unflushedEarlier || unflushedNow {
@@ -310,9 +310,9 @@ func (v *Volume) Stop(done func(error)) {
 		}
 		v.stopped = true
 		if v.replica != nil {
-			v.host.until(func() bool { return r.applyPauses == 0 || r.closing() }) // the other volumes are stopping
+			v.host.Until(func() bool { return r.applyPauses == 0 || r.closing() }) // the other volumes are stopping
 			r.stop()
-			v.host.until(func() bool { return r.ended })
+			v.host.Until(func() bool { return r.ended })
 		}
 		done(lost)
 	})

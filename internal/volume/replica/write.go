@@ -104,7 +104,7 @@ func (r *replica) write(v *Volume, q *block.Request) {
 	} else {
 		r.queue = append(r.queue, o)
 	}
-	r.wake()
+	r.Wake()
 }
 
 // needsFlush reports whether a write is answered only when it is durable.

@@ -89,7 +89,7 @@ func (r *replica) keepProbing() {
 
 // probeLog writes the place of the refused batches again, with the bytes that it has. So a crash changes nothing.
 func (r *replica) probeLog() {
-	defer r.fibers.Lock(&r.probing)()
+	defer r.Lock(&r.probing)()
 	if r.closing() || !r.logRefuses() || len(r.writing) > 0 {
 		return
 	}

@@ -158,7 +158,7 @@ func (c *cache) listWritten() {
 		}
 		w := &writtenRegions{words: map[int64]uint64{}}
 		c.written[r.ID] = w
-		c.spawn(func() {
+		c.Spawn(func() {
 			err := c.eachOf(r.ID, func(k key, _ ref) bool {
 				if k.number() == 0 {
 					w.add(k.block() * page >> c.finest)

@@ -62,15 +62,15 @@ func newCache(v *Volume) *cache {
 		envelope: envelope{Magic: cacheMagic, Volume: v.id},
 		set:      v.set, device: v.home, at: 2 * page, each: cacheHeaderPages * page,
 	}
-	c.spawn(c.maintain)
-	c.spawn(c.shrinker)
+	c.Spawn(c.maintain)
+	c.Spawn(c.shrinker)
 	return c
 }
 
 // maintain loads the cache, and frees what nobody needs.
 func (c *cache) maintain() {
 	for {
-		c.until(func() bool {
+		c.Until(func() bool {
 			hasWork := !c.loaded || c.needsReconcile || c.header.Sweeping || len(c.discardGroups) > 0
 			return c.volume.closed != nil || hasWork
 		})
@@ -92,14 +92,14 @@ func (c *cache) maintain() {
 		}
 		c.workErr = err
 		if err != nil {
-			c.sleep(retry)
+			c.Sleep(retry)
 		}
 	}
 }
 
 func (c *cache) load() error {
-	defer c.fibers.Lock(&c.committing)()
-	c.until(func() bool { return c.readers == [2]int{} })
+	defer c.Lock(&c.committing)()
+	c.Until(func() bool { return c.readers == [2]int{} })
 	body, err := c.headers.read()
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (c *cache) awaitRoom() {
 	if !busy {
 		c.Changed(c.volume.id)
 	}
-	c.within(retry, func() bool { return c.room() > room || busy && !c.needsReconcile && !c.header.Sweeping })
+	c.Within(retry, func() bool { return c.room() > room || busy && !c.needsReconcile && !c.header.Sweeping })
 	c.roomWaiters--
 }
 

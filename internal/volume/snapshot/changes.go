@@ -66,7 +66,7 @@ func (v *Volume) written(at, end int64, yield func(from, to int64) bool) error {
 	w := v.view
 	if s := v.source; s != nil { // its log and its plan have writes that the cache lacks
 		head := s.log.head
-		if s.fill.active() || !s.within(cachePatience, func() bool { return s.log.start >= head }) {
+		if s.fill.active() || !s.Within(cachePatience, func() bool { return s.log.start >= head }) {
 			yield(at, end)
 			return nil
 		}
@@ -103,7 +103,7 @@ type Changes struct {
 // Changes since a moment, from an offset on; since 0 means what was written to a view. A moment until limits the
 // length. What the volume has grown by has changed, but for the unwritten part of what [Volume.Track] has tracked.
 func (v *Volume) Changes(since, until uint64, offset int64, tracked Range, done func(Changes, error)) {
-	v.set.spawn(func() { done(v.listChanges(since, until, offset, tracked)) })
+	v.set.Spawn(func() { done(v.listChanges(since, until, offset, tracked)) })
 }
 
 func (v *Volume) listChanges(since, until uint64, offset int64, tracked Range) (c Changes, err error) {
@@ -114,7 +114,7 @@ func (v *Volume) listChanges(since, until uint64, offset int64, tracked Range) (
 	switch {
 	case offset < 0 || offset > end:
 		return c, errors.New("the offset is outside of the volume")
-	case s != nil && !s.within(cachePatience, s.fill.planned):
+	case s != nil && !s.Within(cachePatience, s.fill.planned):
 		return c, errors.New("its restore has not begun yet: try again")
 	case since == 0 && v.view != nil:
 		c.Region = page

@@ -74,10 +74,10 @@ func between(pages []int64, from, to int64) []int64 {
 
 // Review implements [block.Review] for a cache or a log.
 func (v *Volume) Review(pages []int64, done func(lost []int64, err error)) {
-	v.set.spawn(func() {
+	v.set.Spawn(func() {
 		cached := func() bool { return v.cache != nil && v.cache.loaded }
 		logged := func() bool { return v.writer != nil && v.writer.loaded && !v.writer.closing() }
-		v.set.within(volumeWaitTimeout, func() bool { return v.closed != nil || cached() || logged() })
+		v.set.Within(volumeWaitTimeout, func() bool { return v.closed != nil || cached() || logged() })
 		switch {
 		case cached():
 			done(v.cache.repair(pages))
@@ -112,7 +112,7 @@ func (c *cache) repair(pages []int64) (lost []int64, _ error) {
 	p := c.Loop.Alloc(page)
 	defer c.Loop.Free(p)
 	r := repairs{pages: pages}
-	unlock := c.fibers.Lock(&c.committing)
+	unlock := c.Lock(&c.committing)
 	r.lost, r.err = c.headers.repair(pages)
 	for i, g := range c.space.groups {
 		if !g.dirty {
@@ -172,11 +172,11 @@ func (s *source) repair(pages []int64) (lost []int64, _ error) {
 	p := s.Loop.Alloc(page)
 	defer s.Loop.Free(p)
 	r, l := repairs{pages: pages}, &s.log
-	unlock := s.fibers.Lock(&s.headerLock)
+	unlock := s.Lock(&s.headerLock)
 	r.lost, r.err = s.headers.repair(pages)
 	unlock()
 	for _, m := range []*regions{&s.changes, &s.fill.plan} {
-		unlock := s.fibers.Lock(&m.writing)
+		unlock := s.Lock(&m.writing)
 		for n := int64(0); n*perPage < int64(len(m.values)); n++ {
 			r.try((m.at+n)*page, m.checked(n, p))
 		}

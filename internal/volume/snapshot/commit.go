@@ -44,9 +44,9 @@ type item struct {
 
 // commit what edit does, if anything.
 func (c *cache) commit(edit func(*commit) error) error {
-	defer c.fibers.Lock(&c.committing)()
+	defer c.Lock(&c.committing)()
 	// Those who read the state before the last one may be at pages that are free now (S8).
-	c.until(func() bool { return c.readers[(c.commits+1)%2] == 0 })
+	c.Until(func() bool { return c.readers[(c.commits+1)%2] == 0 })
 	if !c.loaded {
 		return errUnloaded
 	}

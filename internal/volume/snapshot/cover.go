@@ -9,7 +9,7 @@ import (
 // Track has the change map durably cover a length before the volume grows to it. Whoever serves the volume then notes
 // the writes to its new space, so that need not count as changed.
 func (v *Volume) Track(length int64, done func(error)) {
-	v.set.spawn(func() { done(v.track(length)) })
+	v.set.Spawn(func() { done(v.track(length)) })
 }
 
 func (v *Volume) track(length int64) error {
@@ -22,14 +22,14 @@ func (v *Volume) track(length int64) error {
 	}
 	// Regions can be joined only while nobody writes. A taking of no moments sees to that.
 	t := &Taking{set: v.set, sources: []*source{s}, moments: [][]*tablepb.Moment{nil}, growsTo: length}
-	defer v.set.fibers.After(cachePatience, t.Release)()
+	defer v.set.After(cachePatience, t.Release)()
 	defer t.Release()
 	return t.take()
 }
 
 // cover so many bytes with the change map. A new map has room for four times as many.
 func (s *source) cover(length int64) error {
-	defer s.fibers.Lock(&s.covering)()
+	defer s.Lock(&s.covering)()
 	if err := s.writeHeader(); err != nil { // the header must say how large the regions are
 		return err
 	}
@@ -66,7 +66,7 @@ func (s *source) coarsen(length int64) error {
 	if err := m.write(); err != nil {
 		return err
 	}
-	unlock := s.fibers.Lock(&m.writing)
+	unlock := s.Lock(&m.writing)
 	for m.count(length) > m.capacity() {
 		m.shift++
 	}

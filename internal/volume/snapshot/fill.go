@@ -77,9 +77,9 @@ func (f *fill) work() {
 	s := f.source
 	urgent := func() bool { return s.closing() || !f.planned() || len(f.waiting) > 0 }
 	for next := time.Duration(0); ; {
-		s.until(func() bool { return urgent() || f.active() && !s.wanted.Fill.Paused && !s.log.unthrottled })
+		s.Until(func() bool { return urgent() || f.active() && !s.wanted.Fill.Paused && !s.log.unthrottled })
 		if wanted := s.wanted; next > s.Loop.Now() && wanted.Fill.GetRate() > 0 {
-			s.within(next-s.Loop.Now(), func() bool { return urgent() || wanted != s.wanted })
+			s.Within(next-s.Loop.Now(), func() bool { return urgent() || wanted != s.wanted })
 		}
 		wanted := s.wanted.Fill
 		begun := s.Loop.Now()
@@ -111,7 +111,7 @@ func (f *fill) work() {
 		f.err, f.failed = err, wanted.GetId()
 		s.admit()
 		if err != nil {
-			s.within(retry, func() bool { return s.closing() || len(f.waiting) > 0 })
+			s.Within(retry, func() bool { return s.closing() || len(f.waiting) > 0 })
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (f *fill) release(n int, err error) {
 func (f *fill) makePlan(wanted *tablepb.Fill) error {
 	s, h := f.source, &f.source.header
 	s.awaitBypassed()
-	s.until(func() bool { return s.active == 0 })
+	s.Until(func() bool { return s.active == 0 })
 	f.id = 0
 	f.left = 0
 	f.cursor = 0
@@ -210,7 +210,7 @@ func (f *fill) differences(wanted *tablepb.Fill, length int64) error {
 	known := func() bool {
 		return !slices.ContainsFunc(since, func(p *tablepb.Point) bool { return !s.ready(p.Volume) })
 	}
-	if len(since) == 0 || !s.within(cachePatience, known) { // users are held, and copying too much does no harm
+	if len(since) == 0 || !s.Within(cachePatience, known) { // users are held, and copying too much does no harm
 		f.plan.raise(0, length, pending)
 		return nil
 	}
@@ -304,7 +304,7 @@ func (f *fill) copyAll(from *tablepb.Point, regions []int64) error {
 		}
 		return err
 	}
-	err := s.durably(func() error { return s.together(copiers, copier) }, func() error { return s.flush(s.inner) })
+	err := s.durably(func() error { return s.Together(copiers, copier) }, func() error { return s.flush(s.inner) })
 	if err != nil {
 		return err
 	}
@@ -383,12 +383,12 @@ func (f *fill) intercept(o *op) bool {
 		o.allData()
 	case r.Op == block.Read:
 		from := s.wanted.Fill.From
-		s.spawn(func() { o.end(s.readPages(r, func(b []byte, at int64) error { return f.read(from, b, at) })) })
+		s.Spawn(func() { o.end(s.readPages(r, func(b []byte, at int64) error { return f.read(from, b, at) })) })
 	case r.Flags&block.Fast != 0:
 		o.end(block.ErrNotFast)
 	default:
 		f.waiting = append(f.waiting, o)
-		s.wake()
+		s.Wake()
 	}
 	return true
 }

@@ -150,7 +150,7 @@ func (l *log) carry(blocks []mergedBlock, n int) error {
 	s := l.source
 	l.carrying = true
 	defer func() { l.carrying = false; l.kick() }()
-	s.until(func() bool { return l.writing == nil })
+	s.Until(func() bool { return l.writing == nil })
 	newer := map[int64]uint8{}
 	for _, b := range l.batches[n:] {
 		for _, r := range b.records {

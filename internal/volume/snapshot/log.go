@@ -171,7 +171,7 @@ func (l *log) append() {
 			l.fail(len(l.waiting), err)
 		} else {
 			l.full = true
-			s.wake()
+			s.Wake()
 		}
 		return
 	}
@@ -247,7 +247,7 @@ func (l *log) Completed(r *block.Request) {
 	due := l.due()
 	l.enter(b)
 	if len(l.batches) == 1 || l.due() != due || l.carrying || l.stuck != nil {
-		s.wake()
+		s.Wake()
 	}
 	var durable []*op
 	l.waiting = slices.DeleteFunc(l.waiting, func(o *op) bool {
@@ -270,7 +270,7 @@ func (l *log) Completed(r *block.Request) {
 }
 
 func (l *log) endFlushed(ops []*op) {
-	l.source.spawn(func() {
+	l.source.Spawn(func() {
 		err := l.flush()
 		for _, o := range ops {
 			o.end(err)
@@ -285,7 +285,7 @@ func (l *log) fail(n int, err error) {
 	}
 	l.waiting = slices.Delete(l.waiting, 0, n)
 	l.full = false
-	l.source.wake()
+	l.source.Wake()
 }
 
 // enter a batch that the disks have.

@@ -101,7 +101,7 @@ func (s *source) breakOne(m *moment, why reason) {
 // maintainMoments keeps the moments in line with the table and the cache (S10).
 func (s *source) maintainMoments() {
 	for told := s.edits; ; told = s.edits {
-		s.until(func() bool { return s.closing() || s.needsReconcile })
+		s.Until(func() bool { return s.closing() || s.needsReconcile })
 		if s.closing() {
 			return
 		}
@@ -109,7 +109,7 @@ func (s *source) maintainMoments() {
 		s.reconcile()
 		if s.writeHeader() != nil {
 			s.needsReconcile = true
-			s.sleep(retry)
+			s.Sleep(retry)
 		}
 		if c := s.cache(); c != nil {
 			c.needsReconcile = true
@@ -142,7 +142,7 @@ func (s *source) reconcile() {
 			m.Saved, m.undecided = m.Saved && wanted.Saved, 0
 			m.own = !wanted.Saved && wanted.Name == ""
 		case now < m.undecided && m.during == s.wanted:
-			s.fibers.After(m.undecided-now, func() { s.needsReconcile = true })
+			s.After(m.undecided-now, func() { s.needsReconcile = true })
 		default:
 			m.Saved, gone = false, true
 			m.own = false
@@ -199,7 +199,7 @@ func (s *Set) checkFill(t *tablepb.Table) error {
 // are held until Release. After Release done is not called. It also fails for a fill from a snapshot that is broken.
 func (s *Set) Take(tables []*tablepb.Table, ids []uint64, done func(error)) *Taking {
 	t := &Taking{set: s}
-	s.spawn(func() {
+	s.Spawn(func() {
 		err := t.find(tables, ids)
 		for i := 0; err == nil && i < len(tables); i++ {
 			err = s.checkFill(tables[i])
@@ -221,7 +221,7 @@ func (t *Taking) Release() {
 		t.sources[i].admit()
 	}
 	t.holding, t.released = false, true
-	t.set.wake()
+	t.set.Wake()
 }
 
 func (t *Taking) find(tables []*tablepb.Table, ids []uint64) error {
@@ -271,7 +271,7 @@ func (t *Taking) take() error {
 }
 
 func (t *Taking) each(step func(*source, []*tablepb.Moment) error) error {
-	err := t.set.together(len(t.sources), func(i int) error {
+	err := t.set.Together(len(t.sources), func(i int) error {
 		if err := step(t.sources[i], t.moments[i]); err != nil {
 			return fmt.Errorf("no snapshot of volume %s: %w", t.sources[i].volume.table.Name, err)
 		}
@@ -285,7 +285,7 @@ func (t *Taking) each(step func(*source, []*tablepb.Moment) error) error {
 
 func (t *Taking) wait(s *source, holds func() bool) error {
 	fault := func() error { return cmp.Or(s.workErr, s.log.stuck) }
-	s.until(func() bool { return t.released || s.closing() || fault() != nil || holds() })
+	s.Until(func() bool { return t.released || s.closing() || fault() != nil || holds() })
 	if t.released || s.closing() {
 		return errReleased
 	}
@@ -357,7 +357,7 @@ func (t *Taking) begin(s *source, moments []*tablepb.Moment) error {
 // awaitBypassed waits for requests that the layer has not seen.
 func (s *source) awaitBypassed() {
 	for s.volume.body.Bypassed() && !s.closing() {
-		s.sleep(time.Millisecond)
+		s.Sleep(time.Millisecond)
 	}
 }
 
@@ -368,7 +368,7 @@ func (s *source) awaitCache(limit time.Duration) (*cache, error) {
 		}
 		return nil
 	}
-	s.within(limit, func() bool { return s.closed != nil || s.cache() != nil || fault() != nil })
+	s.Within(limit, func() bool { return s.closed != nil || s.cache() != nil || fault() != nil })
 	if s.cache() == nil {
 		return nil, fmt.Errorf("the snapshot cache is not ready: %w", cmp.Or(fault(), absent(s.wanted.Cache)))
 	}

@@ -35,8 +35,8 @@ func (l *log) enough(from int64, records int) bool {
 func (s *source) mover() {
 	l := &s.log
 	for {
-		s.until(func() bool { return s.closing() || len(l.batches) > 0 })
-		s.within(roundDelay, func() bool { return s.closing() || l.due() || !s.tracking })
+		s.Until(func() bool { return s.closing() || len(l.batches) > 0 })
+		s.Within(roundDelay, func() bool { return s.closing() || l.due() || !s.tracking })
 		if s.closing() {
 			return
 		}
@@ -45,7 +45,7 @@ func (s *source) mover() {
 			s.Changed(s.volume.id)
 		}
 		if l.stuck != nil { // not again at once, if it is all that is left
-			s.within(time.Second, func() bool { return s.closing() || l.head > l.carried || len(l.batches) > 2 })
+			s.Within(time.Second, func() bool { return s.closing() || l.head > l.carried || len(l.batches) > 2 })
 		}
 	}
 }
@@ -54,7 +54,7 @@ func (s *source) mover() {
 func (s *source) drainLog() error {
 	l, head := &s.log, s.log.head
 	l.drainWaiters++
-	s.until(func() bool { return l.start >= head || s.workErr != nil || s.closing() })
+	s.Until(func() bool { return l.start >= head || s.workErr != nil || s.closing() })
 	l.drainWaiters--
 	if l.start < head {
 		return cmp.Or(s.workErr, block.ErrGone)
@@ -184,21 +184,21 @@ func (s *source) save(records []*record) error {
 	// The cache may never answer, so another fiber asks it, and owns the buffer.
 	moments, stored := slices.Clone(s.moments), false
 	ended := func() bool { return stored || s.closing() || !slices.ContainsFunc(moments, (*moment).whole) }
-	s.spawn(func() {
+	s.Spawn(func() {
 		defer s.Loop.Free(b)
 		for !ended() {
 			stored = s.store(moments, items)
 		}
 	})
 	l := &s.log
-	if !s.within(slowCache, ended) {
+	if !s.Within(slowCache, ended) {
 		l.unthrottled, l.full = true, false
 		l.kick()
 		for !ended() {
 			relieved := func() bool { return ended() || !s.stalled() }
-			s.until(func() bool { return ended() || s.stalled() })
-			s.urgent = !s.within(cachePatience/2, relieved)
-			if !s.within(cachePatience/2, relieved) {
+			s.Until(func() bool { return ended() || s.stalled() })
+			s.urgent = !s.Within(cachePatience/2, relieved)
+			if !s.Within(cachePatience/2, relieved) {
 				s.breakAll(moments, cacheSilent)
 			}
 			s.urgent = false
@@ -240,7 +240,7 @@ func (s *source) readOld(items []item, b []byte) error {
 	if err := s.readEach(items, b); err != nil || !slices.ContainsFunc(items, lost) {
 		return err
 	}
-	s.sleep(time.Second)
+	s.Sleep(time.Second)
 	var err error
 	for i, last := int64(0), s.volume.length()/page-1; i == 0 || i <= 2 && err != nil; i++ {
 		err = s.read(s.volume.home, b[:page], last*i/2*page)
@@ -278,7 +278,7 @@ func (s *source) readEach(items []item, b []byte) error {
 func (s *source) store(moments []*moment, items []item) bool {
 	c := s.cache()
 	if c == nil {
-		s.within(retry, func() bool { return s.cache() != nil })
+		s.Within(retry, func() bool { return s.cache() != nil })
 		return false
 	}
 	err := c.save(s, moments, items)
@@ -288,7 +288,7 @@ func (s *source) store(moments []*moment, items []item) bool {
 	case errors.Is(err, errDamaged):
 		s.breakAll(moments, cacheLost)
 	case !errors.Is(err, errFull):
-		s.sleep(retry)
+		s.Sleep(retry)
 	case c.header.Sweeping || c.needsReconcile || c.volume.table.Cache.Grows && !s.urgent:
 		c.awaitRoom()
 	default:

@@ -63,7 +63,7 @@ func (a *presaver) follow(r *block.Request) {
 		a.busy = true
 		a.from = a.next
 		a.to = a.next
-		a.source.spawn(a.work)
+		a.source.Spawn(a.work)
 	}
 }
 
@@ -88,9 +88,9 @@ func (a *presaver) coming(r *block.Request) bool {
 // await the blocks of a write for a short time, and try it again.
 func (a *presaver) await(o *op) {
 	o.awaited = true
-	a.source.spawn(func() {
+	a.source.Spawn(func() {
 		_ = a.source.changes.write() // the next try meets an error again
-		if !a.source.within(aheadPatience, func() bool { return !a.coming(o.user) }) {
+		if !a.source.Within(aheadPatience, func() bool { return !a.coming(o.user) }) {
 			a.late = true
 		}
 		o.write()

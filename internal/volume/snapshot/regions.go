@@ -43,7 +43,7 @@ func (m *regions) count(length int64) int64 { return (length + 1<<m.shift - 1) >
 
 // reset to no regions, of a size with which so many bytes fit.
 func (m *regions) reset(length int64) {
-	defer m.set.fibers.Lock(&m.writing)()
+	defer m.set.Lock(&m.writing)()
 	m.values, m.changes = nil, nil
 	for m.shift = m.set.finest; m.count(length) > m.capacity(); {
 		m.shift++
@@ -93,7 +93,7 @@ func (m *regions) writeAgain() {
 
 // write what has changed so far.
 func (m *regions) write() error {
-	defer m.set.fibers.Lock(&m.writing)()
+	defer m.set.Lock(&m.writing)()
 	changes := m.changes
 	if len(changes) == 0 {
 		return nil

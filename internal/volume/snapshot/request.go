@@ -31,7 +31,7 @@ func (s *source) submit(r *block.Request) {
 		s.Loop.Complete(r, s.fill.failure())
 	case !s.loaded || s.holds > 0 || !s.fill.planned():
 		s.held = append(s.held, r)
-		s.wake()
+		s.Wake()
 	default:
 		s.active++
 		if o := s.newOp(r, false); !s.fill.active() || !s.fill.intercept(o) {
@@ -73,9 +73,9 @@ func (o *op) begin() {
 	case r.Op == block.Write || r.Op == block.Zero:
 		o.write()
 	case r.Op == block.Flush && s.log.unflushed():
-		s.spawn(func() { o.end(s.all(s.log.flush, s.flushHome)) })
+		s.Spawn(func() { o.end(s.all(s.log.flush, s.flushHome)) })
 	case r.Op == block.Read && s.log.has(r):
-		s.spawn(func() { o.end(s.readPages(r, s.log.readThrough)) })
+		s.Spawn(func() { o.end(s.readPages(r, s.log.readThrough)) })
 	case r.Op == block.Status && s.log.has(r):
 		o.allData()
 	default:
@@ -105,7 +105,7 @@ func (o *op) write() {
 	case direct && marked:
 		o.submitHome()
 	case direct && (r.Op == block.Zero || r.Length >= s.bulk):
-		s.spawn(func() {
+		s.Spawn(func() {
 			if err := s.changes.write(); err != nil {
 				o.end(err)
 			} else {
@@ -152,7 +152,7 @@ func (o *op) end(err error) {
 		}
 		s.active--
 		if s.active == 0 && (s.holds > 0 || !s.fill.planned()) {
-			s.wake()
+			s.Wake()
 		}
 	}
 	o.user = nil

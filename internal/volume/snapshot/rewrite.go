@@ -50,7 +50,7 @@ func (w *rewriter) work() {
 	s := w.source
 	due := func() bool { return s.wanted.Rewrite != nil && (s.wanted.Rewrite.Id != w.id || !w.done) }
 	for {
-		s.until(func() bool { return s.closing() || due() })
+		s.Until(func() bool { return s.closing() || due() })
 		if s.closing() {
 			return
 		}
@@ -62,7 +62,7 @@ func (w *rewriter) work() {
 		w.done = w.err == nil
 		s.Changed(s.volume.id)
 		if !w.done {
-			s.within(time.Second, s.closing)
+			s.Within(time.Second, s.closing)
 		}
 	}
 }
@@ -92,16 +92,16 @@ func (w *rewriter) run(wanted *tablepb.Fill) error {
 		}
 		return err
 	}
-	return cmp.Or(s.together(copiers, copier), s.flush(s.volume.Above.Submit))
+	return cmp.Or(s.Together(copiers, copier), s.flush(s.volume.Above.Submit))
 }
 
 func (w *rewriter) drainAbove() (err error) {
 	s, drained := w.source, false
 	s.volume.Above.Drain(func(failure error) {
 		err, drained = failure, true
-		s.wake()
+		s.Wake()
 	})
-	s.until(func() bool { return drained || s.closing() })
+	s.Until(func() bool { return drained || s.closing() })
 	if !drained {
 		return block.ErrGone
 	}
@@ -143,12 +143,12 @@ func (w *rewriter) differences(wanted *tablepb.Fill, length int64) (ranges []Ran
 func (w *rewriter) copy(from *Volume, piece Range) error {
 	s, above := w.source, w.source.volume.Above.Submit
 	withdrawn := func() bool { return s.closing() || s.wanted.Rewrite.GetId() != w.id }
-	s.until(func() bool { return withdrawn() || !s.wanted.Rewrite.Paused })
+	s.Until(func() bool { return withdrawn() || !s.wanted.Rewrite.Paused })
 	if withdrawn() {
 		return errWithdrawn
 	}
 	if rate := s.wanted.Rewrite.Rate; rate > 0 {
-		s.within(time.Duration(float64(copiers*piece.Length)/float64(rate)*1e9), withdrawn)
+		s.Within(time.Duration(float64(copiers*piece.Length)/float64(rate)*1e9), withdrawn)
 	}
 	both := s.Loop.Alloc(2 * int(piece.Length))
 	defer s.Loop.Free(both)

@@ -24,7 +24,7 @@ func (v *Volume) Scrub(stop bool) {
 	case v.scrub == nil || !v.scrub.running:
 		s := &scrub{running: true}
 		v.scrub = s
-		v.set.spawn(func() {
+		v.set.Spawn(func() {
 			if v.cache != nil {
 				s.ended = v.cache.checkPages(s)
 			} else {

@@ -2,13 +2,12 @@ package snapshot
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/block/onloop"
 )
 
 const (
@@ -37,9 +36,7 @@ type Config struct {
 // A Set is the volumes of one loop. Requests of users run as callbacks; all that has many steps runs in fibers.
 type Set struct {
 	Config
-	fibers  fiber.Scheduler
-	timer   block.Timer
-	woken   bool
+	*onloop.Fibers
 	volumes map[ID]*Volume
 	sources []*source
 	nodes   nodeCache
@@ -51,59 +48,14 @@ type Set struct {
 // NewSet without volumes.
 func NewSet(c Config) *Set {
 	c.Memory = cmp.Or(c.Memory, 32<<20)
-	s := &Set{Config: c, volumes: map[ID]*Volume{}, finest: 16, bulk: 256 << 10}
-	s.nodes.most, s.fibers.Now = c.Memory/8/page, c.Loop.Now
-	s.timer.Fire = func() {
-		s.woken = true // Run looks again by itself
-		next := s.fibers.Run()
-		s.woken = false
-		if next != fiber.Never {
-			s.Loop.Set(&s.timer, next)
-		}
-	}
+	s := &Set{Config: c, Fibers: onloop.New(c.Loop), volumes: map[ID]*Volume{}, finest: 16, bulk: 256 << 10}
+	s.nodes.most = c.Memory / 8 / page
 	return s
-}
-
-// Kill ends all work where it is, as the death of the process would. It is for simulations.
-func (s *Set) Kill() { s.fibers.Kill() }
-
-// wake the fibers: something has happened that one of them may wait for.
-func (s *Set) wake() {
-	if !s.woken {
-		s.woken = true
-		s.Loop.Set(&s.timer, s.Loop.Now())
-	}
-}
-
-func (s *Set) spawn(run func()) {
-	s.fibers.Go(run)
-	s.wake()
-}
-
-func (s *Set) until(holds func() bool) { s.fibers.Until(context.Background(), holds) }
-
-func (s *Set) within(d time.Duration, holds func() bool) bool {
-	return holds() || s.fibers.Within(context.Background(), d, holds)
-}
-
-func (s *Set) sleep(d time.Duration) { s.fibers.Sleep(context.Background(), d) }
-
-// together runs f for 0 to n-1, each in a fiber, and returns the first error when all have ended.
-func (s *Set) together(n int, f func(i int) error) (first error) {
-	left := n
-	for i := range n {
-		s.spawn(func() {
-			err := f(i)
-			first, left = cmp.Or(first, err), left-1
-		})
-	}
-	s.until(func() bool { return left == 0 })
-	return first
 }
 
 // all runs steps side by side.
 func (s *Set) all(steps ...func() error) error {
-	return s.together(len(steps), func(i int) error { return steps[i]() })
+	return s.Together(len(steps), func(i int) error { return steps[i]() })
 }
 
 // served returns a volume if it has a table, and else nil.
@@ -125,7 +77,7 @@ func (s *Set) ready(id []byte) bool {
 // await another volume.
 func (v *Volume) await(id []byte) (other *Volume, err error) {
 	s := v.set
-	s.within(volumeWaitTimeout, func() bool { return v.closed != nil || s.ready(id) })
+	s.Within(volumeWaitTimeout, func() bool { return v.closed != nil || s.ready(id) })
 	if !s.ready(id) {
 		return nil, absent(id)
 	}

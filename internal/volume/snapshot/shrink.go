@@ -33,7 +33,7 @@ func (c *cache) retable(goal int64) {
 // shrinker moves all pages before the goal, whenever there is one.
 func (c *cache) shrinker() {
 	for {
-		c.until(func() bool { return c.volume.closed != nil || c.loaded && c.goal > 0 && !c.fits })
+		c.Until(func() bool { return c.volume.closed != nil || c.loaded && c.goal > 0 && !c.fits })
 		if c.volume.closed != nil {
 			return
 		}
@@ -42,7 +42,7 @@ func (c *cache) shrinker() {
 		switch {
 		case goals != c.goals:
 		case err != nil:
-			c.within(shrinkAgain, func() bool { return goals != c.goals })
+			c.Within(shrinkAgain, func() bool { return goals != c.goals })
 		default:
 			c.fits = true
 			c.Changed(c.volume.id)
@@ -64,7 +64,7 @@ func (c *cache) compact(goals int) error {
 		if err != nil {
 			return err
 		}
-		c.sleep(time.Millisecond) // sources get their turn
+		c.Sleep(time.Millisecond) // sources get their turn
 	}
 	if err := c.commit((*commit).trim); err != nil {
 		return err

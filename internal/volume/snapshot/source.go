@@ -86,13 +86,13 @@ func newSource(v *Volume) *source {
 	s.rewrite.source = s
 	s.log.timer.Fire = s.log.append
 	s.sources = append(s.sources, s)
-	s.spawn(func() {
+	s.Spawn(func() {
 		for !s.loaded && !s.closing() {
 			s.report(s.load())
 		}
-		s.spawn(s.fill.work)
-		s.spawn(s.rewrite.work)
-		s.spawn(s.mover)
+		s.Spawn(s.fill.work)
+		s.Spawn(s.rewrite.work)
+		s.Spawn(s.mover)
 		s.maintainMoments()
 	})
 	return s
@@ -110,7 +110,7 @@ func (s *source) close(err error) {
 	s.sources = remove(s.sources, s)
 	s.admit()
 	s.log.kick()
-	s.wake()
+	s.Wake()
 }
 
 // report the outcome of background work, and pause after a failure.
@@ -122,7 +122,7 @@ func (s *source) report(err error) {
 	s.admit()
 	s.log.kick()
 	if err != nil {
-		s.within(retry, s.closing)
+		s.Within(retry, s.closing)
 	}
 }
 
@@ -155,7 +155,7 @@ type logRequest struct {
 func (p *logRequest) Completed(r *block.Request) {
 	p.source.logRequests--
 	if p.source.closing() {
-		p.source.wake()
+		p.source.Wake()
 	}
 	r.Owner = p.owner
 	r.Owner.Completed(r)
@@ -168,7 +168,7 @@ func (s *source) load() error {
 		return v != nil && (v.writer == nil || v.writer == s || v.writer.closing() && v.writer.logRequests == 0)
 	}
 	err := absent(s.wanted.Log)
-	s.within(volumeWaitTimeout, func() bool { return s.closing() || free() })
+	s.Within(volumeWaitTimeout, func() bool { return s.closing() || free() })
 	if free() {
 		err = s.loadFrom(s.served(s.wanted.Log))
 	}
@@ -229,7 +229,7 @@ func (s *source) loadFrom(v *Volume) error {
 
 // writeHeader makes the header and the moments durable, if they have changed.
 func (s *source) writeHeader() error {
-	defer s.fibers.Lock(&s.headerLock)()
+	defer s.Lock(&s.headerLock)()
 	for s.durableEdits != s.edits {
 		edits := s.edits
 		s.header.Moments = uint16(len(s.moments))

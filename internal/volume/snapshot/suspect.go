@@ -60,7 +60,7 @@ func (s *source) markSuspect(m *moment, from, to int64) {
 	d.ranges = append(d.ranges, Range{from, to - from})
 	if len(d.ranges) == 1 {
 		s.Changed(s.volume.id)
-		s.spawn(func() { s.verifySuspect(m) })
+		s.Spawn(func() { s.verifySuspect(m) })
 	}
 }
 
@@ -86,7 +86,7 @@ func (s *source) verifySuspect(m *moment) {
 		d.failure = err
 		if err != nil {
 			s.persistSuspect(m, m.Doubted || m.whole() && errors.Is(err, block.ErrIO))
-			s.within(pause, over)
+			s.Within(pause, over)
 			pause = min(2*pause, longestPause)
 			continue
 		}

@@ -63,7 +63,7 @@ func (s *Set) run(to device, t *transfer) error {
 	for i := range requests {
 		t.send(&requests[i])
 	}
-	s.until(func() bool { return t.left == 0 })
+	s.Until(func() bool { return t.left == 0 })
 	return t.err
 }
 
@@ -80,7 +80,7 @@ func (t *transfer) Completed(r *block.Request) {
 	t.err = cmp.Or(t.err, r.Err)
 	t.left--
 	if t.left == 0 {
-		t.set.wake()
+		t.set.Wake()
 	} else if t.sent < len(t.parts) {
 		t.send(r)
 	}

@@ -105,13 +105,13 @@ func (w *view) submit(r *block.Request) {
 		r.Extents = append(r.Extents, block.Extent{Length: r.Length})
 		w.end(r, nil)
 	case r.Op == block.Read:
-		s.spawn(func() { w.end(r, s.readPages(r, w.read)) })
+		s.Spawn(func() { w.end(r, s.readPages(r, w.read)) })
 	case r.Flags&block.Fast != 0:
 		w.end(r, block.ErrNotFast)
 	default:
 		w.writes = append(w.writes, r)
 		if len(w.writes) == 1 {
-			s.spawn(w.writer)
+			s.Spawn(w.writer)
 		}
 	}
 }

@@ -171,7 +171,7 @@ func (v *Volume) Apply(t *tablepb.Table) (layered bool) {
 		v.cache.retable(t.Cache.Goal)
 	}
 	if len(v.set.sources) > 0 || v.cache != nil {
-		v.set.wake()
+		v.set.Wake()
 	}
 	return v.source != nil || v.view != nil
 }
@@ -215,11 +215,11 @@ func (v *Volume) Stop(done func(error)) {
 		done(nil)
 		return
 	}
-	v.set.spawn(func() {
+	v.set.Spawn(func() {
 		var err error
 		if s != nil {
 			s.holds++
-			s.until(func() bool { return s.active == 0 })
+			s.Until(func() bool { return s.active == 0 })
 			flushed := s.recordFlushResult(s.log.flush()) == nil
 			if flushed && s.loaded && !s.log.empty() {
 				s.edits++
@@ -228,7 +228,7 @@ func (v *Volume) Stop(done func(error)) {
 			err = s.flushErr
 			s.stopped = true
 		}
-		v.set.until(func() bool { return w == nil || w.active == 0 })
+		v.set.Until(func() bool { return w == nil || w.active == 0 })
 		done(err)
 	})
 }
@@ -244,6 +244,6 @@ func (v *Volume) Close(err error) {
 		v.source.close(err)
 	}
 	if v.view != nil || v.cache != nil {
-		v.set.wake()
+		v.set.Wake()
 	}
 }

@@ -292,7 +292,7 @@ func (w *world) audit() {
 	var found space
 	var blocks, counted uint32
 	var err error
-	w.set.spawn(func() {
+	w.set.Spawn(func() {
 		err = c.walk(c.header.top(), c.header.Height, func(r ref) { found.use(r.Slot) })
 		for n, _ := c.scan(key{}); n.len() > 0; n, _ = c.scan(n.key(n.len() - 1).next()) {
 			for i := range n.len() {
