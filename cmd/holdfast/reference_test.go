@@ -3,34 +3,24 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/lab"
 )
 
 //go:generate go test -run ^TestCommandsPage$ -rewrite
-
-var rewrite = flag.Bool("rewrite", false, "write the reference page instead of comparing with it")
 
 func TestCommandsPage(t *testing.T) {
 	const name = "../../docs/reference/commands.md"
 	// The page shows the default of root, whoever runs the test.
 	want := bytes.ReplaceAll(commandsPage(commandTree()),
 		[]byte(lab.DefaultDir("NAME")), []byte("/tmp/holdfast-lab/NAME"))
-	if *rewrite {
-		if err := os.WriteFile(name, want, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if have, err := os.ReadFile(name); err != nil || !bytes.Equal(have, want) {
-		t.Errorf("%s is not current (%v): run make generate", name, err)
-	}
+	testkit.Golden(t, name, string(want))
 }
 
 func commandsPage(root *cobra.Command) []byte {

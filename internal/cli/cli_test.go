@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -27,11 +26,10 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write golden files instead of comparing with them")
 
 func TestMain(m *testing.M) {
 	time.Local = time.UTC // times are printed in the local zone
@@ -157,18 +155,7 @@ func runWith(t *testing.T, more []*cobra.Command, args ...string) string {
 func golden(t *testing.T, name, got string) {
 	t.Helper()
 	name = filepath.Join("testdata", name+".golden")
-	if *rewrite {
-		if err := os.WriteFile(name, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(want) != got {
-		t.Errorf("%s differs (go test ./internal/cli -rewrite writes it):\n%s\nwant\n%s", name, got, want)
-	}
+	testkit.Golden(t, name, got)
 }
 
 // troubled makes the cluster of the example: a link down, a fault, an

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
@@ -209,12 +210,7 @@ func TestCompatFormsAreDocumented(t *testing.T) {
 			}
 		}
 	}
-	if *rewrite {
-		page, err = []byte(want), os.WriteFile(path, []byte(want), 0o644)
-	}
-	if err != nil || string(page) != want {
-		t.Errorf("%s is not current (go test ./internal/cli -rewrite writes it): %v", path, err)
-	}
+	testkit.Golden(t, path, want)
 }
 
 func TestCompatRefusesAnIncompletePackage(t *testing.T) {

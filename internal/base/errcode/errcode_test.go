@@ -1,8 +1,6 @@
 package errcode
 
 import (
-	"bytes"
-	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -12,11 +10,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 //go:generate go test -run ^TestPage$ -rewrite
-
-var rewrite = flag.Bool("rewrite", false, "write the reference page instead of comparing with it")
 
 const page = `# Exit statuses and error codes
 
@@ -54,14 +52,7 @@ func TestPage(t *testing.T) {
 	}
 	want := fmt.Appendf(nil, strings.ReplaceAll(page, "'", "`"), &statuses, &codes)
 	const name = "../../../docs/reference/codes.md"
-	if *rewrite {
-		if err := os.WriteFile(name, want, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if have, err := os.ReadFile(name); err != nil || !bytes.Equal(have, want) {
-		t.Errorf("%s is not current (%v): run make generate", name, err)
-	}
+	testkit.Golden(t, name, string(want))
 }
 
 func TestCodesAreInTheTable(t *testing.T) {

@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,12 +14,6 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
-
-func init() {
-	if flag.Lookup("rewrite") == nil {
-		flag.Bool("rewrite", false, "see datadriven")
-	}
-}
 
 // world is a replicated state and one core per node, on virtual time. Verbs:
 //

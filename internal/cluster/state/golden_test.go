@@ -3,9 +3,7 @@ package state
 import (
 	"bytes"
 	"encoding/hex"
-	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -16,9 +14,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
-
-var rewrite = flag.Bool("rewrite", false, "rewrite testdata/golden.txt")
 
 // TestGoldenBytes: what older versions have stored is read, and stored the
 // same way, for ever. A new kind of command joins the file; a changed line is
@@ -108,22 +105,11 @@ func TestGoldenBytes(t *testing.T) {
 	}
 	fmt.Fprintf(&out, "state %x\n", Marshal(s))
 	const file = "testdata/golden.txt"
-	if *rewrite {
-		if err := os.WriteFile(file, []byte(out.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	golden, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(golden) != out.String() {
-		t.Errorf("the stored form has changed: see docs/formats/state.md\n%s", out.String())
-	}
+	testkit.GoldenFormat(t, file, out.String())
 	if want := (&pb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len(); want != len(commands) {
 		t.Errorf("%d kinds of commands, %d of them with golden bytes", want, len(commands))
 	}
-	for line := range strings.Lines(string(golden)) {
+	for line := range strings.Lines(out.String()) {
 		kind, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 		raw, err := hex.DecodeString(text)
 		if err != nil {

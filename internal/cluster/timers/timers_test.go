@@ -2,9 +2,7 @@ package timers
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -13,9 +11,8 @@ import (
 
 	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write testdata instead of comparing with it")
 
 func TestShares(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -77,16 +74,5 @@ func TestTimeline(t *testing.T) {
 		fmt.Fprintln(&b)
 	}
 	const name = "testdata/timeline.txt"
-	if *rewrite {
-		if err := os.WriteFile(name, b.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(want, b.Bytes()) {
-		t.Errorf("timeline differs from %s; if it is meant to: go test ./internal/cluster/timers -rewrite\n%s", name, b.Bytes())
-	}
+	testkit.Golden(t, name, b.String())
 }

@@ -1,9 +1,7 @@
 package catalog
 
 import (
-	stdflag "flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,28 +11,19 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
 //go:generate go test -run ^TestTypesPage$ -rewrite
 
-var rewrite = stdflag.Bool("rewrite", false, "write docs/reference/types.md instead of comparing with it")
-
 const typesPage = "../../../docs/reference/types.md"
 
 // docs/reference/types.md says what the bundled types are now.
 func TestTypesPage(t *testing.T) {
 	want := renderTypes()
-	if *rewrite {
-		if err := os.WriteFile(typesPage, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if got, err := os.ReadFile(typesPage); err != nil || string(got) != want {
-		t.Errorf("docs/reference/types.md is not what the types say (%v): run make generate", err)
-	}
+	testkit.Golden(t, typesPage, want)
 }
 
 var kindWords = map[v1.AttributeKind]string{

@@ -2,9 +2,7 @@ package api
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,9 +10,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write golden files instead of comparing with them")
 
 // cluster of so many members with points: "arb1" is an arbiter, "disk1" a lock disk.
 func clusterOf(members int, points ...string) *statepb.State {
@@ -80,19 +77,7 @@ func TestSurvives(t *testing.T) {
 	tell("no view", clusterOf(0), nil)
 
 	const name = "testdata/survives.txt"
-	if *rewrite {
-		if err := os.WriteFile(name, b.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(want, b.Bytes()) {
-		t.Errorf("%s is not current: go test ./internal/node/api -rewrite, then read the difference. Now it is:\n%s",
-			name, b.String())
-	}
+	testkit.Golden(t, name, b.String())
 }
 
 // TestToleratesAsCounted compares the formulas with counting votes: every set

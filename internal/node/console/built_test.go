@@ -2,7 +2,6 @@ package console
 
 import (
 	"bytes"
-	"flag"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -16,9 +15,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write console/api.binpb")
 
 const sources = "../../../console"
 
@@ -26,7 +24,7 @@ const sources = "../../../console"
 // needs Node.js to add a field, but all that the client knows must still be so.
 func TestClientFitsTheAPI(t *testing.T) {
 	const path = sources + "/api.binpb"
-	if *rewrite {
+	if testkit.Rewriting() {
 		raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(descriptors(v1.File_api_holdfast_v1_console_proto,
 			v1.File_api_holdfast_v1_map_proto, v1.File_api_holdfast_v1_fencing_proto,
 			v1.File_api_holdfast_v1_replicas_proto))

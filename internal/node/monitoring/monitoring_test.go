@@ -3,7 +3,6 @@ package monitoring
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -20,13 +19,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
 //go:generate go test -run ^TestMetricsAndTheirPage$ -rewrite
-
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/metrics.md")
 
 const packaged = "../../../packaging/monitoring/"
 
@@ -131,14 +129,7 @@ func TestMetricsAndTheirPage(t *testing.T) {
 		}
 	}
 	const path = "../../../docs/reference/metrics.md"
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if read(t, path) != page {
-		t.Errorf("%s is not current: go test ./internal/node/monitoring -rewrite", path)
-	}
+	testkit.Golden(t, path, page)
 }
 
 func TestNodeWithoutQuorumReportsNoGroups(t *testing.T) {

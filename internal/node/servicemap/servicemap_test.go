@@ -2,16 +2,13 @@ package servicemap
 
 import (
 	"encoding/xml"
-	"flag"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the expected drawings")
 
 // shop is a database in a container, on a mirror over two nodes. One of two paths to the first disk has failed.
 func shop() Facts {
@@ -61,14 +58,7 @@ func TestDrawings(t *testing.T) {
 	for file, got := range map[string]string{
 		"testdata/shop.txt": text.String(), "../../../docs/tasks/map.svg": string(SVG(build(t, shop(), "shop"))),
 	} {
-		if *rewrite {
-			if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if want, err := os.ReadFile(file); string(want) != got {
-			t.Errorf("%s differs (%v):\n%s", file, err, got)
-		}
+		testkit.Golden(t, file, got)
 	}
 }
 

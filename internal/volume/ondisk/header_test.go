@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
-	"flag"
 	"io"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -14,10 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 func id(b byte) ID { return ID{b, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, b} }
 
@@ -65,15 +62,7 @@ func golden(t *testing.T, name string, b []byte) {
 	t.Helper()
 	path := filepath.Join("testdata", name+".hex")
 	have := []byte(hex.Dump(bytes.TrimRight(b[:len(b)-4], "\x00")) + "sum " + hex.EncodeToString(b[len(b)-4:]) + "\n")
-	if *rewrite {
-		if err := os.WriteFile(path, have, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil || !bytes.Equal(have, want) {
-		t.Errorf("%s: other bytes than earlier releases wrote (%v):\n%s", name, err, have)
-	}
+	testkit.GoldenFormat(t, path, string(have))
 }
 
 func TestHeaderGolden(t *testing.T) {

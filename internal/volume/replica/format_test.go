@@ -3,30 +3,20 @@ package replica
 import (
 	"bytes"
 	"encoding/hex"
-	"flag"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write testdata/*.hex")
 
 func golden(t *testing.T, name string, b []byte) {
 	t.Helper()
 	path, got := "testdata/"+name+".hex", hex.Dump(bytes.TrimRight(b, "\x00"))
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if want, err := os.ReadFile(path); err != nil || got != string(want) {
-		t.Errorf("the format of a %s has changed (%v):\n%s", name, err, got)
-	}
+	testkit.GoldenFormat(t, path, got)
 }
 
 func sampleMark() mark {

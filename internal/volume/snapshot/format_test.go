@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
-	"flag"
-	"os"
 	"path/filepath"
 	"testing"
-)
 
-var rewrite = flag.Bool("rewrite", false, "write the golden bytes")
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+)
 
 func golden() map[string][]byte {
 	id := ID{1, 2, 3, 15: 16}
@@ -41,14 +39,7 @@ func golden() map[string][]byte {
 func TestGolden(t *testing.T) {
 	for name, b := range golden() {
 		file, text := filepath.Join("testdata", name+".txt"), hex.Dump(bytes.TrimRight(b, "\x00"))
-		if *rewrite {
-			if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if want, err := os.ReadFile(file); err != nil || text != string(want) {
-			t.Errorf("other bytes than in %s (%v); if that is meant, it is a new version", file, err)
-		}
+		testkit.GoldenFormat(t, file, text)
 	}
 }
 

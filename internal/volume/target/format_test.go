@@ -3,14 +3,13 @@ package target
 import (
 	"bytes"
 	"encoding/hex"
-	"flag"
 	"os"
 	"path/filepath"
 	"reflect"
 	"testing"
-)
 
-var rewrite = flag.Bool("rewrite", false, "write the golden bytes")
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+)
 
 func goldenImage() *image {
 	im := &image{
@@ -49,18 +48,7 @@ func TestGolden(t *testing.T) {
 	for name, have := range map[string][]byte{"image": b, "log": log, "sums": sums, "journal": journal} {
 		file := filepath.Join("testdata", name+".txt")
 		text := hex.Dump(have)
-		if *rewrite {
-			if err := os.WriteFile(file, []byte(squeeze(text)), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		want, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if squeeze(text) != string(want) {
-			t.Errorf("%s has other bytes than %s; if that is meant, it is a new version", name, file)
-		}
+		testkit.GoldenFormat(t, file, squeeze(text))
 	}
 
 	// Maps of older programs are read as they are: they prove less.

@@ -2,7 +2,6 @@ package eventcode_test
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -19,11 +18,10 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/notify/eventcode"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 //go:generate go test -run ^TestDocument$ -rewrite
-
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/events.md")
 
 // emitters are the trees whose packages make events.
 var emitters = []string{
@@ -232,13 +230,7 @@ func TestDocument(t *testing.T) {
 		t.Fatalf("%s has no place for the table: %s…%s", name, begin, end)
 	}
 	want := slices.Concat(have[:from], b.Bytes(), have[to+len(end):])
-	if *rewrite {
-		if err := os.WriteFile(name, want, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if !bytes.Equal(have, want) {
-		t.Errorf("the table in %s is not current: run make generate", name)
-	}
+	testkit.Golden(t, name, string(want))
 }
 
 func TestBeginnings(t *testing.T) {
