@@ -190,3 +190,41 @@ func (g *group) restore(ctx context.Context) {
 		g.misaligned++
 	}
 }
+
+// eachOf makes an edit of one that changes a volume.
+func eachOf(volumes []*recordpb.Volume, f func(next *recordpb.Group, v *recordpb.Volume) error) edit {
+	return func(next *recordpb.Group) error {
+		for _, was := range volumes {
+			v := volumeByID(next, was.Id)
+			if v == nil {
+				return notFound("volume %s was deleted meanwhile", was.Name)
+			}
+			if err := f(next, v); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// upkeep is an edit by the manager's own decision. Most change nothing, and those do not disturb iod.
+func (g *group) upkeep(ctx context.Context, action string, f edit) error {
+	if c, err := g.draft(f); c == nil {
+		return err
+	}
+	return g.edit(ctx, cause{"vold", action}, false, f)
+}
+
+// awaitChange that is under way. The records show its snapshots before iod serves them.
+func (g *group) awaitChange() { g.m.Lock(&g.change)() }
+
+// abandon volumes whose disks have failed: iod ends them, although it can't flush them.
+func (g *group) abandon(ctx context.Context, volumes []*recordpb.Volume) error {
+	for _, v := range volumes {
+		g.misaligned++ // if the change fails, they are served again
+		if err := g.m.iod.remove(ctx, [][]byte{v.Id}, true); err != nil && KindOf(err) != Lost {
+			return err
+		}
+	}
+	return nil
+}

@@ -153,3 +153,10 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 		})
 	return &v1.SetTaskResponse{}, err
 }
+
+func fillProgress(v *recordpb.Volume, live *iodpb.VolumeState) (left, total int64) {
+	if f := live.GetSnapshots().GetFill(); f.GetId() == v.Tracking.Fill.Id {
+		return f.Left, f.Total
+	}
+	return v.Length, v.Length
+}

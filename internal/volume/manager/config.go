@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"crypto/ed25519"
 
 	"google.golang.org/protobuf/proto"
 
@@ -122,4 +123,26 @@ func ask[R proto.Message](ctx context.Context, s Service, q proto.Message) (none
 func tell(ctx context.Context, s Service, q proto.Message) error {
 	_, err := s.Call(ctx, q)
 	return err
+}
+
+// SitePort is where a site's volume manager listens unless it is told otherwise. Its data path takes the next port.
+const SitePort = 7949
+
+// Sites carries the commands of package sitepb between sites. Both ends of a connection prove their site's key.
+type Sites interface {
+	// Listen as exactly these sites from now on. Several may have one address: a caller says whose key it expects.
+	// Each call goes to [Manager.DoForSite], whatever the caller's key is. Listen returns for each site why it does not
+	// listen, or nil. The manager repeats it every few seconds.
+	Listen(sites []LocalSite) []error
+	// Site is another site, called with the key of one here. A call goes to the first of the addresses (host:port) at
+	// which somebody proves the key `to`. If nobody does, its error is of the kind [Unavailable]. Other errors keep the
+	// kind and the words that the other manager gave them.
+	Site(as ed25519.PrivateKey, to ed25519.PublicKey, addresses []string) Service
+}
+
+// A LocalSite is a disk group of this machine that is a site.
+type LocalSite struct {
+	Key ed25519.PrivateKey
+	// Address is host:port. An empty host stands for all interfaces.
+	Address string
 }

@@ -10,6 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
@@ -209,4 +212,23 @@ func mirrorState(v *iodpb.VolumeState, id []byte) *iodpb.MirrorState {
 		return nil
 	}
 	return v.Mirrors[i]
+}
+
+// lostBlocks counts those of a volume that no plex has right.
+func lostBlocks(v *recordpb.Volume, state *iodpb.StateResponse) (n int64) {
+	for _, part := range layout.Parts(v) {
+		n += mirrorState(volumeState(state, v.Id), part.Id).GetLost()
+	}
+	return n
+}
+
+// Roles of a site in a replica, as iod reports them.
+const (
+	rolePrimary   = replicapb.Role_ROLE_PRIMARY
+	roleSecondary = replicapb.Role_ROLE_SECONDARY
+)
+
+// roleAt is this site's role in the replica of a volume; 0: it is not known.
+func (g *group) roleAt(v *recordpb.Volume, state *iodpb.StateResponse) replicapb.Role {
+	return volumeState(state, v.Binding.GetLog()).GetReplica().GetRole()
 }

@@ -1,6 +1,8 @@
 package manager
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -9,9 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
 // lent is the address of what iod serves to nodes of the cluster.
@@ -135,4 +140,66 @@ func (g *group) withdraw(ctx context.Context, v *recordpb.Volume, address string
 		return err
 	}
 	return g.m.iod.unexport(ctx, v.Id, presented(state, v.Id, address), force)
+}
+
+// uses says who has some volumes open.
+func (g *group) uses(ctx context.Context, volumes []*recordpb.Volume) (list []string) {
+	if len(volumes) == 0 {
+		return nil
+	}
+	state := g.m.look(ctx, g).state
+	var infos []*v1.VolumeInfo
+	for _, v := range volumes {
+		infos = append(infos, describe(g.Config(), v, volumeState(state, v.Id)))
+	}
+	g.m.Machine.CountUsers(infos)
+	for _, v := range infos {
+		for _, u := range v.Users {
+			list = append(list, fmt.Sprintf("%s is in use on node %s", v.Name, u.Node))
+		}
+		for _, e := range v.Exports {
+			if e.Clients > 0 && e.Address != lent {
+				list = append(list, fmt.Sprintf("%s is in use at %s", v.Name, e.Address))
+			}
+		}
+	}
+	return list
+}
+
+// evict ends all ways to a volume, and with them what the kernel has cached of it: V15. The caller has g.change.
+func (g *group) evict(ctx context.Context, id []byte, force bool) error {
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	if holds(state.Left, id) && volumeState(state, id) == nil {
+		if !force {
+			return refused("a block device of the volume waits for its disks: --force ends it")
+		}
+		return g.m.iod.remove(ctx, [][]byte{id}, true)
+	}
+	for _, e := range volumeState(state, id).GetExports() {
+		if err := g.m.iod.unexport(ctx, id, e, force || e.Address == lent); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaces says whether the records give a volume other content than the table in force does.
+func replaces(v *recordpb.Volume, live *tablepb.Table) bool {
+	if view := live.GetRoot().GetView(); view != nil && view.Moment != v.Snapshot.GetMoment() {
+		return true
+	}
+	f := v.Tracking.GetFill()
+	return live != nil && f.GetFrom() != nil && !bytes.Equal(f.From.Volume, v.Id) &&
+		f.Id != cmp.Or(live.Snapshots.GetFill(), live.Snapshots.GetRewrite()).GetId()
+}
+
+// offered refuses a volume that users must not have.
+func offered(c *recordpb.Group, v *recordpb.Volume) error {
+	if why := layout.Withheld(c, v); why != "" {
+		return refused("volume %s can't be used: %s", v.Name, why)
+	}
+	return nil
 }

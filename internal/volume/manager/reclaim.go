@@ -66,19 +66,6 @@ func (g *group) reclaimFreed(ctx context.Context, v *recordpb.Volume) {
 	g.m.Within(ctx, deletePatience, func() bool { return done })
 }
 
-// reclaimSnapshots gives back the space of snapshots, logs and caches that have gone since an earlier configuration.
-func (g *group) reclaimSnapshots(ctx context.Context, before *recordpb.Group) {
-	for _, v := range before.Volumes {
-		switch {
-		case roleOf(v) == "" || volumeByID(g.Config(), v.Id) != nil:
-		case v.Snapshot.GetKind() == layout.BrokenOff:
-			g.reclaimFreed(ctx, layout.SourceOf(before, v))
-		case len(v.Plexes) > 0:
-			g.reclaimFreed(ctx, v)
-		}
-	}
-}
-
 // reclaim what is free of these places.
 func (g *group) reclaim(ctx context.Context, places []*recordpb.Subdisk) (*v1.ReclaimSpaceResponse, error) {
 	r := &v1.ReclaimSpaceResponse{}

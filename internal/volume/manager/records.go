@@ -164,3 +164,67 @@ func volumesOf(tables []*tablepb.Table) (ids [][]byte) {
 func holds(ids [][]byte, id []byte) bool {
 	return slices.ContainsFunc(ids, func(x []byte) bool { return bytes.Equal(x, id) })
 }
+
+// named volumes of a group, each once.
+func named(c *recordpb.Group, names []string) (list []*recordpb.Volume, _ error) {
+	if len(names) == 0 {
+		return nil, invalid("no volume is named")
+	}
+	for _, name := range names {
+		switch v := layout.Find(c, name); {
+		case v == nil:
+			return nil, notFound("group %s has no volume %q; holdfast volume list %[1]s has all", c.Name, name)
+		case slices.Contains(list, v):
+			return nil, invalid("volume %s is named twice", name)
+		default:
+			list = append(list, v)
+		}
+	}
+	return list, nil
+}
+
+// overwrite a record in place, so that pointers to it stay valid.
+func overwrite(v, with *recordpb.Volume) {
+	proto.Reset(v)
+	proto.Merge(v, with)
+}
+
+func dropVolume(next *recordpb.Group, v *recordpb.Volume) {
+	endScrub(next, v.Name)
+	next.Volumes = slices.DeleteFunc(next.Volumes, func(x *recordpb.Volume) bool { return x == v })
+}
+
+func volumeNames(volumes []*recordpb.Volume) (names []string) {
+	for _, v := range volumes {
+		names = append(names, v.Name)
+	}
+	return names
+}
+
+// roleOf a volume, as the API has it.
+func roleOf(v *recordpb.Volume) string {
+	switch {
+	case v.Snapshot != nil:
+		return "snapshot"
+	case v.Cache != nil:
+		return "cache"
+	case v.Log, v.Replica != nil:
+		return "log"
+	}
+	return ""
+}
+
+// fillKind is the kind of the task that copies into a volume.
+func fillKind(v *recordpb.Volume) string {
+	switch from := v.Tracking.GetFill().GetFrom(); {
+	case from == nil || from.Moment != 0:
+		return "fill"
+	case bytes.Equal(from.Volume, v.Id):
+		return "reattach"
+	}
+	return "restore"
+}
+
+func includes(volumes []*recordpb.Volume, id []byte) bool {
+	return slices.ContainsFunc(volumes, func(v *recordpb.Volume) bool { return bytes.Equal(v.Id, id) })
+}

@@ -43,16 +43,6 @@ func overlapsAny(x *replicapb.Range, others []*replicapb.Range) bool {
 	})
 }
 
-// firstBad returns the first bad blocks of a volume that end beyond an offset; nil: there are none.
-func firstBad(live *replicapb.State, v *replicapb.Volume, beyond int64) *replicapb.Range {
-	for _, x := range live.GetBad() {
-		if x.Volume == v.GetNumber() && x.Offset+x.Length > beyond {
-			return x
-		}
-	}
-	return nil
-}
-
 // badBlockWords tell the administrator of a Primary how to get rid of bad blocks.
 func (r replica) badBlockWords(volume string, bad *replicapb.Range) string {
 	return fmt.Sprintf("no site has the %s at byte %d of volume %s. Restore the file that lies there, or give them "+

@@ -18,12 +18,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// Roles of a member.
-const (
-	rolePrimary   = replicapb.Role_ROLE_PRIMARY
-	roleSecondary = replicapb.Role_ROLE_SECONDARY
-)
-
 // replicaWork is what a group keeps for its site and its replicas beside the records. Losing it loses nothing: V3.
 type replicaWork struct {
 	// busy is held by a command of people about a site or a replica, before snapshotWork.busy. What meets a need never
@@ -343,18 +337,6 @@ func (r replica) revised(live *replicapb.State, f replicaEdit) edit {
 		}
 		return nil
 	})
-}
-
-// markTorn a volume whose restore through its replica's log is given up, or has brought a torn snapshot. The next
-// configuration tells all sites.
-func markTorn(next *recordpb.Group, v *recordpb.Volume) {
-	if !layout.Rewriting(v) {
-		return
-	}
-	x := layout.Configured(layout.LogOf(next, v).GetReplica().GetConfig(), v.Binding.GetNumber())
-	if x != nil {
-		x.Torn = true
-	}
 }
 
 // reconfigure the replica, which only its Primary may: V17. It returns when the log has the change, or is slow. The

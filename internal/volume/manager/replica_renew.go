@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -63,10 +62,6 @@ func (r replica) failedParts(state *iodpb.StateResponse) []*recordpb.Volume {
 		return !failed(v) && (v.Tracking == nil || !failed(volumeByID(c, v.Tracking.Log))) &&
 			(v.Replica == nil || !r.in(state).GetRescuable())
 	})
-}
-
-func includes(volumes []*recordpb.Volume, id []byte) bool {
-	return slices.ContainsFunc(volumes, func(v *recordpb.Volume) bool { return bytes.Equal(v.Id, id) })
 }
 
 // onlyLog: no volume loses its content.

@@ -266,17 +266,6 @@ func (g *group) replaceDisk(ctx context.Context, why cause, disk *recordpb.Disk,
 	return notes, nil
 }
 
-// abandon volumes whose disks have failed: iod ends them, although it can't flush them.
-func (g *group) abandon(ctx context.Context, volumes []*recordpb.Volume) error {
-	for _, v := range volumes {
-		g.misaligned++ // if the change fails, they are served again
-		if err := g.m.iod.remove(ctx, [][]byte{v.Id}, true); err != nil && KindOf(err) != Lost {
-			return err
-		}
-	}
-	return nil
-}
-
 func (r replica) repairAfterReplacement(ctx context.Context, token uint64) (notes []string) {
 	p, err := r.planRepair(ctx, &v1.RepairReplicaRequest{}, token)
 	if err == nil && p.heir != "" {

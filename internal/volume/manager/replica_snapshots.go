@@ -142,9 +142,6 @@ func (g *group) awaitApplied(ctx context.Context, volumes []*recordpb.Volume) {
 	}
 }
 
-// awaitChange that is under way. The records show its snapshots before iod serves them.
-func (g *group) awaitChange() { g.m.Lock(&g.change)() }
-
 // keepState in snapshots, for a replica that waits between two batches.
 func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.Purpose) error {
 	g := r.g
@@ -208,21 +205,6 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	return nil
 }
 
-// keepsFallback refuses to delete the state that a takeover goes back to, unless all of it goes by force: a part would
-// be restored as if it were whole.
-func (g *group) keepsFallback(v *recordpb.Volume, q *v1.DeleteSnapshotsRequest) error {
-	if !layout.Fallback(v) {
-		return nil
-	}
-	c := g.Config()
-	all := volumeNames(layout.Marked(c, layout.LogOf(c, layout.SourceOf(c, v)), v.Snapshot.Mark))
-	if q.Force && !slices.ContainsFunc(all, func(name string) bool { return !slices.Contains(q.Snapshots, name) }) {
-		return nil
-	}
-	return refused("snapshot %s keeps the last usable state of a replica: wait until that is resynchronised, or give "+
-		"the state up by deleting all of these with --force: %s", v.Name, strings.Join(all, " "))
-}
-
 // revert the volumes to the snapshots with a mark. They read as those at once.
 func (r replica) revert(ctx context.Context, mark string) error {
 	g := r.g
@@ -245,21 +227,6 @@ func (r replica) revert(ctx context.Context, mark string) error {
 		equip: plan.equip, apply: plan.apply, evicted: slices.Concat(kept, plan.sources), force: true,
 	})
 	return cmp.Or(err, g.behind)
-}
-
-// goesBack: a replicated volume is being restored to its last usable state, below its replica.
-func goesBack(v *recordpb.Volume) bool {
-	return v.GetBinding() != nil && v.Tracking.GetFill() != nil && fillKind(v) == "restore" && !layout.Rewriting(v)
-}
-
-// goingBackAdvice is for such a restore that can't end. It is never simply given up: the replica would go on with
-// blocks that its history does not have.
-func goingBackAdvice(c *recordpb.Group, v *recordpb.Volume) string {
-	r := c.Name + "/" + layout.LogOf(c, v).Replica.Config.Name
-	return fmt.Sprintf("If that is for good, holdfast replica repair %s %s fills the volume from another site. If no "+
-		"site has a usable copy, run holdfast replica delete %[1]s --force --abandon and holdfast snapshot delete "+
-		"%[3]s/%[4]s --force, which leaves %[2]s torn", r, v.Name, c.Name,
-		volumeByID(c, layout.Original(v.Tracking.Fill)).GetName())
 }
 
 // makeRoom in the caches of the snapshots with a mark.

@@ -172,14 +172,6 @@ func (g *group) diskFault(v *recordpb.Volume) string {
 	return ""
 }
 
-// lostBlocks counts those of a volume that no plex has right.
-func lostBlocks(v *recordpb.Volume, state *iodpb.StateResponse) (n int64) {
-	for _, part := range layout.Parts(v) {
-		n += mirrorState(volumeState(state, v.Id), part.Id).GetLost()
-	}
-	return n
-}
-
 // knownBlocks counts those of them that the replica knows of. It judges these itself.
 func knownBlocks(v *recordpb.Volume, state *iodpb.StateResponse, live *replicapb.State) (n int64) {
 	damaged := damagedRanges(v, volumeState(state, v.Id))

@@ -51,13 +51,6 @@ func (s snapshotService) Create(
 	})
 }
 
-func volumeNames(volumes []*recordpb.Volume) (names []string) {
-	for _, v := range volumes {
-		names = append(names, v.Name)
-	}
-	return names
-}
-
 // A taking is a request for snapshots of some sources at one moment.
 type taking struct {
 	*v1.CreateSnapshotsRequest

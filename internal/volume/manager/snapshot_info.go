@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -230,35 +229,4 @@ func (g *group) judgeSnapshots(j *verdict, v *recordpb.Volume, state *iodpb.Stat
 		return g.unavailable(v, state)
 	}
 	return ""
-}
-
-// roleOf a volume, as the API has it.
-func roleOf(v *recordpb.Volume) string {
-	switch {
-	case v.Snapshot != nil:
-		return "snapshot"
-	case v.Cache != nil:
-		return "cache"
-	case v.Log, v.Replica != nil:
-		return "log"
-	}
-	return ""
-}
-
-// fillKind is the kind of the task that copies into a volume.
-func fillKind(v *recordpb.Volume) string {
-	switch from := v.Tracking.GetFill().GetFrom(); {
-	case from == nil || from.Moment != 0:
-		return "fill"
-	case bytes.Equal(from.Volume, v.Id):
-		return "reattach"
-	}
-	return "restore"
-}
-
-func fillProgress(v *recordpb.Volume, live *iodpb.VolumeState) (left, total int64) {
-	if f := live.GetSnapshots().GetFill(); f.GetId() == v.Tracking.Fill.Id {
-		return f.Left, f.Total
-	}
-	return v.Length, v.Length
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -121,15 +122,6 @@ func dropSnapshot(next *recordpb.Group, v *recordpb.Volume) error {
 		overwrite(source, without)
 	}
 	dropVolume(next, v)
-	return nil
-}
-
-func inNoSet(c *recordpb.Group, v *recordpb.Volume) error {
-	for _, set := range c.VolumeSets {
-		if slices.Contains(set.Volumes, v.Name) {
-			return refused("volume %s belongs to volume set %s: take it out first", v.Name, set.Name)
-		}
-	}
 	return nil
 }
 
@@ -304,4 +296,19 @@ func (g *group) abandonIfLost(ctx context.Context, v *recordpb.Volume) error {
 	}
 	g.idle[string(v.Id)] = missingDisk(disk)
 	return g.abandon(ctx, []*recordpb.Volume{v})
+}
+
+// keepsFallback refuses to delete the state that a takeover goes back to, unless all of it goes by force: a part would
+// be restored as if it were whole.
+func (g *group) keepsFallback(v *recordpb.Volume, q *v1.DeleteSnapshotsRequest) error {
+	if !layout.Fallback(v) {
+		return nil
+	}
+	c := g.Config()
+	all := volumeNames(layout.Marked(c, layout.LogOf(c, layout.SourceOf(c, v)), v.Snapshot.Mark))
+	if q.Force && !slices.ContainsFunc(all, func(name string) bool { return !slices.Contains(q.Snapshots, name) }) {
+		return nil
+	}
+	return refused("snapshot %s keeps the last usable state of a replica: wait until that is resynchronised, or give "+
+		"the state up by deleting all of these with --force: %s", v.Name, strings.Join(all, " "))
 }

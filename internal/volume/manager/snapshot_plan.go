@@ -1,22 +1,17 @@
 package manager
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
-	"fmt"
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
-	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
 // snapshotLevel is the level of disk groups that has snapshots.
@@ -160,86 +155,6 @@ func (g *group) readyFor(ctx context.Context, change *draft) error {
 	return nil
 }
 
-// uses says who has some volumes open.
-func (g *group) uses(ctx context.Context, volumes []*recordpb.Volume) (list []string) {
-	if len(volumes) == 0 {
-		return nil
-	}
-	state := g.m.look(ctx, g).state
-	var infos []*v1.VolumeInfo
-	for _, v := range volumes {
-		infos = append(infos, describe(g.Config(), v, volumeState(state, v.Id)))
-	}
-	g.m.Machine.CountUsers(infos)
-	for _, v := range infos {
-		for _, u := range v.Users {
-			list = append(list, fmt.Sprintf("%s is in use on node %s", v.Name, u.Node))
-		}
-		for _, e := range v.Exports {
-			if e.Clients > 0 && e.Address != lent {
-				list = append(list, fmt.Sprintf("%s is in use at %s", v.Name, e.Address))
-			}
-		}
-	}
-	return list
-}
-
-// evict ends all ways to a volume, and with them what the kernel has cached of it: V15. The caller has g.change.
-func (g *group) evict(ctx context.Context, id []byte, force bool) error {
-	state, err := g.m.iod.state(ctx)
-	if err != nil {
-		return err
-	}
-	if holds(state.Left, id) && volumeState(state, id) == nil {
-		if !force {
-			return refused("a block device of the volume waits for its disks: --force ends it")
-		}
-		return g.m.iod.remove(ctx, [][]byte{id}, true)
-	}
-	for _, e := range volumeState(state, id).GetExports() {
-		if err := g.m.iod.unexport(ctx, id, e, force || e.Address == lent); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// replaces says whether the records give a volume other content than the table in force does.
-func replaces(v *recordpb.Volume, live *tablepb.Table) bool {
-	if view := live.GetRoot().GetView(); view != nil && view.Moment != v.Snapshot.GetMoment() {
-		return true
-	}
-	f := v.Tracking.GetFill()
-	return live != nil && f.GetFrom() != nil && !bytes.Equal(f.From.Volume, v.Id) &&
-		f.Id != cmp.Or(live.Snapshots.GetFill(), live.Snapshots.GetRewrite()).GetId()
-}
-
-// offered refuses a volume that users must not have.
-func offered(c *recordpb.Group, v *recordpb.Volume) error {
-	if why := layout.Withheld(c, v); why != "" {
-		return refused("volume %s can't be used: %s", v.Name, why)
-	}
-	return nil
-}
-
-// named volumes of a group, each once.
-func named(c *recordpb.Group, names []string) (list []*recordpb.Volume, _ error) {
-	if len(names) == 0 {
-		return nil, invalid("no volume is named")
-	}
-	for _, name := range names {
-		switch v := layout.Find(c, name); {
-		case v == nil:
-			return nil, notFound("group %s has no volume %q; holdfast volume list %[1]s has all", c.Name, name)
-		case slices.Contains(list, v):
-			return nil, invalid("volume %s is named twice", name)
-		default:
-			list = append(list, v)
-		}
-	}
-	return list, nil
-}
-
 func namedSnapshots(c *recordpb.Group, names []string) ([]*recordpb.Volume, error) {
 	list, err := named(c, names)
 	for _, v := range list {
@@ -248,33 +163,6 @@ func namedSnapshots(c *recordpb.Group, names []string) ([]*recordpb.Volume, erro
 		}
 	}
 	return list, err
-}
-
-// eachOf makes an edit of one that changes a volume.
-func eachOf(volumes []*recordpb.Volume, f func(next *recordpb.Group, v *recordpb.Volume) error) edit {
-	return func(next *recordpb.Group) error {
-		for _, was := range volumes {
-			v := volumeByID(next, was.Id)
-			if v == nil {
-				return notFound("volume %s was deleted meanwhile", was.Name)
-			}
-			if err := f(next, v); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-}
-
-// overwrite a record in place, so that pointers to it stay valid.
-func overwrite(v, with *recordpb.Volume) {
-	proto.Reset(v)
-	proto.Merge(v, with)
-}
-
-func dropVolume(next *recordpb.Group, v *recordpb.Volume) {
-	endScrub(next, v.Name)
-	next.Volumes = slices.DeleteFunc(next.Volumes, func(x *recordpb.Volume) bool { return x == v })
 }
 
 func (m *Manager) newMoment() uint64 { return binary.BigEndian.Uint64(m.newID()) | 1 }

@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
-	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
@@ -239,11 +238,6 @@ func fillObstacle(c *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState
 	return text + "; then restore another snapshot or a backup"
 }
 
-// roleAt is this site's role in the replica of a volume; 0: it is not known.
-func (g *group) roleAt(v *recordpb.Volume, state *iodpb.StateResponse) replicapb.Role {
-	return volumeState(state, v.Binding.GetLog()).GetReplica().GetRole()
-}
-
 // restoreEnded refuses what would leave other sites with a volume that is half restored.
 func restoreEnded(c *recordpb.Group, volumes []*recordpb.Volume) error {
 	for _, v := range volumes {
@@ -252,4 +246,19 @@ func restoreEnded(c *recordpb.Group, volumes []*recordpb.Volume) error {
 		}
 	}
 	return nil
+}
+
+// goesBack: a replicated volume is being restored to its last usable state, below its replica.
+func goesBack(v *recordpb.Volume) bool {
+	return v.GetBinding() != nil && v.Tracking.GetFill() != nil && fillKind(v) == "restore" && !layout.Rewriting(v)
+}
+
+// goingBackAdvice is for such a restore that can't end. It is never simply given up: the replica would go on with
+// blocks that its history does not have.
+func goingBackAdvice(c *recordpb.Group, v *recordpb.Volume) string {
+	r := c.Name + "/" + layout.LogOf(c, v).Replica.Config.Name
+	return fmt.Sprintf("If that is for good, holdfast replica repair %s %s fills the volume from another site. If no "+
+		"site has a usable copy, run holdfast replica delete %[1]s --force --abandon and holdfast snapshot delete "+
+		"%[3]s/%[4]s --force, which leaves %[2]s torn", r, v.Name, c.Name,
+		volumeByID(c, layout.Original(v.Tracking.Fill)).GetName())
 }

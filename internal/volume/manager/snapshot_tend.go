@@ -52,14 +52,6 @@ func (g *group) keepSnapshots() {
 	})
 }
 
-// upkeep is an edit by the manager's own decision. Most change nothing, and those do not disturb iod.
-func (g *group) upkeep(ctx context.Context, action string, f edit) error {
-	if c, err := g.draft(f); c == nil {
-		return err
-	}
-	return g.edit(ctx, cause{"vold", action}, false, f)
-}
-
 // tidySnapshots records what iod has finished, and removes what nothing needs any more. The caller has
 // g.snapshots.busy.
 func (g *group) tidySnapshots(ctx context.Context) error {
@@ -200,4 +192,17 @@ func (g *group) strengthen(next *recordpb.Group, serving *recordpb.Volume) error
 		}
 	}
 	return nil
+}
+
+// reclaimSnapshots gives back the space of snapshots, logs and caches that have gone since an earlier configuration.
+func (g *group) reclaimSnapshots(ctx context.Context, before *recordpb.Group) {
+	for _, v := range before.Volumes {
+		switch {
+		case roleOf(v) == "" || volumeByID(g.Config(), v.Id) != nil:
+		case v.Snapshot.GetKind() == layout.BrokenOff:
+			g.reclaimFreed(ctx, layout.SourceOf(before, v))
+		case len(v.Plexes) > 0:
+			g.reclaimFreed(ctx, v)
+		}
+	}
 }

@@ -142,3 +142,25 @@ func tornWords(c *recordpb.Group, v *recordpb.Volume) string {
 	return fmt.Sprintf("volume %s is torn, so it may be a mix of older and newer blocks: %s, or check its data and "+
 		"run holdfast replica accept %s/%[1]s %[1]s", v.Name, remedy, c.Name)
 }
+
+// firstBad returns the first bad blocks of a volume that end beyond an offset; nil: there are none.
+func firstBad(live *replicapb.State, v *replicapb.Volume, beyond int64) *replicapb.Range {
+	for _, x := range live.GetBad() {
+		if x.Volume == v.GetNumber() && x.Offset+x.Length > beyond {
+			return x
+		}
+	}
+	return nil
+}
+
+// markTorn a volume whose restore through its replica's log is given up, or has brought a torn snapshot. The next
+// configuration tells all sites.
+func markTorn(next *recordpb.Group, v *recordpb.Volume) {
+	if !layout.Rewriting(v) {
+		return
+	}
+	x := layout.Configured(layout.LogOf(next, v).GetReplica().GetConfig(), v.Binding.GetNumber())
+	if x != nil {
+		x.Torn = true
+	}
+}
