@@ -144,7 +144,7 @@ func (g *group) zeroAside(u *unzeroed) {
 		}
 		err := g.zeroSlowly(g.life, u)
 		_ = g.m.report(err, "new space is not zeroed", "volume", g.Config().Name+"/"+u.volume)
-		g.replicas.news++
+		g.replicas.wake()
 	})
 }
 

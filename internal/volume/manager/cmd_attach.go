@@ -63,7 +63,7 @@ func (s volumeService) Detach(ctx context.Context, q *v1.DetachVolumeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	_ = g.protectHere(ctx) // a Secondary refuses the flush of a device that the kernel takes for writable
+	_ = g.replicas.protectHere(ctx) // a Secondary refuses the flush of a device that the kernel takes for writable
 	_, err = s.change(ctx, q.Volume, "detach", false,
 		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			v.Attached, v.AttachedReadOnly = false, false

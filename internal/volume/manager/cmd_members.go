@@ -275,14 +275,14 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 		}
 		if len(gone) > 0 && !q.Force {
 			return refused("no other complete copy is there of: %s. Bring the old disk back, or give them up with "+
-				"--force%s", strings.Join(gone, ", "), g.repairAdvice(old))
+				"--force%s", strings.Join(gone, ", "), g.replicas.repairAdvice(old))
 		}
 		lost = gone
 		next.Disks = changed.Disks
 		next.Volumes = changed.Volumes
 		return nil
 	}
-	notes, err := g.replaceDisk(ctx, byCaller(ctx, "dg replace-disk "+q.Disk), old, exchange)
+	notes, err := g.replicas.replaceDisk(ctx, byCaller(ctx, "dg replace-disk "+q.Disk), old, exchange)
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func (s volumeService) ChangeSet(
 		return nil, err
 	}
 	info := &v1.VolumeSetInfo{}
-	err = g.changeSet(ctx, byCaller(ctx, "volume set "+name), name, q.Add, func(next *recordpb.Group) error {
+	err = g.replicas.changeSet(ctx, byCaller(ctx, "volume set "+name), name, q.Add, func(next *recordpb.Group) error {
 		set := findSet(next, name)
 		if set == nil {
 			if err := layout.CheckName("volume set", name); err != nil {

@@ -51,7 +51,7 @@ func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []
 	}
 	if v.Tracking.GetFill().GetFrom() != nil && v.Snapshot.GetBroken() == "" {
 		left, total := fillProgress(v, live)
-		add(fillKind(v), v.Name, total-left, total, 0).Obstacle = fillObstacle(g, v, live)
+		add(fillKind(v), v.Name, total-left, total, 0).Obstacle = fillTaskObstacle(g, v, live)
 	}
 	if t := scrubOf(g, v.Name); t != nil {
 		s := scrubState(v, live)

@@ -157,9 +157,7 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 		return nil, err
 	}
 	if v.Snapshot != nil {
-		_, err := snapshotService(s).Delete(ctx,
-			&v1.DeleteSnapshotsRequest{Group: g.Config().Name, Snapshots: []string{v.Name}, Force: q.Force})
-		return &v1.DeleteVolumeResponse{}, err
+		return &v1.DeleteVolumeResponse{}, g.snapshots.delete(ctx, v, q.Force)
 	}
 	defer g.reclaimDeleted(ctx, v)
 	_, err = s.change(ctx, q.Volume, "delete", q.Force,
@@ -180,7 +178,7 @@ func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1
 	}
 	info, err := s.change(ctx, q.Volume, "start", false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			return v, g.startWithLog(ctx, next, v, q.Force)
+			return v, g.snapshots.startVolume(ctx, next, v, q.Force)
 		})
 	return &v1.StartVolumeResponse{Volume: info}, err
 }
@@ -254,7 +252,7 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 		return nil, err
 	}
 	if v.Cache != nil && q.Size < v.Length {
-		if err := g.shrinkCache(ctx, v, q.Size); err != nil {
+		if err := g.snapshots.shrinkCache(ctx, v, q.Size); err != nil {
 			return nil, err
 		}
 		return &v1.ResizeVolumeResponse{Volume: s.info(ctx, g, v.Name)}, nil
@@ -264,7 +262,7 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 			return nil, refused("volume %s is replicated, and all its sites zero new space: leave --no-zero out",
 				v.Name)
 		}
-		if err := g.growReplicated(ctx, v, q.Size); err != nil {
+		if err := g.replicas.growVolume(ctx, v, q.Size); err != nil {
 			return nil, err
 		}
 		return &v1.ResizeVolumeResponse{Volume: s.info(ctx, g, v.Name)}, nil
@@ -292,7 +290,7 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 			if err := g.blank(ctx, next, v, changed); err != nil {
 				return nil, err
 			}
-			g.trackGrowth(ctx, v, changed)
+			g.snapshots.trackGrowth(ctx, v, changed)
 			return changed, nil
 		})
 	return &v1.ResizeVolumeResponse{Volume: info}, err

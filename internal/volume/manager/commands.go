@@ -79,7 +79,7 @@ func (m *Manager) commands() []command {
 	return []command{
 		repeatable(d.List), once(d.Init), once(d.Clear), once(d.Identify), once(d.Share),
 		once(fileSystemService{m}.Resize), once(fileSystemService{m}.Fit), repeatable(g.Reclaim),
-		once(fileSystemService{m}.Freeze), once(fileSystemService{m}.Thaw), once(fileSystemService{m}.Protect),
+		once(fileSystemService{m}.Freeze), once(fileSystemService{m}.Thaw),
 		repeatable(pathService{m}.List), repeatable(pathService{m}.SetPath), repeatable(pathService{m}.SetPolicy),
 
 		repeatable(g.List), repeatable(g.Show), repeatable(g.History), repeatable(g.ShowCluster), repeatable(g.Set),
@@ -100,8 +100,7 @@ func (m *Manager) commands() []command {
 
 // Do a request of the services in api/holdfast/v1/volumes.proto, in the calling fiber.
 func (m *Manager) Do(ctx context.Context, from Caller, q proto.Message) (answer proto.Message, err error) {
-	all := append(m.commands(), snapshotService{m}.commands()...)
-	all = append(all, replicaService{m}.commands()...)
+	all := slices.Concat(m.commands(), snapshotCommands(m), replicaCommands(m))
 	i := slices.IndexFunc(all, func(c command) bool { return c.takes(q) })
 	if i < 0 {
 		return nil, invalid("%s is no command of the volume manager", proto.MessageName(q))

@@ -24,9 +24,9 @@ type deviceWork struct {
 
 // keepDevices of a group in step with its replicas and snapshots.
 func (g *group) keepDevices() {
-	news := func() [3]uint64 { return [3]uint64{g.replicas.news, g.Config().Generation, g.aligned} }
+	news := func() [3]uint64 { return [3]uint64{g.replicas.wakeCount(), g.Config().Generation, g.aligned} }
 	keep(g.life, g.m, lookEvery, news, func() error {
-		err := errors.Join(g.protectAll(g.life), g.m.preferOriginals(g.life, g.Config()))
+		err := errors.Join(g.replicas.protectAll(g.life), g.m.preferOriginals(g.life, g.Config()))
 		if g.life.Err() != nil {
 			return nil
 		}

@@ -5,6 +5,21 @@
 // News only wakes the manager. It then asks iod, the disks and the cluster how things stand, and acts on the
 // difference to what was decided. So news that comes early, twice or never changes no outcome.
 //
+// # Parts
+//
+// The name of a file says to which part it belongs.
+//
+//	part       files                    entry points       decides on
+//	replicas   replica_*.go, site_*.go  replica_entry.go   sites, members, roles, repairs, verification
+//	snapshots  snapshot_*.go            snapshot_entry.go  snapshots, caches, schedules, restores, diffs
+//	core       all others                                  disks, groups, volumes, changes, iod, the cluster
+//
+// A part may use all of the parts below it in this table. Of a part above it, it may use only the types and functions
+// of the entry file, and no field. TestManagerParts in internal/dev/archtest checks that. The commands of the core are
+// mostly in cmd_*.go. To learn the package, read manager.go, group.go, change.go and align.go, then the entry files.
+//
+// # Invariants
+//
 //	V1   A change holds the I/O that it touches, is decided on the disks, and only then takes effect: prepare at iod,
 //	     commit, resume. What is not decided leaves nothing behind.
 //	V2   A group has one change at a time. A command first gives iod what earlier changes have decided.

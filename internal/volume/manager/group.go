@@ -30,11 +30,9 @@ type group struct {
 	zeroed   []*recordpb.Subdisk
 	zeroings []*zeroing
 
-	snapshots  snapshotWork
-	replicas   replicaWork
-	protection protection
-	// replaying are the snapshots that are writable only until their file system's log is replayed.
-	replaying [][]byte
+	// snapshots and replicas belong to those parts. The core only calls their entry points.
+	snapshots *snapshotWork
+	replicas  *replicaWork
 
 	// disks by identity.
 	disks map[string]*disk
@@ -66,6 +64,8 @@ type group struct {
 // add a group that was imported. The caller starts it.
 func (m *Manager) add(s *session.Group, scan *session.Scan) *group {
 	g := &group{Group: s, m: m, disks: map[string]*disk{}, absences: absences{}}
+	g.snapshots = newSnapshotWork(g)
+	g.replicas = newReplicaWork(g)
 	g.inherited = m.awaits(g.ID().String()) != nil
 	g.life, g.end = context.WithCancelCause(m.life)
 	g.behind = errNoIod
@@ -96,8 +96,8 @@ func (g *group) start() {
 	})
 	g.m.Until(g.life, func() bool { return tried })
 	g.m.Go(g.keepTending)
-	g.m.Go(g.keepSnapshots)
-	g.m.Go(g.keepReplicas)
+	g.m.Go(g.snapshots.run)
+	g.m.Go(g.replicas.run)
 	if g.m.FileSystems != nil {
 		g.m.Go(g.keepDevices)
 	}

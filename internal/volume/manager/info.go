@@ -144,7 +144,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 			j.say("a copy has failed, and writes wait until the group has recorded that: %s", why)
 		}
 	}
-	failure := cmp.Or(g.judgeSnapshots(&j, v, s.state), g.judgeReplicated(&j, v, s.state))
+	failure := cmp.Or(g.snapshots.judge(&j, v, s.state), g.replicas.judge(&j, v, s.state))
 	info.State = v1.VolumeState_VOLUME_STATE_FAILED
 	switch decided, _ := layout.Table(c, v); { // it was checked before it was decided
 	case !startable(v):

@@ -35,13 +35,13 @@ type Manager struct {
 	set     *session.Set
 	iod     *dataPath
 	cluster *cluster
+	// sites belongs to the part for replicas. The core only calls its entry points.
+	sites *siteWork
 
 	// admin is held by who imports, deports or prepares disks.
 	admin fiber.Lock
 	// routing is held by who gives iod the paths of disks, disabling by who disables one.
 	routing, disabling fiber.Lock
-	// listening is held by who tells Sites where to listen.
-	listening fiber.Lock
 	// groups that are imported, sorted by name.
 	groups []*group
 	// awaited groups are shared, and a vold before this one had them. This one imports them once it can write their
@@ -64,6 +64,7 @@ func New(life context.Context, c Config) *Manager {
 	}
 	m.loads.of = map[string]*load{}
 	m.iod = &dataPath{m: m}
+	m.sites = newSiteWork(m)
 	m.devices = deviceWork{thaws: map[string]Thaw{}, preferred: map[string]string{}}
 	m.cluster = &cluster{
 		m: m, listed: map[string][16]byte{}, orphans: map[ondisk.ID]time.Duration{}, claiming: map[ondisk.ID]bool{},
@@ -86,7 +87,7 @@ func (m *Manager) Start() {
 	m.autoimport(m.life)
 	m.Go(m.keepImporting)
 	if m.Sites != nil {
-		m.Go(m.keepListening)
+		m.Go(m.sites.run)
 	}
 	m.Go(m.keepCheckingHealth)
 	m.Go(m.cluster.keepFollowing)

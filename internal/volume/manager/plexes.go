@@ -39,9 +39,9 @@ func (g *group) heard(volume string, e *iodpb.Event) {
 	case *iodpb.Event_RelayoutReady:
 		g.stirred++
 	case *iodpb.Event_SnapshotsChanged:
-		g.snapshots.news++
+		g.snapshots.wake()
 	case *iodpb.Event_Replica:
-		g.heardOfReplica(k.Replica)
+		g.replicas.handleEvent(k.Replica)
 	case *iodpb.Event_DiskFailed:
 		d := g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error, true)
 		d.hurtUsers = mediumError(k.DiskFailed.Error) && g.m.Now() >= d.excused

@@ -38,7 +38,7 @@ func (g *group) present(ctx context.Context) error {
 		if volumeState(state, v.Id) == nil || g.life.Err() != nil {
 			return
 		}
-		if holds(g.replaying, v.Id) && !v.ReadOnly {
+		if g.snapshots.awaitsReplay(v) {
 			return
 		}
 		if offered(g.Config(), v) != nil || replaces(v, volumeState(state, v.Id).Table) {
@@ -48,7 +48,7 @@ func (g *group) present(ctx context.Context) error {
 			faults = append(faults, fmt.Errorf("volume %s can't be presented: %v", v.Name, err))
 		}
 	})
-	_ = g.protectHere(ctx) // keepDevices repeats what fails
+	_ = g.replicas.protectHere(ctx) // keepDevices repeats what fails
 	return errors.Join(faults...)
 }
 

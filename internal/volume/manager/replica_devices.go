@@ -119,7 +119,7 @@ func (v visit) Promoted(ctx context.Context, q *sitepb.PromotedRequest) (*sitepb
 
 // followRole gives the devices a role that they do not have yet, before anybody is told of it.
 func (r replica) followRole(ctx context.Context, role replicapb.Role) {
-	p := &r.g.protection
+	p := &r.g.replicas.protection
 	if r.g.m.FileSystems == nil || role == 0 || p.roles[string(r.id)] == role {
 		return
 	}
@@ -149,7 +149,7 @@ func (g *group) protectHere(ctx context.Context) error {
 	if m.FileSystems == nil || g.Config().Site == nil {
 		return nil
 	}
-	defer m.Lock(&g.protection.here)()
+	defer m.Lock(&g.replicas.protection.here)()
 	state, err := m.iod.state(ctx)
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (m *Manager) protect(ctx context.Context, c *recordpb.Group, v *recordpb.Vo
 
 // protectElsewhere has other nodes set the flags of theirs.
 func (g *group) protectElsewhere(ctx context.Context) error {
-	m, p := g.m, &g.protection
+	m, p := g.m, &g.replicas.protection
 	if g.Config().Site == nil || !g.Shared() {
 		return nil
 	}

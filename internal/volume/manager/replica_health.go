@@ -288,7 +288,7 @@ func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 		degrade("it refuses writes until site %s answers whether it has taken the role; if that site is lost, "+
 			"holdfast replica takeover %s --force takes the role back", live.Offered, r)
 	}
-	if err := r.g.replicas.deaf; err != nil {
+	if err := r.g.replicas.listenErr; err != nil {
 		degrade("other sites can't give this one commands: %v", err)
 	}
 	if log := r.log(); layout.Copies(r.g.Config(), log) < int(log.Rules.GetMirrors()) {

@@ -11,25 +11,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
-
-// replicaWork is what a group keeps for its site and its replicas beside the records. Losing it loses nothing: V3.
-type replicaWork struct {
-	// busy is held by a command of people about a site or a replica, before snapshotWork.busy. What meets a need never
-	// waits for it.
-	busy fiber.Lock
-	// news counts iod's hints.
-	news uint64
-	// deaf says why the site does not listen.
-	deaf error
-	// members by the identity of their log.
-	members map[string]*memberWork
-}
 
 type memberWork struct {
 	// obstacle is why a need is not met, and announced the last need of which people were told.
@@ -225,12 +211,12 @@ func (r replica) glance(ctx context.Context) *replicapb.State {
 func (r replica) await(ctx context.Context, d time.Duration, ok func(*replicapb.State) bool) (*replicapb.State, bool) {
 	m := r.g.m
 	for end, pause := m.Now()+d, retryFirst; ; pause = min(2*pause, retryCalm) {
-		seen := r.g.replicas.news
+		seen := r.g.replicas.wakeups
 		live := r.glance(ctx)
 		if done := ok(live); done || m.Now() >= end || ctx.Err() != nil || r.g.life.Err() != nil {
 			return live, done
 		}
-		m.Within(ctx, pause, func() bool { return r.g.replicas.news != seen })
+		m.Within(ctx, pause, func() bool { return r.g.replicas.wakeups != seen })
 	}
 }
 

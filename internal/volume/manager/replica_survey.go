@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -200,3 +201,24 @@ func fitnessInfo(f *replicapb.Fitness, consistent bool) *v1.ReplicaFitness {
 }
 
 func isFit(f *v1.ReplicaFitness) bool { return f.GetVerdict() == verdictNames[verdictFit] }
+
+// replicaLackingBlocks names a replica of some volumes that has lost blocks which its disks can read, or returns "".
+func (g *group) replicaLackingBlocks(volumes []*recordpb.Volume, state *iodpb.StateResponse) string {
+	for _, member := range g.allReplicas() {
+		live, bound := member.in(state), member.bound()
+		var unexplained int64
+		for _, bad := range live.GetBad() {
+			unexplained += bad.Length / checksummed
+		}
+		for _, v := range bound {
+			if live != nil {
+				unexplained -= knownBlocks(v, state, live)
+			}
+		}
+		restored := slices.ContainsFunc(bound, func(v *recordpb.Volume) bool { return includes(volumes, v.Id) })
+		if restored && unexplained > 0 {
+			return member.String()
+		}
+	}
+	return ""
+}

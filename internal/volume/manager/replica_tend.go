@@ -19,7 +19,7 @@ import (
 // the records, so any master ends what another one has begun: V14.
 func (g *group) keepReplicas() {
 	g.m.Go(g.keepInquiring)
-	news := func() [3]uint64 { return [3]uint64{g.replicas.news, g.Config().Generation, g.aligned} }
+	news := func() [3]uint64 { return [3]uint64{g.replicas.wakeups, g.Config().Generation, g.aligned} }
 	keep(g.life, g.m, lookEvery, news, func() error {
 		maps.DeleteFunc(g.replicas.members, func(id string, _ *memberWork) bool {
 			return volumeByID(g.Config(), []byte(id)) == nil
@@ -33,14 +33,6 @@ func (g *group) keepReplicas() {
 		}
 		return errors.Join(faults...)
 	})
-}
-
-// heardOfReplica in iod.
-func (g *group) heardOfReplica(news *replicapb.News) {
-	g.replicas.news++
-	if news.Code != "" {
-		g.m.announce(news.Code, "%s", news.Text)
-	}
 }
 
 func (r replica) tend(ctx context.Context) error {
@@ -86,7 +78,7 @@ func (r replica) meet(ctx context.Context, state *iodpb.StateResponse) (err erro
 	}
 	if err == nil {
 		_, err = r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Proceed{Proceed: need.Id}})
-		r.g.replicas.news++
+		r.g.replicas.wake()
 		if err != nil { // the need has changed, or the next round repeats this
 			return passing{err}
 		}

@@ -195,7 +195,10 @@ func (v *verification) end(err error) {
 	life := v.r.g.life
 	r := v.r
 	work := r.work()
-	defer func() { work.verifying, r.g.replicas.news = nil, r.g.replicas.news+1 }()
+	defer func() {
+		work.verifying = nil
+		r.g.replicas.wake()
+	}()
 	if life.Err() != nil {
 		return
 	}
@@ -262,7 +265,7 @@ func (v visit) Digest(ctx context.Context, q *sitepb.DigestRequest) (*sitepb.Dig
 	case q.Done:
 		if len(snapshots) > 0 {
 			work.asked[q.Label] = r.g.m.Now() - forgetVerify
-			r.g.replicas.news++
+			r.g.replicas.wake()
 		}
 		return &sitepb.DigestResponse{}, nil
 	case len(snapshots) == 0 && work.missed[0] == q.Label:

@@ -133,7 +133,7 @@ func (g *group) tendScrubs(ctx context.Context) error {
 			continue // it waits for its volume
 		}
 		switch s := scrubState(v, live); {
-		case s.ended && !t.Paused && g.mendsAfterScrub(ctx, v, state):
+		case s.ended && !t.Paused && g.replicas.mendsAfterScrub(ctx, v, state):
 		case s.ended && !t.Paused:
 			g.m.Log.Info("a scrub has ended", "volume", config.Name+"/"+v.Name, "mismatches", s.mismatches)
 			err = g.recordScrub(ctx, v, s)

@@ -98,7 +98,7 @@ func (g *group) siteInfo() *v1.SiteInfo {
 		Listen: layout.Listen(s), Replicas: layout.SharedWith(c, publicKey(s)),
 		Invitations: int32(len(g.m.invitations(s))),
 	}
-	if err := g.replicas.deaf; err != nil {
+	if err := g.replicas.listenErr; err != nil {
 		info.Fault = "it does not listen: " + err.Error()
 	}
 	return info
@@ -157,9 +157,9 @@ func (s siteService) Invite(ctx context.Context, q *v1.InviteSiteRequest) (*v1.I
 			return err
 		}
 		_ = s.listenAsSites()
-		if g.replicas.deaf != nil {
+		if g.replicas.listenErr != nil {
 			deaf := refused("nobody could use a token, because site %s can't listen: %v; free the port, or give "+
-				"the site an address with another one", site.Name, g.replicas.deaf)
+				"the site an address with another one", site.Name, g.replicas.listenErr)
 			return errors.Join(deaf, g.edit(ctx, cause{why.actor, progress}, false, func(next *recordpb.Group) error {
 				next.Site = proto.CloneOf(before)
 				return nil

@@ -142,13 +142,13 @@ func (m *Manager) keepListening() {
 
 // listenAsSites notes in each group why it does not listen. An address may be about to come, or to be given up.
 func (m *Manager) listenAsSites() error {
-	defer m.Lock(&m.listening)()
+	defer m.Lock(&m.sites.listening)()
 	var groups []*group
 	var sites []LocalSite
 	for _, g := range m.groups {
 		c := g.Config()
 		if len(c.Site.GetPeers())+len(m.invitations(c.Site))+len(layout.ReplicaLogs(c)) == 0 {
-			g.replicas.deaf = nil
+			g.replicas.listenErr = nil
 			continue
 		}
 		groups = append(groups, g)
@@ -156,7 +156,7 @@ func (m *Manager) listenAsSites() error {
 	}
 	faults := m.Sites.Listen(sites)
 	for i, err := range faults {
-		groups[i].replicas.deaf = m.report(err, "a site does not listen", "group", groups[i].Config().Name)
+		groups[i].replicas.listenErr = m.report(err, "a site does not listen", "group", groups[i].Config().Name)
 	}
 	return errors.Join(faults...)
 }

@@ -36,7 +36,7 @@ func (g *group) staysSparse(cache *recordpb.Volume, live *iodpb.CacheState) bool
 		delete(g.snapshots.sparse, string(cache.Id))
 	case !known:
 		g.snapshots.sparse[string(cache.Id)] = g.m.Now()
-		g.m.After(sparseFor, func() { g.snapshots.news++ })
+		g.m.After(sparseFor, func() { g.snapshots.wake() })
 	default:
 		return g.m.Now()-since >= sparseFor
 	}

@@ -29,7 +29,7 @@ func (s snapshotService) Create(
 		if err != nil {
 			return err
 		}
-		g.awaitApplied(ctx, t.sources)
+		g.replicas.awaitApplied(ctx, t.sources)
 		why := byCaller(ctx, "volume snapshot "+few(volumeNames(t.sources)))
 		p := snapshotPlan{why: why, equip: t.equip, apply: t.apply, stuck: &t.stuck}
 		if !q.NoFreeze {

@@ -20,13 +20,13 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 		if err := g.startWithLog(ctx, next, v, false); err != nil {
 			return refused("volume %s belongs to replica %s, whose other sites would not know of an older copy: "+
 				"run holdfast replica repair %[2]s, or holdfast replica delete %[2]s --force --abandon first",
-				v.Name, g.replicaOf(log))
+				v.Name, g.replicas.name(log))
 		}
 		state, err := g.m.iod.state(ctx)
 		if err == nil && volumeState(state, v.Id).GetSnapshots().GetError() != "" {
 			return refused("volume %s belongs to replica %s, whose other sites would not know that it has lost writes: "+
 				"run holdfast replica repair %[2]s %[1]s, or holdfast replica delete %[2]s --force --abandon first",
-				v.Name, g.replicaOf(log))
+				v.Name, g.replicas.name(log))
 		}
 		return err
 	}

@@ -52,7 +52,7 @@ func (g *group) whileFrozen(
 
 // editFrozen makes the change of a plan that takes its moments.
 func (g *group) editFrozen(ctx context.Context, p snapshotPlan, apply edit) error {
-	waiting := g.replaying
+	waiting := g.snapshots.replaying
 	stuck, err := g.whileFrozen(ctx, p.frozen, p.policy, func(unreplayed []string) error {
 		return g.edit(ctx, p.why, p.force, func(next *recordpb.Group) error {
 			err := apply(next)
@@ -63,7 +63,7 @@ func (g *group) editFrozen(ctx context.Context, p snapshotPlan, apply edit) erro
 		})
 	})
 	if err != nil {
-		g.replaying = waiting
+		g.snapshots.replaying = waiting
 		return err
 	}
 	if p.stuck != nil {

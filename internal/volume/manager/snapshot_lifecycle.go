@@ -139,7 +139,7 @@ func (s snapshotService) Refresh(
 ) (*v1.RefreshSnapshotsResponse, error) {
 	m := &v1.RefreshSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "refresh", func(g *group, list []*recordpb.Volume, why cause) error {
-		g.awaitApplied(ctx, sourcesOfSnapshots(g.Config(), list))
+		g.replicas.awaitApplied(ctx, sourcesOfSnapshots(g.Config(), list))
 		state := s.look(ctx, g).state
 		equip := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
 			if err := g.worthRefreshing(v, state); err != nil {

@@ -26,7 +26,7 @@ func (g *group) deferReadOnly(next *recordpb.Group, sources []string) {
 		source := layout.SourceOf(next, s).GetName()
 		if s.ReadOnly && slices.Contains(moments, s.Snapshot.Moment) && slices.Contains(sources, source) {
 			s.ReadOnly = false
-			g.replaying = append(g.replaying, s.Id)
+			g.snapshots.replaying = append(g.snapshots.replaying, s.Id)
 		}
 	}
 }
@@ -35,10 +35,11 @@ func (g *group) deferReadOnly(next *recordpb.Group, sources []string) {
 // g.snapshots.busy.
 func (g *group) replayLogs(ctx context.Context, why cause) error {
 	m, c := g.m, g.Config()
-	g.replaying = slices.DeleteFunc(g.replaying, func(id []byte) bool { return volumeByID(c, id) == nil })
+	deleted := func(id []byte) bool { return volumeByID(c, id) == nil }
+	g.snapshots.replaying = slices.DeleteFunc(g.snapshots.replaying, deleted)
 	var due []*recordpb.Volume
 	for _, v := range c.Volumes {
-		if holds(g.replaying, v.Id) && offered(c, v) == nil {
+		if holds(g.snapshots.replaying, v.Id) && offered(c, v) == nil {
 			due = append(due, v)
 		}
 	}
@@ -52,7 +53,7 @@ func (g *group) replayLogs(ctx context.Context, why cause) error {
 		}
 	})
 	defer func() {
-		g.replaying = slices.DeleteFunc(g.replaying, func(id []byte) bool {
+		g.snapshots.replaying = slices.DeleteFunc(g.snapshots.replaying, func(id []byte) bool {
 			return slices.ContainsFunc(due, func(v *recordpb.Volume) bool { return string(v.Id) == string(id) })
 		})
 	}()

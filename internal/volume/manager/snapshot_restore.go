@@ -23,7 +23,7 @@ func (s snapshotService) Restore(
 		if err := r.assess(m); err != nil {
 			return err
 		}
-		if name := r.lacksBlocks(); name != "" && !q.NoUndo {
+		if name := g.replicas.lackingBlocks(r.sources, r.state); name != "" && !q.NoUndo {
 			return refused("replica %s lacks blocks, so no snapshot can keep the state before: use --no-undo", name)
 		}
 		if uses := g.uses(ctx, list); len(uses) > 0 {
@@ -85,7 +85,7 @@ func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
 			return unfitSnapshot(v, verdict)
 		case r.logged(source) && r.g.roleAt(source, r.state) != rolePrimary:
 			return refused("volume %s belongs to replica %s, and this site is not its Primary: restore it there",
-				source.Name, r.g.replicaOf(layout.LogOf(c, source)))
+				source.Name, r.g.replicas.name(layout.LogOf(c, source)))
 		case r.g.unavailable(source, r.state) != "":
 			return refused("%s", r.g.unavailable(source, r.state))
 		case slices.Contains(m.Sources, source.Name) || slices.Contains(volumeNames(r.snapshots), source.Name):
@@ -116,27 +116,6 @@ func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
 		m.Bytes = m.Bytes + differ
 	}
 	return nil
-}
-
-// lacksBlocks names a replica of the sources that has lost blocks which its disks can read; "": there is none.
-func (r *restoration) lacksBlocks() string {
-	for _, member := range r.g.allReplicas() {
-		live, bound := member.in(r.state), member.bound()
-		var unexplained int64
-		for _, bad := range live.GetBad() {
-			unexplained += bad.Length / checksummed
-		}
-		for _, v := range bound {
-			if live != nil {
-				unexplained -= knownBlocks(v, r.state, live)
-			}
-		}
-		restored := slices.ContainsFunc(bound, func(v *recordpb.Volume) bool { return includes(r.sources, v.Id) })
-		if restored && unexplained > 0 {
-			return member.String()
-		}
-	}
-	return ""
 }
 
 // equip makes room for all that the restore overwrites and other snapshots need.
@@ -191,20 +170,10 @@ func (r *restoration) apply(next *recordpb.Group) error {
 		source.Tracking.Fill = fill
 		source.Torn = source.Torn || v.Torn // it reads as the snapshot from now on
 		if r.logged(source) {
-			return r.announce(next, source)
+			return r.g.replicas.announceRestore(next, source, r.state)
 		}
 		return nil
 	})(next)
-}
-
-// announce a restore in the replica's configuration, so that Secondaries hear of it before its first write.
-func (r *restoration) announce(next *recordpb.Group, source *recordpb.Volume) error {
-	member := r.g.replicaOf(layout.LogOf(next, source))
-	live := member.in(r.state)
-	if err := member.leads(live); err != nil {
-		return err
-	}
-	return member.revised(live, func(*recordpb.Group, *recordpb.Volume) error { return nil })(next)
 }
 
 // fillObstacle says why the copy into a volume can't go on, and the way out of a restore; "": it can, or there is none.

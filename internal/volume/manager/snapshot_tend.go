@@ -6,31 +6,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
-// snapshotWork is what a group keeps for its snapshots beside the records. Losing it loses nothing: V3.
-type snapshotWork struct {
-	// busy is held by who changes snapshots, before group.change.
-	busy fiber.Lock
-	// news counts iod's hints.
-	news uint64
-	// failures of schedules, by name.
-	failures map[string]scheduleFailure
-	// sparse says since when caches have been mostly empty, by identity.
-	sparse map[string]time.Duration
-}
-
 // keepSnapshots starts the work on a group's snapshots. Caches grow in a fiber of their own, as snapshots break if
 // that waits for a command.
 func (g *group) keepSnapshots() {
-	g.snapshots.failures = map[string]scheduleFailure{}
-	g.snapshots.sparse = map[string]time.Duration{}
-	news := func() [3]uint64 { return [3]uint64{g.snapshots.news, g.Config().Generation, g.aligned} }
+	news := func() [3]uint64 { return [3]uint64{g.snapshots.wakeups, g.Config().Generation, g.aligned} }
 	involved := func(v *recordpb.Volume) bool { return roleOf(v) != "" }
 	run := func(every time.Duration, waits string, work func(context.Context) error) {
 		keep(g.life, g.m, every, news, func() error {
