@@ -23,18 +23,18 @@ func (g *group) align(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	life := iod.life
+	life := iod.incarnation
 	generation := g.Config().Generation
-	faults := []error{g.answer(ctx, state)}
+	faults := []error{g.answerEvents(ctx, state)}
 	patience := time.Duration(0)
 	if g.unserved(state) {
-		patience = iodPatience
+		patience = iodTimeout
 	}
-	g.reach(ctx, g.Config(), patience)
-	if iod.life != life || !iod.up {
+	g.openDisks(ctx, g.Config(), patience)
+	if iod.incarnation != life || !iod.up {
 		return errNoIod // that its disks are not open says nothing about them
 	}
-	faults = append(faults, g.giveUp(ctx, state), g.dismissDeparted(ctx, state))
+	faults = append(faults, g.detachUnusable(ctx, state), g.dismissDeparted(ctx, state))
 	if g.Config().Generation != generation {
 		if state, err = iod.state(ctx); err != nil {
 			return err
@@ -42,20 +42,20 @@ func (g *group) align(ctx context.Context) error {
 	}
 	g.starting = true
 	faults = append(faults, g.serve(ctx, state), g.present(ctx))
-	g.starting, g.aligned = false, life
+	g.starting, g.alignedWith = false, life
 	if err := g.endDiscard(ctx, state); err != nil {
-		g.behind = errDiscarding
+		g.staleTables = errDiscarding
 		faults = append(faults, err)
 	}
 	return errors.Join(faults...)
 }
 
-// runs: the volume is to be served, and nothing is known to prevent that.
+// runs reports whether the volume is to be served, and nothing is known to prevent that.
 func (g *group) runs(v *recordpb.Volume) bool {
-	return !v.Stopped && startable(v) && g.idle[string(v.Id)] == ""
+	return !v.Stopped && startable(v) && g.unservable[string(v.Id)] == ""
 }
 
-// unserved: iod has no volume of the group, or lacks one that is not known to be idle.
+// unserved reports whether iod has no volume of the group, or lacks one that is not known to be unservable.
 func (g *group) unserved(state *iodpb.StateResponse) bool {
 	some := false
 	for _, v := range g.Config().Volumes {
@@ -71,7 +71,7 @@ func (g *group) unserved(state *iodpb.StateResponse) bool {
 // serve gives iod the tables that it lacks, and notes the volumes that it can't serve.
 func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	config := g.Config()
-	want, err := served(config)
+	want, err := servedTables(config)
 	if err != nil {
 		return err
 	}
@@ -80,20 +80,20 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	for _, t := range want {
 		now := volumeState(state, t.Volume)
 		v := volumeByID(config, t.Volume)
-		if len(now.GetExports()) > 0 && replaces(v, now.Table) { // decided after its command had given up: V15
+		if len(now.GetExports()) > 0 && replacesContent(v, now.Table) { // decided after its command had given up: V15
 			if err := g.evict(ctx, v.Id, true); err != nil {
 				return err
 			}
 		}
-		if now == nil && v.Attached && g.aligned != 0 { // iod ends volumes by itself, too: I8
+		if now == nil && v.Attached && g.alignedWith != 0 { // iod ends volumes by itself, too: I8
 			g.noteOutage("the block device of volume %s/%s has ended", config.Name, v.Name)
 		}
 		switch {
-		case now != nil && same(now.Table, t):
-		case now == nil && g.lacking(config, v.Id) != "":
-			idle[string(v.Id)] = missingDisk(g.lacking(config, v.Id))
+		case now != nil && sameTable(now.Table, t):
+		case now == nil && g.blockingDisk(config, v.Id) != "":
+			idle[string(v.Id)] = missingDisk(g.blockingDisk(config, v.Id))
 		case v.Attached || len(v.Users) > 0,
-			v.Tracking != nil || v.Binding != nil || offered(config, v) != nil: // or may read through
+			v.Tracking != nil || v.Binding != nil || checkUsable(config, v) != nil: // or may read through
 			first = append(first, t)
 		default:
 			late = append(late, t)
@@ -117,17 +117,17 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	keepsOld := func(t *tablepb.Table) bool {
 		return volumeState(state, t.Volume) != nil && (unanswered || idle[string(t.Volume)] != "")
 	}
-	g.behind = nil
+	g.staleTables = nil
 	if slices.ContainsFunc(append(first, late...), keepsOld) {
-		g.behind = errBehind
+		g.staleTables = errBehind
 	}
 	for _, v := range config.Volumes {
-		if why := idle[string(v.Id)]; why != "" && why != g.idle[string(v.Id)] {
+		if why := idle[string(v.Id)]; why != "" && why != g.unservable[string(v.Id)] {
 			g.m.Log.Error("a volume can't be served", "volume", config.Name+"/"+v.Name, "reason", why)
-			g.stirred++
+			g.tendWakeups++
 		}
 	}
-	g.idle = idle
+	g.unservable = idle
 	return err
 }
 
@@ -139,12 +139,12 @@ func (g *group) load(ctx context.Context, tables []*tablepb.Table, idle map[stri
 	err := g.m.iod.load(ctx, tables...)
 	switch {
 	case err == nil:
-		g.misaligned++ // the maps that iod has read may show that a copy lacks something
+		g.alignWakeups++ // the maps that iod has read may show that a copy lacks something
 		return nil
 	case KindOf(err) != Refused:
 		return err
 	case len(tables) == 1:
-		g.noteSpoiler(err)
+		g.noteRejectedPlex(err)
 		idle[string(tables[0].Volume)] = err.Error()
 		return err
 	}

@@ -23,7 +23,7 @@ func (m *Manager) keepImporting() {
 	}
 	now := func() news {
 		view := m.cluster.view
-		return news{m.iod.life, view != nil, view.GetStopping(), view.GetLease() && len(m.awaited) > 0}
+		return news{m.iod.incarnation, view != nil, view.GetStopping(), view.GetLease() && len(m.awaited) > 0}
 	}
 	owed := func() bool { return m.cluster.view != nil && !m.surveyed || now().leaseForAwaited }
 	var last news
@@ -55,10 +55,11 @@ func (m *Manager) autoimport(ctx context.Context) (again bool) {
 		mine, _ := f.Autoimport(m.Host)
 		switch shared := len(f.Lock.GetCluster()) > 0; {
 		case !shared && mine:
-			again = passes(m.reimport(ctx, f.Group, f.Name)) || again
-		case shared && !m.surveyed && f.Config != nil && m.had(f.Group, f.Lock) && m.awaits(f.Group.String()) == nil:
+			again = isTransient(m.reimport(ctx, f.Group, f.Name)) || again
+		case shared && !m.surveyed && f.Config != nil && m.stillOwns(f.Group, f.Lock) &&
+			m.awaits(f.Group.String()) == nil:
 			m.awaited = append(m.awaited, &session.SharedGroup{ID: f.Group, Lock: f.Lock, Config: f.Config.Group})
-		case !shared && f.Config != nil && !m.locks(f.Lock):
+		case !shared && f.Config != nil && !m.holdsLock(f.Lock):
 			_ = m.disown(ctx, f.Group, f.Config.Group)
 		}
 	}
@@ -84,8 +85,8 @@ func (m *Manager) survey(ctx context.Context) {
 	}
 }
 
-// outdated: iod serves a later table than the cluster's record knows. A clusterd that has just started gives such
-// records, and they may name a former master.
+// outdated reports whether iod serves a later table than the cluster's record knows. A clusterd that has just started
+// gives such records, and they may name a former master.
 func outdated(g *session.SharedGroup, state *iodpb.StateResponse) bool {
 	return slices.ContainsFunc(g.Config.Volumes, func(v *recordpb.Volume) bool {
 		return volumeState(state, v.Id).GetTable().GetGeneration() > g.Config.Generation
@@ -97,10 +98,10 @@ func (m *Manager) await(groups []*session.SharedGroup, state *iodpb.StateRespons
 	for _, g := range groups {
 		switch {
 		case m.lookup(g.ID.String()) != nil:
-		case !m.had(g.ID, g.Lock) && outdated(g, state):
+		case !m.stillOwns(g.ID, g.Lock) && outdated(g, state):
 			m.surveyed = false
 			return
-		case !m.had(g.ID, g.Lock):
+		case !m.stillOwns(g.ID, g.Lock):
 		case m.cluster.view.GetStopping():
 			m.givenUp[g.ID] = true
 		case m.surveyed && m.admin.Held() && m.awaits(g.ID.String()) == nil: // this vold is importing it
@@ -111,17 +112,17 @@ func (m *Manager) await(groups []*session.SharedGroup, state *iodpb.StateRespons
 	m.awaited, m.surveyed = awaited, true
 }
 
-// locks: this host holds the lock.
-func (m *Manager) locks(l *recordpb.Lock) bool {
+// holdsLock reports whether this host holds the lock.
+func (m *Manager) holdsLock(l *recordpb.Lock) bool {
 	return l.GetState() == recordpb.LockState_LOCK_STATE_HELD && ondisk.IDOf(l.GetHost()) == m.Host.ID
 }
 
-// had: this machine has imported a shared group since it was started, and has not given it up.
-func (m *Manager) had(group ondisk.ID, l *recordpb.Lock) bool {
-	return m.locks(l) && ondisk.IDOf(l.GetBoot()) == m.Host.Boot && !m.givenUp[group]
+// stillOwns reports whether this machine has imported a shared group since it booted, and has not given it up.
+func (m *Manager) stillOwns(group ondisk.ID, l *recordpb.Lock) bool {
+	return m.holdsLock(l) && ondisk.IDOf(l.GetBoot()) == m.Host.Boot && !m.givenUp[group]
 }
 
-// awaits a group by name or identity; "": any.
+// awaits returns the awaited group with a name or identity, or nil. An empty name matches any group.
 func (m *Manager) awaits(name string) *session.SharedGroup {
 	for _, g := range m.awaited {
 		if name == "" || cmp.Or(g.Lock.GetAs(), g.Config.Name) == name || g.ID.String() == name {
@@ -139,11 +140,11 @@ func (m *Manager) stopAwaiting(id ondisk.ID) {
 func (m *Manager) reimport(ctx context.Context, id ondisk.ID, name string) error {
 	err := m.importAs(ctx, id, func(f *diskgroup.Finding) (diskgroup.ImportOptions, error) {
 		o := diskgroup.ImportOptions{
-			Cause: m.record(cause{"vold", "import at start"}), Shared: len(f.Lock.GetCluster()) > 0,
+			Cause: m.causeRecord(cause{"vold", "import at start"}), Shared: len(f.Lock.GetCluster()) > 0,
 			After: f.Lock, Temporary: f.Lock.GetTemporary(), Rename: f.Lock.GetAs(),
 		}
 		switch mine, why := f.Autoimport(m.Host); {
-		case o.Shared && !m.had(id, f.Lock):
+		case o.Shared && !m.stillOwns(id, f.Lock):
 			m.givenUp[id] = true
 			m.stopAwaiting(id)
 			return o, errors.New("its cluster decides which node imports it")
@@ -154,13 +155,13 @@ func (m *Manager) reimport(ctx context.Context, id ondisk.ID, name string) error
 		}
 		return o, nil
 	})
-	return m.report(err, "a disk group is left alone; holdfast dg list says more", "group", name)
+	return m.warnOnce(err, "a disk group is left alone; holdfast dg list says more", "group", name)
 }
 
-// take a shared group, unless somebody has taken it after that lock.
-func (m *Manager) take(ctx context.Context, id ondisk.ID, after *recordpb.Lock, why cause) error {
+// importShared imports a shared group, unless somebody has taken it after that lock.
+func (m *Manager) importShared(ctx context.Context, id ondisk.ID, after *recordpb.Lock, why cause) error {
 	return m.importAs(ctx, id, func(*diskgroup.Finding) (diskgroup.ImportOptions, error) {
-		return diskgroup.ImportOptions{Shared: true, After: after, Cause: m.record(why)}, nil
+		return diskgroup.ImportOptions{Shared: true, After: after, Cause: m.causeRecord(why)}, nil
 	})
 }
 
@@ -196,14 +197,14 @@ func (m *Manager) awaitEnded(ctx context.Context) {
 	})
 }
 
-// seize what iod has of a group that is about to be imported, if another host may have had it since: a mirror would go
-// on with what it knew then, and bring old data back.
-func (m *Manager) seize(ctx context.Context, f *diskgroup.Finding) error {
+// revokeBeforeImport ends what iod has of a group that is about to be imported, if another host may have had it since.
+// A mirror would go on with what it knew then, and bring old data back.
+func (m *Manager) revokeBeforeImport(ctx context.Context, f *diskgroup.Finding) error {
 	shared := len(f.Lock.GetCluster()) > 0
 	switch {
 	case shared && m.cluster.view.GetStopping():
 		return errNoLease
-	case f.Config == nil || m.locks(f.Lock) && !m.givenUp[f.Group]:
+	case f.Config == nil || m.holdsLock(f.Lock) && !m.givenUp[f.Group]:
 		return nil
 	}
 	if err := m.cutOff(ctx, f.Config.Group); shared || err != errNoIod {
@@ -221,12 +222,12 @@ func (m *Manager) disown(ctx context.Context, id ondisk.ID, config *recordpb.Gro
 			err = m.cutOff(ctx, config)
 		}
 	}
-	return m.report(err, "users of volumes that another host has may wait for them", "group", config.Name)
+	return m.warnOnce(err, "users of volumes that another host has may wait for them", "group", config.Name)
 }
 
-// serves: iod has a volume of a group, or a block device that waits for one.
+// serves reports whether iod has a volume of a group, or a block device that waits for one.
 func serves(state *iodpb.StateResponse, config *recordpb.Group) bool {
 	return slices.ContainsFunc(config.Volumes, func(v *recordpb.Volume) bool {
-		return volumeState(state, v.Id) != nil || holds(state.GetLeft(), v.Id)
+		return volumeState(state, v.Id) != nil || containsID(state.GetLeft(), v.Id)
 	})
 }

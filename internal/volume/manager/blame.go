@@ -27,15 +27,21 @@ var pauses = []time.Duration{time.Second, 5 * time.Second, 10 * time.Second, 20 
 
 // suspicion is what a disk has done wrong since it was last away.
 type suspicion struct {
-	// failed: I/O has failed on it, and it has not been tried since. confirmed: a later scan has found it.
-	failed, confirmed bool
-	// hurtUsers: they got errors, as no other copy stood in. perhaps: it may have been another disk of its plex.
-	hurtUsers, perhaps bool
-	// failures counts all, strikes those in which the disk itself has answered with an error.
-	failures, strikes int
+	// failed is true if I/O has failed on the disk, and it has not been probed since.
+	failed bool
+	// confirmed is true if a scan has found the disk after that failure. Only then can it be blamed: V11.
+	confirmed bool
+	// usersGotErrors is true if no other copy stood in for the disk.
+	usersGotErrors bool
+	// ambiguous is true if another disk of the plex may have caused the failure.
+	ambiguous bool
+	// failures counts all recent failures. It chooses the pause before the next probe.
+	failures int
+	// strikes counts the failures in which the disk itself has answered with an error.
+	strikes int
 	// shared has, for each strike that may be another disk's, all disks that may have caused it.
 	shared [][]*disk
-	// last failure.
+	// at and why describe the last failure.
 	at  time.Duration
 	why string
 }
@@ -57,16 +63,16 @@ func (g *group) suspect(id []byte, why string, strike bool) *disk {
 	if strike && mediumError(why) {
 		d.strikes++
 	}
-	g.stirred++
+	g.tendWakeups++
 	return d
 }
 
 // A waitingFailure of a plex or its map is one that iod reports until it is answered. That can take long while another
 // disk is away, so only its first report is a strike.
 type waitingFailure struct {
-	mirror string
-	plex   uint32
-	life   uint64 // of iod
+	mirror      string
+	plex        uint32
+	incarnation uint64 // of iod
 }
 
 // suspectPlex suspects the disks of a plex that has failed in service.
@@ -75,10 +81,10 @@ func (g *group) suspectPlex(k *iodpb.PlexFailed, strike bool) {
 		if len(k.Disk) == 0 {
 			all := g.suspectAll(p, k.Error, strike)
 			for _, d := range all {
-				d.perhaps = len(all) > 1
+				d.ambiguous = len(all) > 1
 			}
 		} else if diskByID(g.Config(), k.Disk) != nil {
-			g.suspect(k.Disk, k.Error, strike).perhaps = false
+			g.suspect(k.Disk, k.Error, strike).ambiguous = false
 		}
 	}
 }
@@ -112,33 +118,34 @@ func (g *group) acquit(away *disk) {
 	}
 }
 
-// wayError: the way to a disk has failed, which says nothing about the disk. iod reports errors as text.
-func wayError(text string) bool { return says(text, block.ErrGone, block.ErrFenced) }
+// transportError reports whether the way to a disk has failed, which says nothing about the disk. iod reports errors as
+// text.
+func transportError(text string) bool { return mentions(text, block.ErrGone, block.ErrFenced) }
 
-// mediumError: the disk itself has answered with an error.
+// mediumError reports whether the disk itself has answered with an error.
 func mediumError(text string) bool {
-	return says(text, block.ErrIO, block.ErrReadOnly, block.ErrNoSpace, errNotPermitted) && !wayError(text)
+	return mentions(text, block.ErrIO, block.ErrReadOnly, block.ErrNoSpace, errNotPermitted) && !transportError(text)
 }
 
-func says(text string, errs ...error) bool {
+func mentions(text string, errs ...error) bool {
 	return slices.ContainsFunc(errs, func(err error) bool { return strings.Contains(text, err.Error()) })
 }
 
 // errNotPermitted is what Linux says of a write to a block device that was set read-only.
 var errNotPermitted = errors.New("operation not permitted")
 
-// rested: the pause after the disk's last failure is over.
+// rested reports whether the pause after the disk's last failure is over.
 func (d *disk) rested(now time.Duration) bool {
 	return d.failures == 0 || now-d.at >= pauses[min(d.failures, len(pauses))-1]
 }
 
-// try disks that have failed, or have plexes that wait to return: each must take a write. It returns those that did.
-func (g *group) try(ctx context.Context) (proven map[string]bool) {
+// probeDisks tests disks that have failed, or have plexes that wait to return. It returns those that took a write.
+func (g *group) probeDisks(ctx context.Context) (proven map[string]bool) {
 	config := g.Config()
 	var tried []*recordpb.Disk
 	for _, r := range config.Disks {
 		d := g.disk(r.Id)
-		if d.path != "" && d.rested(g.m.Now()) && (d.failed && d.confirmed || !d.failed && g.wanted(r)) {
+		if d.path != "" && d.rested(g.m.Now()) && (d.failed && d.confirmed || !d.failed && g.awaitedByPlex(r)) {
 			g.Probe(ondisk.IDOf(r.Id))
 			tried = append(tried, r)
 		}
@@ -149,7 +156,7 @@ func (g *group) try(ctx context.Context) (proven map[string]bool) {
 		switch d, s := g.disk(r.Id), g.Standing(ondisk.IDOf(r.Id)); {
 		case s.Late:
 		case s.Err != nil:
-			d.failed, d.perhaps = false, false
+			d.failed, d.ambiguous = false, false
 			g.suspect(r.Id, s.Err.Error(), true)
 		default:
 			d.failed, proven[string(r.Id)] = false, true
@@ -158,11 +165,11 @@ func (g *group) try(ctx context.Context) (proven map[string]bool) {
 	return proven
 }
 
-// wanted: a plex waits for the disk, in a volume that is served.
-func (g *group) wanted(d *recordpb.Disk) bool {
+// awaitedByPlex reports whether a plex of a served volume waits for the disk.
+func (g *group) awaitedByPlex(d *recordpb.Disk) bool {
 	c := g.Config()
 	waits := func(p *recordpb.Plex) bool {
-		return p.State == plexStale && layout.PlexUses(p, d.Id) && g.gone(c, p) == ""
+		return p.State == plexStale && layout.PlexUses(p, d.Id) && g.missingDiskOf(c, p) == ""
 	}
 	for v, part := range partsOf(c) {
 		if g.runs(v) && slices.ContainsFunc(part.Plexes, waits) {
@@ -177,12 +184,12 @@ func (g *group) blame(ctx context.Context) error {
 	for _, r := range g.Config().Disks {
 		d := g.disk(r.Id)
 		out := d.strikes >= strikesToBlame
-		if !d.failed || !d.confirmed || !out && !d.hurtUsers {
+		if !d.failed || !d.confirmed || !out && !d.usersGotErrors {
 			continue
 		}
 		why := cause{"vold", fmt.Sprintf("disk %s has failed: %s", r.Name, d.why)}
 		err := g.edit(ctx, why, false, func(next *recordpb.Group) error {
-			if x := diskByID(next, r.Id); x != nil && !d.perhaps {
+			if x := diskByID(next, r.Id); x != nil && !d.ambiguous {
 				x.Failing = true
 			}
 			for _, part := range partsOf(next) {
@@ -197,8 +204,8 @@ func (g *group) blame(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.hurtUsers = false
-		if !r.Failing && !d.perhaps {
+		d.usersGotErrors = false
+		if !r.Failing && !d.ambiguous {
 			g.m.announce("volume.disk-failing", "disk %s of group %s is failing: %s", r.Name, g.Config().Name, d.why)
 		}
 	}

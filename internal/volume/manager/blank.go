@@ -29,8 +29,8 @@ const (
 	// zeroAtOnce bytes, or more while a piece takes less than quickPiece. Other changes of the group wait meanwhile.
 	zeroAtOnce = 32 << 20
 	quickPiece = 250 * time.Millisecond
-	// zeroPatience with another node that zeroes.
-	zeroPatience = 30 * 24 * time.Hour
+	// zeroTimeout is how long another node may take for a command that zeroes space.
+	zeroTimeout = 30 * 24 * time.Hour
 )
 
 // unzeroed is the error of an edit whose new space takes long to zero.
@@ -51,7 +51,7 @@ type zeroing struct {
 	done, rate int64
 }
 
-// mayZero: a command may give a volume space, and so take as long as writing that.
+// mayZero reports whether a command may give a volume space, and so take as long as writing that.
 func mayZero(q proto.Message) bool {
 	switch q.(type) {
 	case *v1.CreateVolumeRequest, *v1.ResizeVolumeRequest, *v1.ResizeReplicaRequest:
@@ -60,9 +60,9 @@ func mayZero(q proto.Message) bool {
 	return false
 }
 
-// blanking is the volume of the data path by which space is blanked. It is in no records: one that a vold has left, as
-// it died, is removed by the next one.
-func (g *group) blanking() []byte {
+// scratchVolume is the identity of the volume through which iod zeroes and discards space. It is in no records. If a
+// vold dies and leaves it, the next one removes it.
+func (g *group) scratchVolume() []byte {
 	id := g.ID()
 	for i := range id {
 		id[i] = ^id[i]
@@ -143,7 +143,7 @@ func (g *group) zeroAside(u *unzeroed) {
 			return
 		}
 		err := g.zeroSlowly(g.life, u)
-		_ = g.m.report(err, "new space is not zeroed", "volume", g.Config().Name+"/"+u.volume)
+		_ = g.m.warnOnce(err, "new space is not zeroed", "volume", g.Config().Name+"/"+u.volume)
 		g.replicas.wake()
 	})
 }
@@ -160,8 +160,8 @@ func (g *group) forgetZeroed(next *recordpb.Group) {
 
 // zero places. The data path does it, as it alone knows whether this machine may still write. The caller has g.change.
 func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, places []*recordpb.Subdisk) (err error) {
-	if g.behind != nil {
-		return g.behind
+	if g.staleTables != nil {
+		return g.staleTables
 	}
 	if len(places) == 0 {
 		return nil
@@ -175,7 +175,7 @@ func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, pla
 			err = fmt.Errorf("the place of volume %s can't be cleared: %w", name, err)
 		}
 	}()
-	iod, id := g.m.iod, g.blanking()
+	iod, id := g.m.iod, g.scratchVolume()
 	if err := iod.load(ctx, layout.Places(next, id, "."+name, places)); err != nil {
 		return err
 	}

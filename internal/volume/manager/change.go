@@ -22,7 +22,7 @@ type cause struct{ actor, action string }
 // progress is the action of changes that histories leave out.
 const progress = "progress"
 
-func (m *Manager) record(why cause) *recordpb.Cause {
+func (m *Manager) causeRecord(why cause) *recordpb.Cause {
 	return &recordpb.Cause{
 		Time: timestamppb.New(m.Date()), Actor: why.actor, Action: why.action, Progress: why.action == progress,
 	}
@@ -51,7 +51,7 @@ func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
 func (g *group) editOnce(ctx context.Context, why cause, force bool, f edit) error {
 	defer g.m.Lock(&g.change)()
 	unaligned := g.align(ctx) // V2
-	g.m.Within(ctx, iodPatience, func() bool { return !slices.ContainsFunc(g.Config().Disks, g.unconfirmed) })
+	g.m.Within(ctx, iodTimeout, func() bool { return !slices.ContainsFunc(g.Config().Disks, g.unconfirmed) })
 	c, err := g.draft(f)
 	if c == nil {
 		return err
@@ -59,16 +59,16 @@ func (g *group) editOnce(ctx context.Context, why cause, force bool, f edit) err
 	if len(c.tables)+len(c.gone) > 0 && KindOf(unaligned) == Unavailable {
 		return unaligned
 	}
-	if g.behind != nil && layout.Allocates(c.old, c.next) {
-		return g.behind
+	if g.staleTables != nil && layout.Allocates(c.old, c.next) {
+		return g.staleTables
 	}
 	if slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return diskByID(c.old, d.Id) == nil }) {
-		g.see(ctx, g.m.set.Scan(ctx), c.next) // iod needs the new ones open for the tables
-		g.reach(ctx, c.next, iodPatience)
+		g.applyScan(ctx, g.m.set.Scan(ctx), c.next) // iod needs the new ones open for the tables
+		g.openDisks(ctx, c.next, iodTimeout)
 	}
 	// What is not served because disks are missing, and still could not be, does not hinder a change.
 	c.tables = slices.DeleteFunc(c.tables, func(t *tablepb.Table) bool {
-		return g.idle[string(t.Volume)] != "" && g.lacking(c.next, t.Volume) != ""
+		return g.unservable[string(t.Volume)] != "" && g.blockingDisk(c.next, t.Volume) != ""
 	})
 	err = g.m.iod.remove(ctx, c.gone, force)
 	kept := func(id []byte) bool {
@@ -81,14 +81,14 @@ func (g *group) editOnce(ctx context.Context, why cause, force bool, f edit) err
 		err = g.decide(ctx, why, c)
 	}
 	if err != nil {
-		g.restore(ctx)
+		g.realign(ctx)
 		return err
 	}
-	if err := g.m.iod.closeDisks(ctx, left(c.old, c.next)); err != nil {
+	if err := g.m.iod.closeDisks(ctx, removedDisks(c.old, c.next)); err != nil {
 		g.m.Log.Warn("the data path still has disks that are out of the group", "group", c.next.Name, "error", err)
 	}
 	if g.present(ctx) != nil {
-		g.misaligned++
+		g.alignWakeups++
 	}
 	return nil
 }
@@ -108,12 +108,14 @@ func (g *group) amend(ctx context.Context, why cause, state *iodpb.StateResponse
 // A draft is a change that is valid and not decided yet.
 type draft struct {
 	old, next *recordpb.Group
-	// tables that are new or others, and volumes that are no longer served.
+	// tables are those that are new or have changed.
 	tables []*tablepb.Table
-	gone   [][]byte
+	// gone are the identities of volumes that are no longer served.
+	gone [][]byte
 }
 
-// draft a change; nil: it changes nothing, or is refused.
+// draft applies an edit to a copy of the records, and checks the result. It returns nil if the edit changes nothing or
+// is refused.
 func (g *group) draft(f edit) (*draft, error) {
 	if err := context.Cause(g.life); err != nil {
 		return nil, err
@@ -144,7 +146,7 @@ func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 	g.forgetZeroed(c.next)
 	iod := g.m.iod
 	err := iod.prepare(ctx, c.tables, layout.NewMoments(c.old, c.next)...)
-	g.noteSpoiler(err)
+	g.noteRejectedPlex(err)
 	if err == nil {
 		err = g.mapsWritten(ctx, c)
 	}
@@ -159,12 +161,12 @@ func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 	}
 	if err := iod.resume(ctx, c.tables, false); err != nil {
 		g.m.Log.Warn("the data path does not have the new tables yet", "group", c.next.Name, "error", err)
-		g.behind = errBehind
-		g.misaligned++
+		g.staleTables = errBehind
+		g.alignWakeups++
 		return nil
 	}
 	for _, t := range c.tables {
-		delete(g.idle, string(t.Volume))
+		delete(g.unservable, string(t.Volume))
 	}
 	return nil
 }
@@ -176,7 +178,7 @@ func (g *group) commit(ctx context.Context, next *recordpb.Group, why cause) err
 	ctx, cancel := g.m.WithTimeout(context.WithoutCancel(ctx), holdLimit)
 	defer cancel()
 	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
-		err := g.Commit(ctx, next, g.m.record(why))
+		err := g.Commit(ctx, next, g.m.causeRecord(why))
 		g.noticeFailures()
 		if !errors.Is(err, diskgroup.ErrUnknown) || !g.m.Sleep(ctx, pause) {
 			return err
@@ -184,15 +186,15 @@ func (g *group) commit(ctx context.Context, next *recordpb.Group, why cause) err
 	}
 }
 
-// restore what iod gave up for a change that did not come about.
-func (g *group) restore(ctx context.Context) {
+// realign gives iod back what it gave up for a change that did not come about.
+func (g *group) realign(ctx context.Context) {
 	if !g.m.iod.up || g.align(ctx) != nil {
-		g.misaligned++
+		g.alignWakeups++
 	}
 }
 
-// eachOf makes an edit of one that changes a volume.
-func eachOf(volumes []*recordpb.Volume, f func(next *recordpb.Group, v *recordpb.Volume) error) edit {
+// editEach returns an edit that calls f for each of some volumes. It fails if one of them has been deleted.
+func editEach(volumes []*recordpb.Volume, f func(next *recordpb.Group, v *recordpb.Volume) error) edit {
 	return func(next *recordpb.Group) error {
 		for _, was := range volumes {
 			v := volumeByID(next, was.Id)
@@ -221,7 +223,7 @@ func (g *group) awaitChange() { g.m.Lock(&g.change)() }
 // abandon volumes whose disks have failed: iod ends them, although it can't flush them.
 func (g *group) abandon(ctx context.Context, volumes []*recordpb.Volume) error {
 	for _, v := range volumes {
-		g.misaligned++ // if the change fails, they are served again
+		g.alignWakeups++ // if the change fails, they are served again
 		if err := g.m.iod.remove(ctx, [][]byte{v.Id}, true); err != nil && KindOf(err) != Lost {
 			return err
 		}

@@ -22,8 +22,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
 
-// peerPatience with another node when its disks are looked at.
-const peerPatience = 2 * time.Second
+// peerTimeout is how long another node may take for a quick request, such as a look at its disks.
+const peerTimeout = 2 * time.Second
 
 // replayLasts is how long a restarted clusterd may show older records, while it reads its log again.
 const replayLasts = 10 * time.Second
@@ -34,21 +34,23 @@ type cluster struct {
 	m *Manager
 	// view is the newest. It stays while clusterd is away: its nodes still serve their disks.
 	view *v1.ClusterView
-	// news counts views, records, and groups that come or go here. memberships counts the views that clusterd
-	// expects an answer to.
-	news, memberships uint64
-	// versions is the sum of those of the last records. After it has fallen, records may lack something until
-	// replayEnds.
-	versions   uint64
+	// news counts views, records, and groups that come or go here.
+	news uint64
+	// memberships counts the views that clusterd expects an answer to.
+	memberships uint64
+	// versions is the sum of the versions of the last records. It falls when clusterd replays its log.
+	versions uint64
+	// replayEnds is the time until which the records may lack something, because versions has fallen.
 	replayEnds time.Duration
-	// listed disks of other nodes, by NODE:PATH.
+	// listed has the identities of other nodes' disks, by NODE:PATH.
 	listed map[string][16]byte
 
 	sharing
-	// following is held by who changes which volumes this node uses.
+	// following is held while this node begins or ends its use of a shared volume.
 	following fiber.Lock
-	// orphans are groups that are used and have no master, since then. This node is importing those in claiming.
-	orphans  map[ondisk.ID]time.Duration
+	// orphans says since when each group that is in use has had no master.
+	orphans map[ondisk.ID]time.Duration
+	// claiming are the orphans that this node is importing.
 	claiming map[ondisk.ID]bool
 	// closing counts, by volume, the commands that are removing its device here.
 	closing map[string]int
@@ -81,11 +83,11 @@ func (m *Manager) View(view *v1.ClusterView, first bool) {
 	for _, g := range m.groups {
 		for _, d := range g.disks {
 			if c.left(cmp.Or(d.path, d.hangsAt)) {
-				g.miss(d)
+				g.markMissing(d)
 			}
 		}
-		g.misaligned++
-		g.stirred++
+		g.alignWakeups++
+		g.tendWakeups++
 	}
 }
 
@@ -97,7 +99,7 @@ func nodeOf(path string) string {
 	return ""
 }
 
-// left: the path is that of a disk whose node is out of the view.
+// left reports whether the path is that of a disk whose node is out of the view.
 func (c *cluster) left(path string) bool {
 	return nodeOf(path) != "" && memberOf(c.view, nodeOf(path)) == nil
 }
@@ -129,7 +131,7 @@ func (c *cluster) whileMember(ctx context.Context, node string, limit time.Durat
 	return ctx, func() { cancel(); stop() }
 }
 
-// addressesOf the node that serves a disk; none: this one has it.
+// addressesOf returns the addresses of the node that serves a disk, or nil if no other member does.
 func (c *cluster) addressesOf(path string) []string {
 	if node := memberOf(c.view, nodeOf(path)); node != nil {
 		return c.m.Peers.DiskAddresses(node)
@@ -160,7 +162,7 @@ func (c *cluster) Disks(ctx context.Context) []string {
 		if node.Node == c.Node() {
 			return
 		}
-		ctx, cancel := c.whileMember(ctx, node.Node, peerPatience)
+		ctx, cancel := c.whileMember(ctx, node.Node, peerTimeout)
 		defer cancel()
 		list, _ := c.m.Peers.Disks(ctx, node) // its disks are missing then
 		for _, d := range list {
@@ -202,7 +204,7 @@ func (c *cluster) open(ctx context.Context, path, name string) (session.Medium, 
 	if node == nil {
 		return nil, fmt.Errorf("node %s is not in the cluster now", nodeOf(path))
 	}
-	ctx, cancel := c.whileMember(ctx, node.Node, peerPatience)
+	ctx, cancel := c.whileMember(ctx, node.Node, peerTimeout)
 	defer cancel()
 	medium, err := c.m.Peers.Open(ctx, node, name)
 	if err != nil {
@@ -218,7 +220,7 @@ func (c *cluster) Records(ctx context.Context) (map[ondisk.ID]*session.Record, e
 	}
 	r, err := ask[*v1.ListRecordsResponse](ctx, c.m.Monitor, &v1.ListRecordsRequest{})
 	if err != nil {
-		return nil, passing{refused("clusterd does not answer: %v; holdfast status says more", err)}
+		return nil, transient{refused("clusterd does not answer: %v; holdfast status says more", err)}
 	}
 	list := map[ondisk.ID]*session.Record{}
 	versions := uint64(0)
@@ -260,14 +262,14 @@ func (c *cluster) forgetDestroyed(ctx context.Context, scan *session.Scan) (err 
 func (c *cluster) sharedGroups(ctx context.Context) ([]*session.SharedGroup, error) {
 	switch {
 	case c.ID().IsZero() && c.m.InCluster:
-		return nil, passing{errNoCluster}
+		return nil, transient{errNoCluster}
 	case c.ID().IsZero():
 		return nil, errNoCluster
 	}
 	return c.m.set.Shared(ctx)
 }
 
-// sharedGroup by name or identity; nil: the cluster has none such, or there is no cluster.
+// sharedGroup finds a group by name or identity. It returns nil if the cluster has none such, or there is no cluster.
 func (c *cluster) sharedGroup(ctx context.Context, name string) (*session.SharedGroup, error) {
 	groups, err := c.m.set.Shared(ctx)
 	for _, g := range groups {
@@ -278,7 +280,7 @@ func (c *cluster) sharedGroup(ctx context.Context, name string) (*session.Shared
 	return nil, err
 }
 
-// master of a shared group: the member of the view that its lock names; nil: none.
+// master returns the member of the view that the lock of a shared group names, or nil.
 func (c *cluster) master(g *session.SharedGroup) *v1.ClusterMember {
 	if g == nil || g.Lock.GetState() != recordpb.LockState_LOCK_STATE_HELD {
 		return nil

@@ -28,12 +28,12 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 			if v.Stopped || !startable(v) {
 				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
 			}
-			if err := offered(g.Config(), v); err != nil {
+			if err := checkUsable(g.Config(), v); err != nil {
 				return nil, err
 			}
 			readOnly := q.ReadOnly || v.ReadOnly
 			state, _ := s.iod.state(ctx) // the export says why iod does not answer
-			if has := presented(state, v.Id, s.linkOf(g.Config(), v)); has != nil && has.ReadOnly != readOnly {
+			if has := exportAt(state, v.Id, s.linkOf(g.Config(), v)); has != nil && has.ReadOnly != readOnly {
 				if !v.ReadOnly {
 					return nil, refused("volume %s is attached already, with another choice of --read-only: run "+
 						"holdfast volume detach %[1]s first", q.Volume)
@@ -43,7 +43,7 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 			var err error
 			e, err = s.iod.exportDevice(ctx, v.Id, s.deviceOf(g.Config(), v), readOnly)
 			if KindOf(err) == NotFound {
-				err = passing{refused("volume %s is not served yet: holdfast volume show %[1]s says why", q.Volume)}
+				err = transient{refused("volume %s is not served yet: holdfast volume show %[1]s says why", q.Volume)}
 			}
 			if err != nil {
 				return nil, err
@@ -75,7 +75,7 @@ func (s volumeService) Detach(ctx context.Context, q *v1.DetachVolumeRequest) (*
 
 // afterAttach or a detach, a mount by UUID finds the right device at once.
 func (s volumeService) afterAttach(ctx context.Context, c *recordpb.Group) {
-	_ = s.report(s.preferOriginals(ctx, c), "a mount by UUID may find a snapshot", "group", c.Name)
+	_ = s.warnOnce(s.preferOriginals(ctx, c), "a mount by UUID may find a snapshot", "group", c.Name)
 }
 
 func (s volumeService) Export(ctx context.Context, q *v1.ExportVolumeRequest) (*v1.ExportVolumeResponse, error) {
@@ -83,7 +83,7 @@ func (s volumeService) Export(ctx context.Context, q *v1.ExportVolumeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := offered(g.Config(), v); err != nil {
+	if err := checkUsable(g.Config(), v); err != nil {
 		return nil, err
 	}
 	l := &recordpb.Listener{

@@ -137,8 +137,8 @@ func (m *Manager) prepare(
 	return d, m.Tools.Remember([]string{path}, true)
 }
 
-// meet disks that were made elsewhere, or when this machine had another memory.
-func (m *Manager) meet(ctx context.Context, paths []string) error {
+// rememberDisks checks that some paths lead to disks, and has later scans include them.
+func (m *Manager) rememberDisks(ctx context.Context, paths []string) error {
 	for _, path := range paths {
 		if !filepath.IsAbs(path) && !remote.IsURI(path) {
 			return badPath(path)
@@ -161,9 +161,9 @@ func badPath(path string) error {
 	return invalid("%s: a path begins with /, the address of an NBD server with nbd:// or nbd+unix://", path)
 }
 
-// away: what was named once is not there any more, and no group that is here waits for it. It need not be looked for.
-// An NBD server may only be down: that takes force.
-func (s diskService) away(ctx context.Context, path string, force bool) bool {
+// canForget reports whether a remembered path is gone, and no imported group waits for it. An NBD server may only be
+// down, so forgetting it takes force.
+func (s diskService) canForget(ctx context.Context, path string, force bool) bool {
 	known := s.Tools.Remembers(path)
 	for _, g := range s.imported() {
 		known = known && !slices.ContainsFunc(g.Config().Disks, func(d *recordpb.Disk) bool {
@@ -179,14 +179,14 @@ func (s diskService) away(ctx context.Context, path string, force bool) bool {
 
 func (s diskService) Clear(ctx context.Context, q *v1.ClearDiskRequest) (*v1.ClearDiskResponse, error) {
 	defer s.Lock(&s.admin)()
-	if err := s.cluster.uses(ctx, q.Path); err != nil {
+	if err := s.cluster.checkUnused(ctx, q.Path); err != nil {
 		return nil, err
 	}
 	_, err := s.set.Alter(ctx, q.Path, func() (*session.Device, error) { return nil, s.Tools.Clear(q.Path, q.Force) })
 	if err == nil && s.cluster.shares(q.Path) {
 		err = s.cluster.share(ctx, []string{q.Path}, false)
 	}
-	if err == nil || s.away(ctx, q.Path, q.Force) {
+	if err == nil || s.canForget(ctx, q.Path, q.Force) {
 		err = s.Tools.Remember([]string{q.Path}, false)
 	} else {
 		err = refused("%v", err)
@@ -226,7 +226,7 @@ func (s diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.Sh
 			return nil, refused("%s belongs to disk group %s, which this machine has for itself", path, g.Config().Name)
 		}
 		if q.Stop {
-			if err := s.cluster.uses(ctx, path); err != nil {
+			if err := s.cluster.checkUnused(ctx, path); err != nil {
 				return nil, err
 			}
 		}

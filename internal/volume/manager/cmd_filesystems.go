@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// longPatience with a node whose work depends on the amount of data.
-const longPatience = 24 * time.Hour
+// longTimeout is how long another node may take for work that depends on the amount of data.
+const longTimeout = 24 * time.Hour
 
 // FileSystems are those on this machine's block devices.
 type FileSystems interface {
@@ -47,7 +47,7 @@ func (s fileSystemService) Resize(
 	}
 	g.resizing = append(g.resizing, id)
 	defer func() { g.resizing = slices.DeleteFunc(g.resizing, func(x string) bool { return x == id }) }()
-	planned, err := layout.Resize(g.without(g.Config(), v), v.Name, q.Size)
+	planned, err := layout.Resize(g.allocatable(g.Config(), v), v.Name, q.Size)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (s fileSystemService) fitter(
 		if node == nil {
 			return nil, refused("node %s has left the cluster: attach the volume on another one", v.Users[0].Node)
 		}
-		answer, err := s.cluster.ship(ctx, node, q, longPatience)
+		answer, err := s.cluster.forward(ctx, node, q, longTimeout)
 		if err != nil {
 			return nil, refused("on node %s: %v", node.Node, err)
 		}
@@ -135,7 +135,7 @@ func (s fileSystemService) Fit(ctx context.Context, q *v1.FitFileSystemRequest) 
 func (s fileSystemService) fitHere(
 	ctx context.Context, device string, q *v1.FitFileSystemRequest,
 ) (*v1.FileSystemInfo, error) {
-	end := s.Now() + iodPatience
+	end := s.Now() + iodTimeout
 	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
 		fs, err := s.FileSystems.Fit(device, q.Size, q.Check)
 		if err == nil {

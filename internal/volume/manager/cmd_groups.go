@@ -43,16 +43,16 @@ func (s groupService) List(ctx context.Context, q *v1.ListDiskGroupsRequest) (*v
 	return m, nil
 }
 
-// glancePatience is how long a monitor waits for disks.
-const glancePatience = 100 * time.Millisecond
+// monitorTimeout is how long a monitor waits for disks.
+const monitorTimeout = 100 * time.Millisecond
 
 // listImported groups, for monitors. An awaited group counts, unless its volumes have ended with the lease.
 func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsResponse, error) {
 	s.awaitEnded(ctx)
-	s.Within(ctx, min(patience, requestOf(ctx).until-s.Now()), func() bool {
+	s.Within(ctx, min(defaultTimeout, requestOf(ctx).until-s.Now()), func() bool {
 		return len(s.awaited) == 0 || !s.cluster.view.GetLease()
 	})
-	glance, cancel := s.WithTimeout(ctx, glancePatience)
+	glance, cancel := s.WithTimeout(ctx, monitorTimeout)
 	defer cancel()
 	for _, g := range s.imported() { // a service may have ended of a failure that the guard has not seen yet
 		g.Look()
@@ -60,7 +60,7 @@ func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsRespo
 	}
 	var state *iodpb.StateResponse
 	if len(s.awaited) > 0 {
-		state = s.look(ctx).state
+		state = s.observe(ctx).state
 		if state == nil {
 			return nil, errAwaited
 		}
@@ -70,7 +70,8 @@ func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsRespo
 		m.Groups = append(m.Groups, g.info())
 	}
 	for _, g := range s.awaited {
-		if tables, _ := served(g.Config); serves(state, g.Config) || len(tables) == 0 || s.cluster.view.GetLease() {
+		tables, _ := servedTables(g.Config)
+		if serves(state, g.Config) || len(tables) == 0 || s.cluster.view.GetLease() {
 			x := groupInfo(g.Config)
 			x.Conditions = []string{errAwaited.Error()}
 			x.Imported = true
@@ -90,7 +91,7 @@ func (s groupService) Show(ctx context.Context, q *v1.ShowDiskGroupRequest) (*v1
 		return nil, err
 	}
 	scan := s.set.Scan(ctx)
-	g.see(ctx, scan, g.Config())
+	g.applyScan(ctx, scan, g.Config())
 	c := g.Config()
 	m := &v1.ShowDiskGroupResponse{Group: g.info()}
 	for _, d := range s.diskInfos(scan) {
@@ -128,17 +129,17 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 	if err := s.setLevel(config, q.Level); err != nil {
 		return nil, err
 	}
-	members, err := s.members(ctx, q.Name, nil, q.Disks, q.Init)
+	members, err := s.newDiskRecords(ctx, q.Name, nil, q.Disks, q.Init)
 	if err != nil {
 		return nil, err
 	}
 	if q.Shared {
-		if err := s.cluster.contribute(ctx, members); err != nil {
+		if err := s.cluster.shareOwnDisks(ctx, members); err != nil {
 			return nil, err
 		}
 	}
 	config.Disks = members
-	made, err := s.set.Create(ctx, config, q.Shared, s.record(byCaller(ctx, "dg create "+q.Name)))
+	made, err := s.set.Create(ctx, config, q.Shared, s.causeRecord(byCaller(ctx, "dg create "+q.Name)))
 	if err != nil {
 		return nil, refused("%v", err)
 	}
@@ -189,7 +190,7 @@ func (s groupService) Set(ctx context.Context, q *v1.SetDiskGroupRequest) (*v1.S
 	err = g.edit(ctx, byCaller(ctx, "dg set"), false, func(next *recordpb.Group) error {
 		if q.EvacuateFailing != nil {
 			next.EvacuateFailing = *q.EvacuateFailing
-			g.stirred++
+			g.tendWakeups++
 		}
 		if q.NoAutoimport != nil {
 			next.NoAutoimport = *q.NoAutoimport
@@ -200,7 +201,7 @@ func (s groupService) Set(ctx context.Context, q *v1.SetDiskGroupRequest) (*v1.S
 			}
 		}
 		if q.SiteConsistent != nil {
-			g.stirred++
+			g.tendWakeups++
 			return setSiteConsistent(next, *q.SiteConsistent)
 		}
 		return nil

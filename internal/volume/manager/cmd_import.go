@@ -18,7 +18,7 @@ import (
 )
 
 func (s groupService) Import(ctx context.Context, q *v1.ImportDiskGroupRequest) (*v1.ImportDiskGroupResponse, error) {
-	if err := s.meet(ctx, q.Paths); err != nil {
+	if err := s.rememberDisks(ctx, q.Paths); err != nil {
 		return nil, err
 	}
 	s.awaitEnded(ctx)
@@ -26,9 +26,9 @@ func (s groupService) Import(ctx context.Context, q *v1.ImportDiskGroupRequest) 
 		return nil, refused("disk group %s is imported here already", g.Config().Name)
 	}
 	var g *group
-	err := s.patiently(ctx, func() (err error) {
+	err := s.retryTransient(ctx, func() (err error) {
 		g, err = s.obtain(ctx, q)
-		for end := s.Now() + recordPatience; errors.As(err, new(lateRecord)) && s.Now() < end; {
+		for end := s.Now() + recordTimeout; errors.As(err, new(lateRecord)) && s.Now() < end; {
 			if !s.Sleep(ctx, retryCalm) {
 				break
 			}
@@ -43,12 +43,12 @@ func (s groupService) Import(ctx context.Context, q *v1.ImportDiskGroupRequest) 
 }
 
 // A lateRecord is the refusal of a group that its master hands over, and has imported so lately that this node's
-// record of the cluster does not show it yet. The record gets recordPatience to catch up.
+// record of the cluster does not show it yet. The record gets recordTimeout to catch up.
 type lateRecord struct{ error }
 
 func (e lateRecord) Unwrap() error { return e.error }
 
-const recordPatience = 2 * time.Second
+const recordTimeout = 2 * time.Second
 
 // obtain a group: from its disks, or from the living node that has it.
 func (s groupService) obtain(ctx context.Context, q *v1.ImportDiskGroupRequest) (*group, error) {
@@ -58,7 +58,7 @@ func (s groupService) obtain(ctx context.Context, q *v1.ImportDiskGroupRequest) 
 	case q.Shared && err != nil:
 		return nil, err
 	case q.Shared && c.view == nil && s.InCluster:
-		return nil, passing{errNoCluster}
+		return nil, transient{errNoCluster}
 	case shared == nil || q.Force || q.ClearLock:
 		return s.importFound(ctx, q, nil)
 	case !c.view.Lease:
@@ -70,14 +70,16 @@ func (s groupService) obtain(ctx context.Context, q *v1.ImportDiskGroupRequest) 
 		return s.importFound(ctx, q, shared)
 	}
 	if master := c.otherMaster(shared); master != nil {
-		_, err := c.ship(ctx, master, &v1.SetMasterRequest{Group: shared.ID.String(), Node: c.Node()}, shipPatience)
+		handOver := &v1.SetMasterRequest{Group: shared.ID.String(), Node: c.Node()}
+		_, err := c.forward(ctx, master, handOver, forwardTimeout)
 		switch {
 		case err == nil, KindOf(err) == NotFound, s.lookup(q.Group) != nil:
 		case memberOf(c.view, master.Node) == nil:
 			s.Log.Warn("the node that has a disk group has left the cluster: it is taken from it",
 				"group", q.Group, "node", master.Node)
 		case KindOf(err) == Unavailable:
-			return nil, passing{refused("node %s has disk group %s, and its vold does not answer: %v. If nothing uses "+
+			return nil, transient{refused("node %s has disk group %s, and its vold does not answer: %v. If nothing "+
+				"uses "+
 				"the group there, --clear-lock takes it", master.Node, q.Group, err)}
 		default:
 			return nil, err
@@ -103,7 +105,7 @@ func (s groupService) importFound(
 	found, err := scan.Find(name)
 	switch {
 	case errors.Is(err, session.ErrNoGroup) && after != nil:
-		return nil, passing{notFound("%v: %s; holdfast disk list shows what this node sees",
+		return nil, transient{notFound("%v: %s; holdfast disk list shows what this node sees",
 			session.ErrNoGroup, q.Group)}
 	case errors.Is(err, session.ErrNoGroup):
 		return nil, notFound("%v; files and NBD servers are named the first time: holdfast dg import %s PATH...",
@@ -124,9 +126,9 @@ func (s groupService) importFound(
 	imported, err := s.set.Import(ctx, scan, found.Group.String(), o)
 	switch {
 	case after != nil && requestOf(ctx).Peer && errors.Is(err, diskgroup.ErrInUse):
-		return nil, lateRecord{passing{refused("%v", err)}}
-	case err != nil && after != nil && importMayPass(err):
-		return nil, passing{refused("%v", err)}
+		return nil, lateRecord{transient{refused("%v", err)}}
+	case err != nil && after != nil && importMayHeal(err):
+		return nil, transient{refused("%v", err)}
 	case err != nil:
 		return nil, refused("%v", err)
 	case q.Adopt:
@@ -139,7 +141,7 @@ func (s groupService) importFound(
 		next := proto.CloneOf(g.Config())
 		for _, v := range next.Volumes {
 			replicaNeeds := v.Binding != nil || v.Snapshot.GetMark() != "" && v.Snapshot.Use != 0
-			v.Stopped = offered(next, v) == nil && !replicaNeeds
+			v.Stopped = checkUsable(next, v) == nil && !replicaNeeds
 		}
 		if err := g.commit(ctx, next, byCaller(ctx, "dg import --no-start")); err != nil {
 			return nil, refused("disk group %s is imported, and its volumes are not stopped for good: %v",
@@ -149,9 +151,9 @@ func (s groupService) importFound(
 	return g, nil
 }
 
-// importMayPass: the import of a shared group has failed for a reason that needs no person.
-func importMayPass(err error) bool {
-	return passes(err) || errors.Is(err, diskgroup.ErrInUse) || errors.Is(err, session.ErrNoGroup)
+// importMayHeal reports whether the import of a shared group has failed for a reason that needs no person.
+func importMayHeal(err error) bool {
+	return isTransient(err) || errors.Is(err, diskgroup.ErrInUse) || errors.Is(err, session.ErrNoGroup)
 }
 
 func (s groupService) importOptions(
@@ -159,7 +161,7 @@ func (s groupService) importOptions(
 ) (o diskgroup.ImportOptions, err error) {
 	ours := !s.cluster.host(found).Cluster.IsZero()
 	o = diskgroup.ImportOptions{
-		Cause: s.record(byCaller(ctx, "dg import "+q.Group)), Clear: q.ClearLock, Force: q.Force,
+		Cause: s.causeRecord(byCaller(ctx, "dg import "+q.Group)), Clear: q.ClearLock, Force: q.Force,
 		Temporary: q.Temporary, Rename: q.NewName, Adopt: q.Adopt, Shared: q.Shared || ours,
 		Destroyed: q.Group == found.Group.String(), // who names a destroyed group by its identity means it
 	}
@@ -186,7 +188,7 @@ func (s groupService) Deport(ctx context.Context, q *v1.DeportDiskGroupRequest) 
 		s.stopAwaiting(g.ID)
 		return &v1.DeportDiskGroupResponse{}, s.cutOff(ctx, g.Config)
 	}
-	o := session.DeportOptions{Cause: s.record(byCaller(ctx, "dg deport "+q.Name))}
+	o := session.DeportOptions{Cause: s.causeRecord(byCaller(ctx, "dg deport "+q.Name))}
 	g, err := s.group(q.Name)
 	if err == nil && q.ToHost != "" {
 		if o.To.ID, err = ondisk.ParseID(q.ToHost); err != nil {
@@ -200,7 +202,7 @@ func (s groupService) Deport(ctx context.Context, q *v1.DeportDiskGroupRequest) 
 	if err != nil {
 		return nil, err
 	}
-	_ = s.patiently(ctx, func() error {
+	_ = s.retryTransient(ctx, func() error {
 		defer s.Lock(&s.admin)()
 		defer s.Lock(&g.change)()
 		err = g.release(ctx, q.Force, o)
@@ -222,13 +224,13 @@ func (s groupService) Destroy(
 		return nil, err
 	}
 	defer s.Lock(&g.change)()
-	if err := noTransfer(g.Config()); err != nil {
+	if err := checkNoTransfer(g.Config()); err != nil {
 		return nil, err
 	}
 	if n := len(g.Config().Volumes); n > 0 && !q.Force {
 		return nil, refused("disk group %s has %d volumes: delete them first, or --force", q.Name, n)
 	}
-	o := session.DeportOptions{Cause: s.record(byCaller(ctx, "dg destroy "+q.Name)), Destroy: true}
+	o := session.DeportOptions{Cause: s.causeRecord(byCaller(ctx, "dg destroy "+q.Name)), Destroy: true}
 	return &v1.DestroyDiskGroupResponse{}, g.release(ctx, false, o)
 }
 
@@ -244,24 +246,25 @@ func (s groupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v
 	case !g.Shared():
 		return nil, refused("disk group %s belongs to this machine alone", name)
 	case to == nil:
-		return nil, passing{refused("node %q is no member of the cluster: holdfast volume cluster show", q.Node)}
+		return nil, transient{refused("node %q is no member of the cluster: holdfast volume cluster show", q.Node)}
 	case to.Node == s.cluster.Node():
 		return &v1.SetMasterResponse{}, nil
 	}
 	if err := g.handOver(ctx, byCaller(ctx, "dg master "+name+" --to "+to.Node)); err != nil {
 		return nil, err
 	}
-	_, err = s.cluster.ship(ctx, to, &v1.ImportDiskGroupRequest{Group: g.ID().String(), Shared: true}, shipPatience)
+	takeOver := &v1.ImportDiskGroupRequest{Group: g.ID().String(), Shared: true}
+	_, err = s.cluster.forward(ctx, to, takeOver, forwardTimeout)
 	if err == nil {
 		return &v1.SetMasterResponse{}, nil
 	}
 	text := fmt.Sprintf("node %s could not import disk group %s: %v", to.Node, name, err)
 	given := &recordpb.Lock{Epoch: g.Config().Epoch}
-	if s.take(s.life, g.ID(), given, cause{"vold", "node " + to.Node + " could not import it"}) == nil {
+	if s.importShared(s.life, g.ID(), given, cause{"vold", "node " + to.Node + " could not import it"}) == nil {
 		text += "; this node has it again"
 	}
-	if passes(err) {
-		return nil, passing{refused("%s", text)}
+	if isTransient(err) {
+		return nil, transient{refused("%s", text)}
 	}
 	return nil, refused("%s", text)
 }
@@ -274,15 +277,15 @@ func (g *group) handOver(ctx context.Context, why cause) error {
 	state, err := m.iod.state(ctx)
 	for _, v := range g.Config().Volumes {
 		if err == nil && g.life.Err() == nil {
-			err = m.iod.unexport(ctx, v.Id, presented(state, v.Id, lent), true)
+			err = m.iod.unexport(ctx, v.Id, exportAt(state, v.Id, lentAddress), true)
 		}
 	}
 	if err != nil {
-		g.restore(ctx)
+		g.realign(ctx)
 		return err
 	}
-	if err = g.release(ctx, false, session.DeportOptions{Cause: m.record(why)}); KindOf(err) == Lost {
-		return passing{err} // a disk has failed just now, and the volumes are served here again
+	if err = g.release(ctx, false, session.DeportOptions{Cause: m.causeRecord(why)}); KindOf(err) == Lost {
+		return transient{err} // a disk has failed just now, and the volumes are served here again
 	}
 	return err
 }

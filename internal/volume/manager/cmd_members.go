@@ -15,9 +15,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// members makes records of "PATH" or "NAME=PATH" for a group that has some already. Names that are not given are
+// newDiskRecords makes records of "PATH" or "NAME=PATH" for a group that has some already. Names that are not given are
 // group01, group02 ….
-func (m *Manager) members(
+func (m *Manager) newDiskRecords(
 	ctx context.Context, group string, have []*recordpb.Disk, args []string, init bool,
 ) ([]*recordpb.Disk, error) {
 	var out []*recordpb.Disk
@@ -55,13 +55,13 @@ func (m *Manager) members(
 		if taken(name) {
 			return nil, refused("the group has a disk %s already", name)
 		}
-		out = append(out, m.cluster.record(device, name))
+		out = append(out, m.cluster.diskRecord(device, name))
 	}
 	return out, nil
 }
 
-// strangers says whether disks are new to a group; one may take its own place.
-func strangers(g *recordpb.Group, place string, members []*recordpb.Disk) error {
+// checkNewDisks refuses disks that the group has already. The disk called place may take its own place.
+func checkNewDisks(g *recordpb.Group, place string, members []*recordpb.Disk) error {
 	for _, m := range members {
 		for _, d := range g.Disks {
 			if bytes.Equal(d.Id, m.Id) && d.Name != place {
@@ -81,15 +81,15 @@ func (s groupService) AddDisk(ctx context.Context, q *v1.AddDiskRequest) (*v1.Ad
 	if err := checkDomains(q.Domains); err != nil {
 		return nil, err
 	}
-	members, err := s.members(ctx, g.Config().Name, g.Config().Disks, q.Disks, q.Init)
+	members, err := s.newDiskRecords(ctx, g.Config().Name, g.Config().Disks, q.Disks, q.Init)
 	if err == nil {
-		err = strangers(g.Config(), "", members)
+		err = checkNewDisks(g.Config(), "", members)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if g.Shared() {
-		if err := s.cluster.contribute(ctx, members); err != nil {
+		if err := s.cluster.shareOwnDisks(ctx, members); err != nil {
 			return nil, err
 		}
 	}
@@ -112,7 +112,7 @@ func (s groupService) AddDisk(ctx context.Context, q *v1.AddDiskRequest) (*v1.Ad
 
 func (m *Manager) diskInfo(ctx context.Context, g *group, name string) *v1.DiskInfo {
 	scan := m.set.Scan(ctx)
-	g.see(ctx, scan, g.Config())
+	g.applyScan(ctx, scan, g.Config())
 	for _, d := range m.diskInfos(scan) {
 		if d.Group == g.Config().Name && d.Name == name {
 			return d
@@ -167,7 +167,7 @@ func (s groupService) SetDisk(ctx context.Context, q *v1.SetDiskRequest) (*v1.Se
 				func(s string) bool { return s == "" })))
 		}
 		if q.TakeBack {
-			return replaced(next)(layout.GoHome(next, d.Name))
+			return adoptLayout(next)(layout.GoHome(next, d.Name))
 		}
 		return nil
 	})
@@ -190,7 +190,7 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 		}
 		if q.Evacuate && slices.ContainsFunc(next.Volumes,
 			func(v *recordpb.Volume) bool { return layout.UsesDisk(v, d.Id) }) {
-			return replaced(next)(layout.Evacuate(next, d.Name, g.has))
+			return adoptLayout(next)(layout.Evacuate(next, d.Name, g.isOpen))
 		}
 		var users []string
 		for _, v := range next.Volumes {
@@ -199,7 +199,7 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 			}
 			users = append(users, v.Name)
 			for _, part := range layout.Parts(v) {
-				g.lose(next, part, func(x *recordpb.Disk) bool { return x == d || !g.here(x) })
+				g.detachPlexes(next, part, func(x *recordpb.Disk) bool { return x == d || !g.isPresent(x) })
 			}
 			if q.KeepName && slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool {
 				return slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
@@ -224,7 +224,7 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 		next.Disks = slices.DeleteFunc(next.Disks, func(x *recordpb.Disk) bool { return x == d })
 		return nil
 	})
-	g.see(ctx, s.set.Scan(ctx), g.Config())
+	g.applyScan(ctx, s.set.Scan(ctx), g.Config())
 	return &v1.RemoveDiskResponse{}, err
 }
 
@@ -238,9 +238,9 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 	if err != nil {
 		return nil, err
 	}
-	members, err := s.members(ctx, q.Group, nil, []string{q.Path}, q.Init)
+	members, err := s.newDiskRecords(ctx, q.Group, nil, []string{q.Path}, q.Init)
 	if err == nil {
-		err = strangers(g.Config(), q.Disk, members)
+		err = checkNewDisks(g.Config(), q.Disk, members)
 	}
 	if err != nil {
 		return nil, err
@@ -250,10 +250,10 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 		if err != nil {
 			return nil, err
 		}
-		members[0] = s.cluster.record(device, members[0].Name)
+		members[0] = s.cluster.diskRecord(device, members[0].Name)
 	}
 	if g.Shared() {
-		if err := s.cluster.contribute(ctx, members); err != nil {
+		if err := s.cluster.shareOwnDisks(ctx, members); err != nil {
 			return nil, err
 		}
 	}
@@ -263,8 +263,8 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 		if err != nil {
 			return err
 		}
-		if g.here(old) {
-			err := replaced(next)(layout.Exchange(next, old.Name, members[0], g.has))
+		if g.isPresent(old) {
+			err := adoptLayout(next)(layout.Exchange(next, old.Name, members[0], g.isOpen))
 			if !errors.Is(err, layout.ErrNoSpace) {
 				return err
 			}

@@ -88,7 +88,7 @@ func (s pathService) SetPath(ctx context.Context, q *v1.SetPathRequest) (*v1.Set
 		return path().GetState() == string(multipath.Checking) || q.Disabled && path().GetInFlight() > 0
 	}
 	d, err = s.disk(ctx, d.Id, device)
-	for end := s.Now() + patience; err == nil && unsettled() && s.Now() < end && s.Sleep(ctx, retryCalm); {
+	for end := s.Now() + defaultTimeout; err == nil && unsettled() && s.Now() < end && s.Sleep(ctx, retryCalm); {
 		d, err = s.disk(ctx, d.Id, "")
 	}
 	return &v1.SetPathResponse{Disk: d}, err

@@ -132,7 +132,7 @@ func (s volumeService) RunSet(ctx context.Context, q *v1.RunVolumeSetRequest) (*
 	return m, nil
 }
 
-func inNoSet(c *recordpb.Group, v *recordpb.Volume) error {
+func checkNotInSet(c *recordpb.Group, v *recordpb.Volume) error {
 	for _, set := range c.VolumeSets {
 		if slices.Contains(set.Volumes, v.Name) {
 			return refused("volume %s belongs to volume set %s: take it out first", v.Name, set.Name)

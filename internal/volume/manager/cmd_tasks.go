@@ -131,7 +131,7 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 				return v, nil
 			}
 			if t.Kind == "relayout" {
-				return v, turn(v, true)
+				return v, setDirection(v, true)
 			}
 			if t.Kind == fillKind(v) {
 				return nil, refused("half a %s would leave a mix of two states: it can only be paused", t.Kind)

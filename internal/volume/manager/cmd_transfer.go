@@ -42,11 +42,11 @@ func (s moveService) Transfer(ctx context.Context, q *v1.TransferRequest) (*v1.T
 		}
 	}
 	refusal := source.edit(ctx, why, false, func(next *recordpb.Group) error { // T2
-		if source.behind != nil { // the target would not know that free space is still in use
-			return source.behind
+		if source.staleTables != nil { // the target would not know that free space is still in use
+			return source.staleTables
 		}
 		cargo, err := source.unload(next, q)
-		if err == nil && !within(manifest(cargo), manifest(t.Cargo)) {
+		if err == nil && !withinPlan(manifest(cargo), manifest(t.Cargo)) {
 			return stale("disk group %s has changed meanwhile: try again", next.Name)
 		}
 		next.Transfer = proto.CloneOf(t)
@@ -65,7 +65,7 @@ func (s moveService) planTransfer(
 ) (t *recordpb.Transfer, target *group, err error) {
 	scan := s.set.Scan(ctx)
 	c := source.Config()
-	source.see(ctx, scan, c)
+	source.applyScan(ctx, scan, c)
 	t = &recordpb.Transfer{
 		Id: s.newID(), Source: c.Id, SourceName: c.Name, Target: s.newID(), TargetName: q.Target,
 		Split: q.Kind == v1.TransferKind_TRANSFER_KIND_SPLIT, Join: q.Kind == v1.TransferKind_TRANSFER_KIND_JOIN,
@@ -97,12 +97,13 @@ func (s moveService) planTransfer(
 	}
 	to := target.Config()
 	t.Target, t.TargetName = to.Id, to.Name
-	return t, target, cmp.Or(noTransfer(to), needLevel(to, c.Level, transferVerbs[q.Kind]), layout.Fits(to, t.Cargo))
+	return t, target, cmp.Or(checkNoTransfer(to), needLevel(to, c.Level, transferVerbs[q.Kind]),
+		layout.Fits(to, t.Cargo))
 }
 
 // unload from a copy of the group's records what a request names.
 func (g *group) unload(next *recordpb.Group, q *v1.TransferRequest) (cargo *recordpb.Group, err error) {
-	if err := cmp.Or(noTransfer(next), needLevel(next, 2, transferVerbs[q.Kind])); err != nil {
+	if err := cmp.Or(checkNoTransfer(next), needLevel(next, 2, transferVerbs[q.Kind])); err != nil {
 		return nil, err
 	}
 	if q.Kind == v1.TransferKind_TRANSFER_KIND_JOIN {
@@ -119,7 +120,7 @@ func (g *group) unload(next *recordpb.Group, q *v1.TransferRequest) (cargo *reco
 	}
 	for _, d := range cargo.Disks {
 		if d.Removed || g.missing(d.Id) || g.Standing(ondisk.IDOf(d.Id)).Err != nil {
-			return nil, refused("%s: bring it back, or replace it with holdfast dg replace-disk", g.trouble(d))
+			return nil, refused("%s: bring it back, or replace it with holdfast dg replace-disk", g.diskProblem(d))
 		}
 	}
 	for _, v := range cargo.Volumes {
@@ -145,15 +146,16 @@ func manifest(cargo *recordpb.Group) *v1.TransferResponse {
 	return m
 }
 
-// within: the same disks move, with no name that the target has not reserved. A log may have gone by itself.
-func within(now, planned *v1.TransferResponse) bool {
+// withinPlan reports whether the same disks move as planned, with no name that the target has not reserved. A log may
+// have gone by itself.
+func withinPlan(now, planned *v1.TransferResponse) bool {
 	fresh := func(name string) bool { return !slices.Contains(planned.Volumes, name) }
 	return slices.Equal(now.Disks, planned.Disks) && slices.Equal(now.VolumeSets, planned.VolumeSets) &&
 		!slices.ContainsFunc(now.Volumes, fresh)
 }
 
-// noTransfer refuses a group that is in the middle of one.
-func noTransfer(c *recordpb.Group) error {
+// checkNoTransfer refuses a group that is in the middle of a transfer.
+func checkNoTransfer(c *recordpb.Group) error {
 	t := c.Transfer
 	if t == nil {
 		return nil

@@ -27,7 +27,7 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 		return nil, err
 	}
 	if !g.Shared() || memberOf(s.cluster.view, u.Node) == nil && !q.Remove {
-		return nil, passing{refused("volume %s is no volume of the cluster, or node %q is no member: holdfast "+
+		return nil, transient{refused("volume %s is no volume of the cluster, or node %q is no member: holdfast "+
 			"volume cluster show", q.Volume, u.Node)}
 	}
 	_, err = s.change(ctx, q.Volume, "user "+u.Node, false,
@@ -40,7 +40,7 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 				v.Users = others
 				return v, nil
 			}
-			if err := offered(g.Config(), v); err != nil {
+			if err := checkUsable(g.Config(), v); err != nil {
 				return nil, err
 			}
 			switch {
@@ -66,7 +66,7 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 					"--here)", u.Node, q.Volume, modeOf(x), q.Volume)
 			}
 			for _, x := range others {
-				if !agree(x, u) {
+				if !compatibleUsers(x, u) {
 					return nil, refused("node %s has volume %s for %s, which leaves no room for %s: detach it there "+
 						"first (holdfast volume detach %s --here)", x.Node, q.Volume, modeOf(x), modeOf(u), q.Volume)
 				}
@@ -79,8 +79,8 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 	return &v1.SetVolumeUserResponse{}, err
 }
 
-// agree says whether two nodes may use a volume at once, as the field's activation modes do.
-func agree(a, b *recordpb.User) bool {
+// compatibleUsers reports whether two nodes may use a volume at once in their activation modes.
+func compatibleUsers(a, b *recordpb.User) bool {
 	return a.Shared == b.Shared && (a.Shared || a.ReadOnly && b.ReadOnly) ||
 		a.Shared && a.ReadOnly || b.Shared && b.ReadOnly
 }
@@ -116,10 +116,10 @@ func (s volumeService) attachHere(ctx context.Context, q *v1.AttachVolumeRequest
 		s.afterAttach(ctx, now.Config)
 	}
 	state, err := s.iod.state(ctx)
-	if e := presented(state, hereID(v.Id), s.linkOf(g.Config, v)); e != nil {
+	if e := exportAt(state, proxyID(v.Id), s.linkOf(g.Config, v)); e != nil {
 		return &v1.AttachVolumeResponse{Device: e.Address, Kind: e.Kind}, nil
 	}
-	return nil, passing{refused("volume %s/%s is this node's to use, and has no block device yet: %v",
+	return nil, transient{refused("volume %s/%s is this node's to use, and has no block device yet: %v",
 		g.Config.Name, v.Name, cmp.Or(late, err, errors.New("this node has not read the master's record")))}
 }
 
@@ -130,12 +130,12 @@ func (c *cluster) tellMaster(
 	q.User.Node = c.Node()
 	q.Volume = g.Config.Name + "/" + v.Name
 	if master := c.otherMaster(g); master != nil {
-		_, err := c.ship(ctx, master, q, iodPatience)
+		_, err := c.forward(ctx, master, q, iodTimeout)
 		if KindOf(err) != NotFound {
 			return err
 		}
 		// It lacks the volume or the group. Only the second is a reason to take the group.
-		_, err = c.ship(ctx, master, &v1.ListVolumeSetsRequest{Group: g.ID.String()}, iodPatience)
+		_, err = c.forward(ctx, master, &v1.ListVolumeSetsRequest{Group: g.ID.String()}, iodTimeout)
 		if KindOf(err) != NotFound {
 			return stale("volume %s has changed meanwhile: try again", q.Volume)
 		}
@@ -143,16 +143,16 @@ func (c *cluster) tellMaster(
 	if !c.view.Lease {
 		return errNoLease
 	}
-	if err := c.m.take(ctx, g.ID, g.Lock, cause{"vold", "node " + c.Node() + " uses it"}); err != nil {
+	if err := c.m.importShared(ctx, g.ID, g.Lock, cause{"vold", "node " + c.Node() + " uses it"}); err != nil {
 		refusal := refused("no node has disk group %s imported, and this one can't: %v", g.Config.Name, err)
-		if importMayPass(err) {
-			return passing{refusal}
+		if importMayHeal(err) {
+			return transient{refusal}
 		}
 		return refusal
 	}
 	_, err := volumeService{c.m}.SetUser(ctx, q)
 	if KindOf(err) == NotFound {
-		return passing{err} // the group has gone again
+		return transient{err} // the group has gone again
 	}
 	return err
 }
@@ -164,7 +164,7 @@ func (s volumeService) detachHere(ctx context.Context, q *v1.DetachVolumeRequest
 		return err
 	}
 	unlock := s.Lock(&c.following)
-	id := [][]byte{hereID(v.Id)}
+	id := [][]byte{proxyID(v.Id)}
 	if q.Force {
 		err = s.iod.revoke(ctx, id)
 	} else {
@@ -219,7 +219,7 @@ func (c *cluster) findShared(ctx context.Context, name string) (*session.SharedG
 	if in == nil {
 		err := notFound("the cluster has no volume %s; holdfast volume cluster show has all", name)
 		if c.m.Now() < c.replayEnds {
-			err = passing{err}
+			err = transient{err}
 		}
 		return nil, nil, err
 	}
@@ -241,15 +241,15 @@ func (s groupService) ShowCluster(
 	if err != nil {
 		return nil, err
 	}
-	state := s.look(ctx).state
+	state := s.observe(ctx).state
 	for _, g := range groups {
 		x := &v1.SharedGroup{
 			Name: g.Config.Name, Id: g.ID.String(), Master: s.cluster.master(g).GetNode(), Epoch: g.Config.Epoch,
 		}
 		for _, v := range g.Config.Volumes {
 			one := &v1.SharedVolume{Name: v.Name, Size: v.Length, Users: usersOf(v)}
-			if link := s.linkOf(g.Config, v); presented(state, hereID(v.Id), link) != nil ||
-				holds(state.GetLeft(), hereID(v.Id)) {
+			if link := s.linkOf(g.Config, v); exportAt(state, proxyID(v.Id), link) != nil ||
+				containsID(state.GetLeft(), proxyID(v.Id)) {
 				one.Device = link
 			}
 			x.Volumes = append(x.Volumes, one)

@@ -44,8 +44,9 @@ func rulesOf(r *v1.VolumeRules) *recordpb.Rules {
 	}
 }
 
-// without the disks that are missing: nothing new is put there, but for a volume that they have a part of.
-func (g *group) without(c *recordpb.Group, v *recordpb.Volume) *recordpb.Group {
+// allocatable returns a copy of the records in which missing disks count as removed, so that nothing new is put there.
+// The disks of v stay, unless v is nil.
+func (g *group) allocatable(c *recordpb.Group, v *recordpb.Volume) *recordpb.Group {
 	c = proto.CloneOf(c)
 	for _, d := range c.Disks {
 		d.Removed = d.Removed || g.missing(d.Id) && (v == nil || !layout.UsesDisk(v, d.Id))
@@ -63,7 +64,7 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		Comment: q.Comment, Tags: q.Tags,
 	}
 	create := func(next *recordpb.Group) (*recordpb.Volume, error) {
-		next = g.without(next, nil)
+		next = g.allocatable(next, nil)
 		if q.Size == 0 {
 			most, err := layout.Largest(next, spec.Rules, !spec.NoChecksums)
 			if err != nil {
@@ -77,7 +78,7 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		}
 		v, err := layout.Create(next, spec, s.newID)
 		if err == nil {
-			err = cmp.Or(prefers(v, spec.ReadPolicy), words(spec.Comment, spec.Tags))
+			err = cmp.Or(checkReadPolicy(v, spec.ReadPolicy), checkAnnotations(spec.Comment, spec.Tags))
 		}
 		return v, err
 	}
@@ -113,7 +114,7 @@ func (s volumeService) Largest(_ context.Context, q *v1.LargestVolumeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	most, err := layout.Largest(g.without(g.Config(), nil), rulesOf(q.Rules), !q.NoChecksums)
+	most, err := layout.Largest(g.allocatable(g.Config(), nil), rulesOf(q.Rules), !q.NoChecksums)
 	return &v1.LargestVolumeResponse{Size: most}, err
 }
 
@@ -162,7 +163,7 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 	defer g.reclaimDeleted(ctx, v)
 	_, err = s.change(ctx, q.Volume, "delete", q.Force,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			if err := inNoSet(next, v); err != nil {
+			if err := checkNotInSet(next, v); err != nil {
 				return nil, err
 			}
 			endScrub(next, v.Name)
@@ -186,20 +187,20 @@ func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1
 // startVolume: each of its parts needs a complete copy whose disks are here; force makes one where there is none.
 func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool) error {
 	v.Stopped = false
-	away := func(p *recordpb.Plex) bool { return g.away(next, p) != "" }
+	away := func(p *recordpb.Plex) bool { return g.unopenedDiskOf(next, p) != "" }
 	for _, part := range layout.Parts(v) {
 		switch {
 		case slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.State == plexActive && !away(p) }):
 		case !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return !away(p) }):
 			return refused("the disks of volume %s are missing: %s; holdfast disk list shows where they were",
-				v.Name, g.away(next, part.Plexes[0]))
+				v.Name, g.unopenedDiskOf(next, part.Plexes[0]))
 		case !force:
 			return refused("volume %s has no complete copy here: what there is may lack writes that were confirmed. "+
 				"Bring back the disks that are missing (holdfast disk list), or take what there is with --force",
 				v.Name)
 		default:
 			halfCopied := takeNewest(part, away) == plexReturning
-			v.Torn = v.Torn || halfCopied && offered(next, v) == nil
+			v.Torn = v.Torn || halfCopied && checkUsable(next, v) == nil
 		}
 	}
 	return nil
@@ -272,7 +273,7 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 			if v.Binding != nil {
 				return nil, stale("volume %s has joined a replica meanwhile: try again", v.Name)
 			}
-			changed, err := layout.Resize(g.without(next, v), v.Name, q.Size)
+			changed, err := layout.Resize(g.allocatable(next, v), v.Name, q.Size)
 			if err == nil && changed.Length < v.Length && !q.Force {
 				return nil, refused("volume %s would shrink from %s to %s, and what lies behind is lost: shrink the "+
 					"file system first, then repeat this with --force", v.Name, layout.Bytes(v.Length),
@@ -321,14 +322,14 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 					v.Snapshot.Schedule = ""
 				}
 			}
-			if err := words(q.GetComment(), q.Tags); err != nil {
+			if err := checkAnnotations(q.GetComment(), q.Tags); err != nil {
 				return nil, err
 			}
 			if q.Comment != nil {
 				v.Comment = *q.Comment
 			}
 			if q.ReadPolicy != nil {
-				if err := prefers(v, *q.ReadPolicy); err != nil {
+				if err := checkReadPolicy(v, *q.ReadPolicy); err != nil {
 					return nil, err
 				}
 				v.ReadPolicy = *q.ReadPolicy
@@ -339,7 +340,7 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 			if q.CopyRate != nil {
 				v.CopyRate = *q.CopyRate
 			}
-			if err := limit(v, q); err != nil {
+			if err := setLimits(v, q); err != nil {
 				return nil, err
 			}
 			for k, value := range q.Tags {
@@ -356,8 +357,8 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 	return &v1.SetVolumeResponse{Volume: info}, err
 }
 
-// prefers says whether a read policy is one that the volume can have: a copy that it names is there.
-func prefers(v *recordpb.Volume, policy string) error {
+// checkReadPolicy refuses a read policy that is unknown, or that names a plex which the volume lacks.
+func checkReadPolicy(v *recordpb.Volume, policy string) error {
 	p, number, err := layout.ReadPolicy(policy)
 	if err != nil || p != tablepb.ReadPolicy_READ_POLICY_PREFER {
 		return err
@@ -370,15 +371,15 @@ func prefers(v *recordpb.Volume, policy string) error {
 	return invalid("read policy %s: volume %s has no plex %d", policy, v.Name, number)
 }
 
-// maxWords is the length of a comment or of a tag's value in bytes: they have their place in each copy of the
+// maxAnnotation is the length of a comment or of a tag's value in bytes: they have their place in each copy of the
 // configuration, and in its history.
-const maxWords = 500
+const maxAnnotation = 500
 
-// words that people have for a volume go into tables and onto terminals as they are.
-func words(comment string, tags map[string]string) error {
+// checkAnnotations checks a comment and tags, which go into tables and onto terminals as they are.
+func checkAnnotations(comment string, tags map[string]string) error {
 	check := func(what, text string) error {
-		if len(text) > maxWords || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return invalid("%s: one line of printable characters, of %d bytes at most", what, maxWords)
+		if len(text) > maxAnnotation || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			return invalid("%s: one line of printable characters, of %d bytes at most", what, maxAnnotation)
 		}
 		return nil
 	}
@@ -393,8 +394,8 @@ func words(comment string, tags map[string]string) error {
 	return nil
 }
 
-// limit what the users of a volume get, as far as the request says.
-func limit(v *recordpb.Volume, q *v1.SetVolumeRequest) error {
+// setLimits changes the I/O limits of a volume, as far as the request names them.
+func setLimits(v *recordpb.Volume, q *v1.SetVolumeRequest) error {
 	if q.Iops == nil && q.Bandwidth == nil && q.Burst == nil {
 		return nil
 	}
@@ -428,7 +429,7 @@ func (s volumeService) AddMirror(ctx context.Context, q *v1.AddMirrorRequest) (*
 	}
 	info, err := s.change(ctx, q.Volume, "add mirror", false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			return layout.AddMirror(g.without(next, v), v.Name, q.Disks, q.Apart)
+			return layout.AddMirror(g.allocatable(next, v), v.Name, q.Disks, q.Apart)
 		})
 	return &v1.AddMirrorResponse{Volume: info}, err
 }
@@ -459,8 +460,8 @@ func (s volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.S
 						return nil, err
 					}
 					// The last complete copy stays that while its disk is away, or the volume would need force.
-					if name := g.away(next, p); name != "" && otherActive(part, p) {
-						fail(p, plexStale, missingDisk(name))
+					if name := g.unopenedDiskOf(next, p); name != "" && otherActive(part, p) {
+						detachPlex(p, plexStale, missingDisk(name))
 					}
 				}
 			}
@@ -478,7 +479,7 @@ func setPlex(part *recordpb.Volume, p *recordpb.Plex, online, running bool) erro
 	case online && inUse(p.State):
 		p.MapFailed = p.MapFailed && !running // it is tried again: now, or after the volume's start
 	case online:
-		comesBack(p)
+		returnPlex(p)
 	case p.State == plexActive && !otherActive(part, p):
 		return refused("plex %d is the last complete copy of %s: it stays in service", p.Number, part.Name)
 	default:

@@ -11,20 +11,22 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
-// patience is how long a command without a deadline waits for a cause that can pass: V8.
-const patience = 5 * time.Second
+// defaultTimeout is how long a command without a deadline waits for a transient error to end: V8.
+const defaultTimeout = 5 * time.Second
 
 // A Caller asks for a command.
 type Caller struct {
 	// Name is for histories.
 	Name string
-	// Peer: another node asks. Local: the command is not to be shipped to another node.
-	Peer, Local bool
+	// Peer is true if another node asks.
+	Peer bool
+	// Local is true if the command must not be forwarded to another node.
+	Local bool
 	// Within this time the caller needs the answer; 0: it has no deadline.
 	Within time.Duration
 }
 
-// request is the caller of a command that is under way, and when its patience ends.
+// request is the caller of a command that is under way, and the time until which it may wait.
 type request struct {
 	Caller
 	until time.Duration
@@ -105,59 +107,59 @@ func (m *Manager) Do(ctx context.Context, from Caller, q proto.Message) (answer 
 	if i < 0 {
 		return nil, invalid("%s is no command of the volume manager", proto.MessageName(q))
 	}
-	wait := patience
+	wait := defaultTimeout
 	switch {
 	case from.Within > 0:
 		wait = from.Within - time.Second
 	case mayZero(q):
-		wait = 2 * iodPatience // only the zeroing keeps its caller from setting a deadline
+		wait = 2 * iodTimeout // only the zeroing keeps its caller from setting a deadline
 	case isHere(q):
-		wait = iodPatience // it may have to see a new master chosen
+		wait = iodTimeout // it may have to see a new master chosen
 	}
 	ctx = context.WithValue(ctx, requestKey{}, request{from, m.Now() + wait})
-	m.settle(ctx, q)
+	m.awaitStartup(ctx, q)
 	route := func() error {
 		answer, err = m.route(ctx, q, all[i])
 		return err
 	}
 	if all[i].repeatable {
-		err = m.patiently(ctx, route)
+		err = m.retryTransient(ctx, route)
 	} else {
 		err = route()
 	}
 	switch {
 	case err == nil:
 		return answer, nil
-	case from.Peer && passes(err):
+	case from.Peer && isTransient(err):
 		return nil, stale("%v", forCaller(err))
 	}
 	return nil, forCaller(err)
 }
 
-// isHere: the request is about this node's own use of a volume, whichever node serves it.
+// isHere reports whether the request is about this node's own use of a volume, whichever node serves it.
 func isHere(q proto.Message) bool {
 	here, ok := q.(interface{ GetHere() bool })
 	return ok && here.GetHere()
 }
 
-// settle: a vold that has just started hears of its cluster in a moment, and then has the groups again that the one
-// before it had. Commands wait for both. What is taken down does not wait for the groups: they need a lease.
-func (m *Manager) settle(ctx context.Context, q proto.Message) {
-	name, until := aim(q), requestOf(ctx).until
+// awaitStartup delays a command until a vold that has just started has heard of its cluster, and has the groups again
+// that the vold before it had. A command that takes something down does not wait for the groups, which need a lease.
+func (m *Manager) awaitStartup(ctx context.Context, q proto.Message) {
+	name, until := targetGroup(q), requestOf(ctx).until
 	if m.InCluster && m.lookup(name) == nil {
-		m.Within(ctx, min(until, m.began+patience)-m.Now(), func() bool { return m.surveyed })
+		m.Within(ctx, min(until, m.began+defaultTimeout)-m.Now(), func() bool { return m.surveyed })
 	}
 	if deport, _ := q.(*v1.DeportDiskGroupRequest); name != "" && !isHere(q) && !deport.GetForce() {
 		m.Within(ctx, until-m.Now(), func() bool { return m.awaits(name) == nil })
 	}
 }
 
-// patiently repeats try while its error can pass and the caller has time: V8. Another node repeats by itself, as it
-// may have to ask a third one by then.
-func (m *Manager) patiently(ctx context.Context, try func() error) error {
+// retryTransient repeats try while its error is transient and the caller has time: V8. Another node repeats by itself,
+// as it may have to ask a third one by then.
+func (m *Manager) retryTransient(ctx context.Context, try func() error) error {
 	r := requestOf(ctx)
 	for pause := retryFirst; ; pause = min(2*pause, retryMost/2) {
-		if err := try(); !passes(err) || r.Peer || m.Now()+pause > r.until || !m.Sleep(ctx, pause) {
+		if err := try(); !isTransient(err) || r.Peer || m.Now()+pause > r.until || !m.Sleep(ctx, pause) {
 			return err
 		}
 	}

@@ -11,8 +11,8 @@ import (
 // In a site-consistent group, the copies at a site leave service in one transaction, and return together. So those
 // that are out of service show all volumes as one power cut would have left them: R 11.06.
 
-// withSite begins the reason of a plex that has left service only because another at its site has.
-const withSite = "it left service with "
+// leftWithSite begins the reason of a plex that has left service only because another at its site has.
+const leftWithSite = "it left service with "
 
 // consistentSites are the domains whose copies stay together.
 func consistentSites(c *recordpb.Group) (sites []string) {
@@ -43,7 +43,7 @@ func liesAt(c *recordpb.Group, p *recordpb.Plex, site string) bool {
 	return diskOf(c, p, func(d *recordpb.Disk) bool { return slices.Contains(d.Domains, site) }) != nil
 }
 
-// hasAt: a part has such a plex at a site.
+// hasAt reports whether a part has such a plex at a site.
 func hasAt(c *recordpb.Group, part *recordpb.Volume, site string, such func(*recordpb.Plex) bool) bool {
 	return slices.ContainsFunc(part.GetPlexes(), func(p *recordpb.Plex) bool { return such(p) && liesAt(c, p, site) })
 }
@@ -59,7 +59,7 @@ func (g *group) leaveSites(next *recordpb.Group, state *iodpb.StateResponse) {
 		}
 		for v, part := range partsOf(next) {
 			if before[string(part.Id)] && !hasAt(next, part, site, serves) {
-				g.leaveSite(next, state, site, withSite+site+", where volume "+v.Name+" has lost its copy")
+				g.leaveSite(next, state, site, leftWithSite+site+", where volume "+v.Name+" has lost its copy")
 				break
 			}
 		}
@@ -72,12 +72,13 @@ func (g *group) leaveSite(c *recordpb.Group, state *iodpb.StateResponse, site, r
 		live := mirrorState(volumeState(state, v.Id), part.Id)
 		stays := func(p *recordpb.Plex) bool {
 			lacks := func(x *iodpb.PlexProgress) bool { return x.Number == p.Number && !whole(x) }
-			return p.State == plexActive && !liesAt(c, p, site) && g.away(c, p) == "" && g.gone(c, p) == "" &&
+			return p.State == plexActive && !liesAt(c, p, site) && g.unopenedDiskOf(c, p) == "" &&
+				g.missingDiskOf(c, p) == "" &&
 				!slices.ContainsFunc(live.GetPlexes(), lacks)
 		}
 		for i := 0; slices.ContainsFunc(part.Plexes, stays) && i < len(part.Plexes); i++ {
 			if liesAt(c, part.Plexes[i], site) {
-				fail(part.Plexes[i], plexStale, reason)
+				detachPlex(part.Plexes[i], plexStale, reason)
 			}
 		}
 	}
@@ -105,7 +106,7 @@ func waitsForSite(
 	}
 }
 
-// onlyWaits: nothing is wrong with a plex but its site, so it needs no spare.
+// onlyWaits reports whether nothing is wrong with a plex but its site, so it needs no spare.
 func (g *group) onlyWaits(c *recordpb.Group, p *recordpb.Plex) bool {
-	return p.State == plexStale && strings.HasPrefix(p.Reason, withSite) && g.gone(c, p) == ""
+	return p.State == plexStale && strings.HasPrefix(p.Reason, leftWithSite) && g.missingDiskOf(c, p) == ""
 }

@@ -15,30 +15,31 @@ import (
 
 // deviceWork is what the manager keeps for the block devices of this machine. Losing it loses nothing: V3.
 type deviceWork struct {
-	// thaws of the freezes that other nodes have asked for.
+	// thaws end the freezes that other nodes have asked for, by the identity of the request.
 	thaws map[string]Thaw
-	// preferring is held by who makes the links to originals. preferred describes, by group, what they were made for.
+	// preferring is held while the links to originals are made.
 	preferring fiber.Lock
-	preferred  map[string]string
+	// preferred describes, by group, the snapshots for which these links were last made.
+	preferred map[string]string
 }
 
 // keepDevices of a group in step with its replicas and snapshots.
 func (g *group) keepDevices() {
-	news := func() [3]uint64 { return [3]uint64{g.replicas.wakeCount(), g.Config().Generation, g.aligned} }
+	news := func() [3]uint64 { return [3]uint64{g.replicas.wakeCount(), g.Config().Generation, g.alignedWith} }
 	keep(g.life, g.m, lookEvery, news, func() error {
 		err := errors.Join(g.replicas.protectAll(g.life), g.m.preferOriginals(g.life, g.Config()))
 		if g.life.Err() != nil {
 			return nil
 		}
-		return g.m.report(err, "work on block devices waits", "group", g.Config().Name)
+		return g.m.warnOnce(err, "work on block devices waits", "group", g.Config().Name)
 	})
 }
 
 // hasDevice says whether a volume is a block device of this machine.
 func (m *Manager) hasDevice(state *iodpb.StateResponse, c *recordpb.Group, v *recordpb.Volume) bool {
 	link := m.linkOf(c, v)
-	return v.Attached && presented(state, v.Id, link) != nil ||
-		len(v.Users) > 0 && presented(state, hereID(v.Id), link) != nil
+	return v.Attached && exportAt(state, v.Id, link) != nil ||
+		len(v.Users) > 0 && exportAt(state, proxyID(v.Id), link) != nil
 }
 
 // preferOriginals has a file system's UUID lead to its volume while a snapshot has a device on this machine, too. It
@@ -73,7 +74,7 @@ func (m *Manager) preferOriginals(ctx context.Context, c *recordpb.Group) error 
 		return nil
 	}
 	work.preferred[c.Name] = situation // also if it fails: each try would leave a process that waits for the volume
-	ctx, cancel := m.WithTimeout(ctx, patience)
+	ctx, cancel := m.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	slices.Sort(originals)
 	return m.FileSystems.Prefer(ctx, filepath.Join(m.DeviceDir, c.Name), slices.Compact(originals))

@@ -21,32 +21,35 @@ const lostAfter = 10 * time.Second
 
 // A disk is what the manager knows of one in an imported group, beside its record.
 type disk struct {
-	// path at which the last scan has found it; empty: it is missing, since missed.
-	path   string
-	missed time.Duration
+	// path is where the last scan has found the disk. It is empty while the disk is missing.
+	path         string
+	missingSince time.Duration
 	// hangsAt is its former path, if the device there does not answer.
 	hangsAt string
-	// opened is the life of iod that has it open; 0: none. opening: iod is being asked.
-	opened  uint64
+	// openedBy is the incarnation of iod that has the disk open, or 0: V6.
+	openedBy uint64
+	// opening is true while iod is being asked to open it. There is only one such request at a time.
 	opening bool
-	// unopened is the life of iod that has failed to open it at the last try; 0: none.
-	unopened uint64
-	// noticed: the session's failure on it has been seen.
+	// openFailedBy is the incarnation of iod that has failed to open it at the last try, or 0.
+	openFailedBy uint64
+	// noticed is true once the manager has reacted to the session's failure on the disk.
 	noticed bool
-	// excused until then: the whole device has failed, and requests that have waited for it still end with errors.
-	excused time.Duration
+	// excusedUntil is set when the whole device has failed. Until then, requests that have waited for it may still end
+	// with errors, which do not set usersGotErrors.
+	excusedUntil time.Duration
 	suspicion
 }
 
 func (g *group) disk(id []byte) *disk {
 	if g.disks[string(id)] == nil {
-		g.disks[string(id)] = &disk{missed: g.m.Now()}
+		g.disks[string(id)] = &disk{missingSince: g.m.Now()}
 	}
 	return g.disks[string(id)]
 }
 
-// see which disks of a configuration a scan has found. A scan whose caller has gone has not waited for them.
-func (g *group) see(ctx context.Context, scan *session.Scan, config *recordpb.Group) {
+// applyScan notes which disks of a configuration a scan has found. It ignores a scan whose caller has gone, since that
+// has not waited for the disks.
+func (g *group) applyScan(ctx context.Context, scan *session.Scan, config *recordpb.Group) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -60,7 +63,7 @@ func (g *group) see(ctx context.Context, scan *session.Scan, config *recordpb.Gr
 			continue
 		}
 		was := cmp.Or(d.path, d.hangsAt)
-		g.miss(d)
+		g.markMissing(d)
 		for _, x := range scan.Devices {
 			if x.Path == was && errors.Is(x.Err, session.ErrHangs) {
 				d.hangsAt = was
@@ -69,16 +72,16 @@ func (g *group) see(ctx context.Context, scan *session.Scan, config *recordpb.Gr
 	}
 }
 
-// miss a disk. A device that was away has no fault: V11.
-func (g *group) miss(d *disk) {
+// markMissing notes that a disk is gone. A device that was away has no fault: V11.
+func (g *group) markMissing(d *disk) {
 	if d.path != "" {
-		d.missed = g.m.Now()
-		g.stirred++
+		d.missingSince = g.m.Now()
+		g.tendWakeups++
 	}
 	d.path = ""
 	d.hangsAt = ""
-	d.opened = 0
-	d.unopened = 0
+	d.openedBy = 0
+	d.openFailedBy = 0
 	d.suspicion = suspicion{failed: d.failed}
 	g.acquit(d)
 }
@@ -89,16 +92,16 @@ func (g *group) noticeFailures() {
 		d := g.disk(r.Id)
 		failed := g.Standing(ondisk.IDOf(r.Id)).Err != nil
 		if failed && !d.noticed {
-			g.stirred++
+			g.tendWakeups++
 			g.checkOutage()
 		}
 		d.noticed = failed
 	}
 }
 
-// reach has iod open the disks that are here, each on its own, and waits for a while at most. One that answers later
-// is used then. The caller has g.change.
-func (g *group) reach(ctx context.Context, config *recordpb.Group, patience time.Duration) {
+// openDisks has iod open the disks that are here, each on its own, and waits for a while at most. One that answers
+// later is used then. The caller has g.change.
+func (g *group) openDisks(ctx context.Context, config *recordpb.Group, patience time.Duration) {
 	for _, r := range config.Disks {
 		d := g.disk(r.Id)
 		standing := g.Standing(ondisk.IDOf(r.Id))
@@ -107,7 +110,7 @@ func (g *group) reach(ctx context.Context, config *recordpb.Group, patience time
 			continue
 		}
 		d.opening = true
-		g.m.Go(func() { g.open(r, d) })
+		g.m.Go(func() { g.openDisk(r, d) })
 	}
 	g.awaitOpen(ctx, config, patience)
 }
@@ -116,19 +119,19 @@ func (g *group) awaitOpen(ctx context.Context, config *recordpb.Group, patience 
 	g.m.Within(ctx, patience, func() bool { return !slices.ContainsFunc(config.Disks, g.pending) })
 }
 
-// pending: iod is opening the disk, and nothing suggests that it will fail.
+// pending reports whether iod is opening the disk, and nothing suggests that it will fail.
 func (g *group) pending(r *recordpb.Disk) bool {
 	d := g.disks[string(r.Id)]
 	s := g.Standing(ondisk.IDOf(r.Id))
 	return d != nil && d.opening && d.path != "" && !s.Late && (s.Err == nil || s.Err == diskgroup.ErrAbsent)
 }
 
-// unconfirmed: iod has not said yet whether it can use the disk.
+// unconfirmed reports whether iod has not said yet whether it can use the disk.
 func (g *group) unconfirmed(r *recordpb.Disk) bool {
-	return g.pending(r) && !g.has(r.Id) && g.disk(r.Id).unopened != g.m.iod.life
+	return g.pending(r) && !g.isOpen(r.Id) && g.disk(r.Id).openFailedBy != g.m.iod.incarnation
 }
 
-func (g *group) open(r *recordpb.Disk, d *disk) {
+func (g *group) openDisk(r *recordpb.Disk, d *disk) {
 	m := g.m
 	q := &iodpb.Disk{Id: r.Id, Path: d.path, Importer: m.Host.ID[:]}
 	if g.Shared() {
@@ -137,49 +140,51 @@ func (g *group) open(r *recordpb.Disk, d *disk) {
 		q.Addresses = m.cluster.addressesOf(d.path)
 		m.cluster.awaitIntroduction(g.life)
 	}
-	life := m.iod.life
+	life := m.iod.incarnation
 	err := context.Cause(g.life)
 	if err == nil {
-		err = m.report(m.iod.open(g.life, q), "the data path can't use a disk", "group", g.Config().Name, "disk",
+		err = m.warnOnce(m.iod.open(g.life, q), "the data path can't use a disk", "group", g.Config().Name, "disk",
 			r.Name)
 	}
-	d.unopened = 0
+	d.openFailedBy = 0
 	if err != nil {
-		d.unopened = life
+		d.openFailedBy = life
 	}
 	if err != nil || d.path != q.Path {
 		life = 0
 	}
 	d.opening = false
-	if d.opened != life {
-		d.opened = life
-		g.misaligned++
+	if d.openedBy != life {
+		d.openedBy = life
+		g.alignWakeups++
 	}
 }
 
-// missing: the last scan has not found the disk.
+// missing reports whether the last scan has not found the disk.
 func (g *group) missing(id []byte) bool { return g.disk(id).path == "" }
 
-// has: iod has the disk open.
-func (g *group) has(id []byte) bool { return g.disk(id).opened == g.m.iod.life && g.m.iod.life != 0 }
-
-func (g *group) here(d *recordpb.Disk) bool { return !d.Removed && g.has(d.Id) }
-
-// sound: the disk is here, and takes the group's records.
-func (g *group) sound(d *recordpb.Disk) bool {
-	s := g.Standing(ondisk.IDOf(d.Id))
-	return g.here(d) && s.Err == nil && !s.Late
+// isOpen reports whether iod has the disk open.
+func (g *group) isOpen(id []byte) bool {
+	return g.disk(id).openedBy == g.m.iod.incarnation && g.m.iod.incarnation != 0
 }
 
-// lost: the disk is missing, and not only for a moment. One that hangs is iod's to give up: a table can't change while
-// a request waits there.
+func (g *group) isPresent(d *recordpb.Disk) bool { return !d.Removed && g.isOpen(d.Id) }
+
+// isHealthy reports whether the disk is present, and takes the group's records.
+func (g *group) isHealthy(d *recordpb.Disk) bool {
+	s := g.Standing(ondisk.IDOf(d.Id))
+	return g.isPresent(d) && s.Err == nil && !s.Late
+}
+
+// lost reports whether the disk is missing, and not only for a moment. One that hangs is iod's to give up: a table
+// can't change while a request waits there.
 func (g *group) lost(r *recordpb.Disk) bool {
 	d := g.disk(r.Id)
-	return d.path == "" && d.hangsAt == "" && (d.failed || g.m.Now()-d.missed >= lostAfter)
+	return d.path == "" && d.hangsAt == "" && (d.failed || g.m.Now()-d.missingSince >= lostAfter)
 }
 
-// trouble says why a disk can't be used.
-func (g *group) trouble(d *recordpb.Disk) string {
+// diskProblem says why a disk can't be used.
+func (g *group) diskProblem(d *recordpb.Disk) string {
 	switch s := g.Standing(ondisk.IDOf(d.Id)); {
 	case g.missing(d.Id):
 	case s.Late:
@@ -192,7 +197,7 @@ func (g *group) trouble(d *recordpb.Disk) string {
 
 func missingDisk(name string) string { return fmt.Sprintf("disk %s is missing", name) }
 
-// diskOf a plex for which something is so; nil: none.
+// diskOf returns the first disk of a plex for which so is true, or nil.
 func diskOf(c *recordpb.Group, p *recordpb.Plex, so func(*recordpb.Disk) bool) *recordpb.Disk {
 	for _, d := range c.Disks {
 		if so(d) && layout.PlexUses(p, d.Id) {
@@ -202,26 +207,26 @@ func diskOf(c *recordpb.Group, p *recordpb.Plex, so func(*recordpb.Disk) bool) *
 	return nil
 }
 
-// gone names a disk of a plex that is missing; "": none.
-func (g *group) gone(c *recordpb.Group, p *recordpb.Plex) string {
+// missingDiskOf names a disk of a plex that the last scan has not found, or returns "".
+func (g *group) missingDiskOf(c *recordpb.Group, p *recordpb.Plex) string {
 	return diskOf(c, p, func(d *recordpb.Disk) bool { return g.missing(d.Id) }).GetName()
 }
 
-// away names a disk of a plex that iod does not have; "": it has all.
-func (g *group) away(c *recordpb.Group, p *recordpb.Plex) string {
-	return diskOf(c, p, func(d *recordpb.Disk) bool { return !g.here(d) }).GetName()
+// unopenedDiskOf names a disk of a plex that iod does not have open, or returns "".
+func (g *group) unopenedDiskOf(c *recordpb.Group, p *recordpb.Plex) string {
+	return diskOf(c, p, func(d *recordpb.Disk) bool { return !g.isPresent(d) }).GetName()
 }
 
-// lacking names a disk without which a volume can't be served; "": none.
-func (g *group) lacking(c *recordpb.Group, volume []byte) string {
+// blockingDisk names an unopened disk without which a volume can't be served, or returns "".
+func (g *group) blockingDisk(c *recordpb.Group, volume []byte) string {
 	for _, p := range layout.Borrowed(c, volumeByID(c, volume)) {
-		if name := g.away(c, p); name != "" {
+		if name := g.unopenedDiskOf(c, p); name != "" {
 			return name
 		}
 	}
 	for _, part := range layout.Parts(volumeByID(c, volume)) {
 		for _, p := range part.Plexes {
-			if name := g.away(c, p); name != "" && inUse(p.State) {
+			if name := g.unopenedDiskOf(c, p); name != "" && inUse(p.State) {
 				return name
 			}
 		}

@@ -26,9 +26,9 @@
 //	V3   vold keeps nothing that disks and iod do not have. It may be killed at any moment, and I/O does not notice.
 //	V4   A write that a copy has missed waits in iod until the loss is on the disks, however long vold takes.
 //	V5   Nothing is dropped. iod keeps what waits for a decision, and each pass over a group asks for all of it.
-//	V6   The newest counts: views by epoch, records by version and generation, open disks by iod's life.
+//	V6   The newest counts: views by epoch, records by version and generation, open disks by iod's incarnation.
 //	V7   Every call has a time limit. What is still owed is tried again for ever, and reported.
-//	V8   What can pass is waited for: until a second before the caller's deadline, or for 5 s without one.
+//	V8   A transient error is waited out: until a second before the caller's deadline, or for 5 s without one.
 //	V9   A volume is healthy only if iod serves the decided table, every plex is ACTIVE and lacks nothing, and
 //	     nothing waits for a decision.
 //	V10  A copy gains by proof only. It returns while iod serves its mirror without it, after its disk has taken a

@@ -72,21 +72,21 @@ func invalid(format string, args ...any) error  { return Invalid.Errorf(format, 
 var (
 	errStopping  = errors.New("this node's lease is over")
 	errNoCluster = refused("this machine is no node of a cluster, or its clusterd does not run: holdfast status")
-	errNoLease   = passing{refused("this node has no lease from its cluster now: holdfast status")}
-	errAwaited   = passing{refused("vold was started anew and has not heard of its cluster yet: its disk groups " +
+	errNoLease   = transient{refused("this node has no lease from its cluster now: holdfast status")}
+	errAwaited   = transient{refused("vold was started anew and has not heard of its cluster yet: its disk groups " +
 		"are served meanwhile, and can't be changed before that: holdfast status")}
 )
 
-// passing marks an error whose cause may end by itself: V8.
-type passing struct{ error }
+// transient marks an error whose cause may end by itself: V8.
+type transient struct{ error }
 
-func (p passing) Unwrap() error { return p.error }
+func (p transient) Unwrap() error { return p.error }
 
-func passes(err error) bool {
+func isTransient(err error) bool {
 	causes := []error{
 		diskgroup.ErrUndecided, diskgroup.ErrUnknown, diskgroup.ErrMissing, diskgroup.ErrTaken, session.ErrClosed,
 	}
-	return errors.As(err, new(passing)) || KindOf(err) == Stale || KindOf(err) == Unavailable ||
+	return errors.As(err, new(transient)) || KindOf(err) == Stale || KindOf(err) == Unavailable ||
 		slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 

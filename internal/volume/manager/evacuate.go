@@ -24,19 +24,19 @@ func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.E
 	}
 	answer := &v1.EvacuateResponse{}
 	plan := func(next *recordpb.Group) error {
-		if err := logsGoAlong(next, q.Volumes); err != nil {
+		if err := checkLogMoves(next, q.Volumes); err != nil {
 			return err
 		}
 		wish := layout.Evacuation{From: q.From, To: q.To, Remove: q.Remove}
 		wish.Volumes = layout.WithCompanions(next, q.Volumes, len(q.From) > 0)
-		changed, moves, err := wish.Plan(next, g.has)
+		changed, moves, err := wish.Plan(next, g.isOpen)
 		for _, m := range moves {
 			answer.Moves = append(answer.Moves, &v1.PlexMove{
 				Volume: next.Name + "/" + m.Volume.Name, Part: m.Part.Name, Plex: m.From.Number,
 				From: diskNames(next, m.From), To: diskNames(next, m.To), Size: m.Part.Length,
 			})
 		}
-		return replaced(next)(changed, err)
+		return adoptLayout(next)(changed, err)
 	}
 	action := "disk evacuate " + strings.Join(q.From, " ")
 	if len(q.Volumes) > 0 {
@@ -48,8 +48,8 @@ func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.E
 	return answer, g.edit(ctx, byCaller(ctx, action), false, plan)
 }
 
-// logsGoAlong refuses to move a log without mirrors away from its volume. It would get a mirror there again.
-func logsGoAlong(c *recordpb.Group, names []string) error {
+// checkLogMoves refuses to move a log without mirrors away from its volume. It would get a mirror there again.
+func checkLogMoves(c *recordpb.Group, names []string) error {
 	for _, v := range c.Volumes {
 		log := volumeByID(c, v.Tracking.GetLog())
 		if log != nil && log.Rules.GetMirrors() == 1 && slices.Contains(names, log.Name) &&
@@ -68,23 +68,23 @@ func (g *group) evacuateFailing(ctx context.Context) error {
 	for _, d := range c.Disks {
 		for _, v := range c.Volumes {
 			if c.EvacuateFailing && d.Failing && layout.UsesDisk(v, d.Id) {
-				faults = append(faults, g.rescue(ctx, v.Name, d.Name))
+				faults = append(faults, g.evacuateVolume(ctx, v.Name, d.Name))
 			}
 		}
 	}
 	return errors.Join(faults...)
 }
 
-// rescue a volume from a failing disk.
-func (g *group) rescue(ctx context.Context, volume, disk string) error {
+// evacuateVolume moves a volume off a failing disk.
+func (g *group) evacuateVolume(ctx context.Context, volume, disk string) error {
 	wish := layout.Evacuation{From: []string{disk}, Volumes: []string{volume}, Spares: true}
-	if _, moves, err := wish.Plan(g.Config(), g.has); len(moves) == 0 {
+	if _, moves, err := wish.Plan(g.Config(), g.isOpen); len(moves) == 0 {
 		return err
 	}
 	what := fmt.Sprintf("volume %s/%s leaves disk %s, which is failing", g.Config().Name, volume, disk)
 	err := g.edit(ctx, cause{"vold", what}, false, func(next *recordpb.Group) error {
-		changed, _, err := wish.Plan(next, g.has)
-		return replaced(next)(changed, err)
+		changed, _, err := wish.Plan(next, g.isOpen)
+		return adoptLayout(next)(changed, err)
 	})
 	if err == nil {
 		g.m.announce("volume.evacuating", "%s", what)
@@ -97,8 +97,8 @@ func (s moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := words(q.Reason, nil); err != nil || q.Reason == "" {
-		return nil, invalid("a reason is one line of printable characters, of 1 to %d bytes", maxWords)
+	if err := checkAnnotations(q.Reason, nil); err != nil || q.Reason == "" {
+		return nil, invalid("a reason is one line of printable characters, of 1 to %d bytes", maxAnnotation)
 	}
 	c := g.Config()
 	i := slices.IndexFunc(c.Disks, func(d *recordpb.Disk) bool { return ondisk.IDOf(d.Id).String() == q.Disk })
@@ -113,7 +113,7 @@ func (s moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*
 			}
 			return nil
 		})
-		g.stirred++
+		g.tendWakeups++
 		if err == nil {
 			s.announce("volume.disk-failing", "%s", what)
 		}
@@ -149,7 +149,7 @@ func (m *Manager) keepCheckingHealth() {
 			}
 			q := &v1.ReportDiskRequest{Group: d.GroupID().String(), Disk: d.Disk.String(), Reason: owed[d.Disk]}
 			_, err := m.Do(m.life, Caller{Name: "vold"}, q)
-			if m.report(err, "a disk is failing, and its group has not recorded that", "path", d.Path) == nil {
+			if m.warnOnce(err, "a disk is failing, and its group has not recorded that", "path", d.Path) == nil {
 				delete(owed, d.Disk)
 			}
 		}

@@ -30,8 +30,8 @@ const (
 // keepFollowing the cluster's records.
 func (c *cluster) keepFollowing() {
 	m := c.m
-	keep(m.life, m, lookEvery, func() [2]uint64 { return [2]uint64{c.news, m.iod.life} }, func() error {
-		return m.report(c.follow(m.life), "volumes of other nodes can't be followed yet")
+	keep(m.life, m, lookEvery, func() [2]uint64 { return [2]uint64{c.news, m.iod.incarnation} }, func() error {
+		return m.warnOnce(c.follow(m.life), "volumes of other nodes can't be followed yet")
 	})
 }
 
@@ -59,17 +59,17 @@ func (c *cluster) follow(ctx context.Context) error {
 	wanted := map[string]bool{}
 	var gone [][]byte
 	for _, g := range groups {
-		master := c.place(g, state)
+		master := c.resolveMaster(g, state)
 		var used []*recordpb.Volume
 		for _, v := range g.Config.Volumes {
-			id := hereID(v.Id)
+			id := proxyID(v.Id)
 			switch {
 			case c.detaching[string(v.Id)] > 0: // the record still names this node
 			case !stopping && volumeState(state, id).GetTable().GetGeneration() > g.Config.Generation:
 				wanted[string(id)] = true // V6
 			case !stopping && userOf(v, c.Node()) != nil:
 				wanted[string(id)], used = true, append(used, v)
-			case holds(state.Left, id):
+			case containsID(state.Left, id):
 				gone = append(gone, id)
 			}
 		}
@@ -101,8 +101,8 @@ func predate(groups []*session.SharedGroup, volume string, generation uint64) bo
 	return generation > 0 && (i < 0 || groups[i].Config.Generation < generation)
 }
 
-// place compares the record of a group with what this node has of it, and returns the node that serves it.
-func (c *cluster) place(g *session.SharedGroup, state *iodpb.StateResponse) *v1.ClusterMember {
+// resolveMaster compares the record of a group with what this node has of it, and returns the node that serves it.
+func (c *cluster) resolveMaster(g *session.SharedGroup, state *iodpb.StateResponse) *v1.ClusterMember {
 	m, master := c.m, c.master(g)
 	switch own := m.lookup(g.ID.String()); {
 	case own != nil:
@@ -119,7 +119,7 @@ func (c *cluster) place(g *session.SharedGroup, state *iodpb.StateResponse) *v1.
 		// A lock that names this node is from before its restart. The others do not know.
 		master = c.otherMaster(g)
 		if master == nil {
-			c.stepIn(g)
+			c.claimMaster(g)
 			return nil
 		}
 	}
@@ -133,7 +133,7 @@ func (c *cluster) use(
 	state *iodpb.StateResponse,
 ) error {
 	m, u := c.m, userOf(v, c.Node())
-	id, name := hereID(v.Id), g.Config.Name+"/"+v.Name
+	id, name := proxyID(v.Id), g.Config.Name+"/"+v.Name
 	live := volumeState(state, id)
 	if live == nil && !c.view.Lease {
 		return nil // iod would end it again
@@ -161,24 +161,24 @@ func (c *cluster) use(
 		Volume: id, Name: name, Generation: g.Config.Generation, BlockSize: served.BlockSize, ReadOnly: readOnly,
 		Root: &tablepb.Target{Length: v.Length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id}}},
 	}
-	if live == nil || !same(live.Table, t) {
+	if live == nil || !sameTable(live.Table, t) {
 		if err := m.iod.load(ctx, t); err != nil {
 			return err
 		}
 	}
-	if socket := m.socketOf("here", g.Config, v); presented(state, id, socket) == nil {
+	if socket := m.socketOf("here", g.Config, v); exportAt(state, id, socket) == nil {
 		if err := m.iod.exportSocket(ctx, id, socket, readOnly); err != nil {
 			return err
 		}
 	}
-	if link := m.linkOf(g.Config, v); presented(state, id, link) == nil {
+	if link := m.linkOf(g.Config, v); exportAt(state, id, link) == nil {
 		_, err = m.iod.exportDevice(ctx, id, m.deviceOf(g.Config, v), readOnly)
 	}
 	return err
 }
 
-// stepIn as the master of a group that has none, if this node uses it. Several may: each has its turn.
-func (c *cluster) stepIn(g *session.SharedGroup) {
+// claimMaster imports a group that has no master, if this node uses it. Several nodes may, so each has its turn.
+func (c *cluster) claimMaster(g *session.SharedGroup) {
 	var users []string
 	for _, v := range g.Config.Volumes {
 		for _, u := range v.Users {
@@ -214,8 +214,8 @@ func (c *cluster) stepIn(g *session.SharedGroup) {
 	c.claiming[g.ID] = true
 	m.Go(func() {
 		// This may have to wait, for another import or a slow disk: by then somebody else may have had a turn.
-		err := m.take(m.life, g.ID, g.Lock, cause{"vold", "the node that had it has left the cluster"})
-		if m.report(err, "a shared disk group has no master yet", "group", g.Config.Name) != nil {
+		err := m.importShared(m.life, g.ID, g.Lock, cause{"vold", "the node that had it has left the cluster"})
+		if m.warnOnce(err, "a shared disk group has no master yet", "group", g.Config.Name) != nil {
 			m.Sleep(m.life, retryMost)
 		}
 		delete(c.claiming, g.ID)
@@ -223,8 +223,8 @@ func (c *cluster) stepIn(g *session.SharedGroup) {
 	})
 }
 
-// hereID is the identity of what this node's iod makes of another node's volume.
-func hereID(volume []byte) []byte {
+// proxyID is the identity of what this node's iod makes of another node's volume.
+func proxyID(volume []byte) []byte {
 	sum := sha256.Sum256(append([]byte("here"), volume...))
 	return sum[:len(volume)]
 }

@@ -18,9 +18,9 @@ const (
 	// freezeLimit is how long a file system stays frozen at most. A change of tables fits into it.
 	freezeLimit = 2 * holdLimit
 	// claimLimit is how long a migration keeps file systems from being mounted.
-	claimLimit = shipPatience
-	// freezePatience with hooks, and with the writing of a file system's cache.
-	freezePatience = 90 * time.Second
+	claimLimit = forwardTimeout
+	// freezeTimeout is how long hooks and the writing of a file system's cache may take.
+	freezeTimeout = 90 * time.Second
 )
 
 // A Freezing says what is to be kept still on this machine.
@@ -117,7 +117,7 @@ func (f *freeze) begin(ctx context.Context, node string, q *v1.FreezeFileSystems
 	if member == nil {
 		return nil
 	}
-	frozen, err := c.ship(ctx, member, q, freezePatience)
+	frozen, err := c.forward(ctx, member, q, freezeTimeout)
 	switch {
 	case unknownThere(err):
 		f.older = append(f.older, node)
@@ -127,7 +127,7 @@ func (f *freeze) begin(ctx context.Context, node string, q *v1.FreezeFileSystems
 	}
 	f.unreplayed = append(f.unreplayed, frozen.(*v1.FreezeFileSystemsResponse).Unreplayed...)
 	f.thaws[node] = func(ctx context.Context) *v1.ThawFileSystemsResponse {
-		answer, err := c.ship(ctx, member, &v1.ThawFileSystemsRequest{Id: q.Id}, freezePatience)
+		answer, err := c.forward(ctx, member, &v1.ThawFileSystemsRequest{Id: q.Id}, freezeTimeout)
 		if err != nil {
 			return &v1.ThawFileSystemsResponse{Early: true}
 		}
@@ -144,7 +144,7 @@ func (m *Manager) freezeHere(ctx context.Context, q *v1.FreezeFileSystemsRequest
 	for _, name := range q.Volumes {
 		order.Devices[q.Group+"/"+name] = m.linkOf(&recordpb.Group{Name: q.Group}, &recordpb.Volume{Name: name})
 	}
-	ctx, cancel := m.WithTimeout(ctx, freezePatience)
+	ctx, cancel := m.WithTimeout(ctx, freezeTimeout)
 	defer cancel()
 	thaw, unreplayed, err := m.FileSystems.Freeze(ctx, order)
 	for i, name := range unreplayed {
@@ -155,7 +155,7 @@ func (m *Manager) freezeHere(ctx context.Context, q *v1.FreezeFileSystemsRequest
 
 // thaw on all nodes, also for a caller that has gone. The error says where the freeze has not lasted until now.
 func (f *freeze) thaw(ctx context.Context) error {
-	ctx, cancel := f.m.WithTimeout(context.WithoutCancel(ctx), freezePatience)
+	ctx, cancel := f.m.WithTimeout(context.WithoutCancel(ctx), freezeTimeout)
 	defer cancel()
 	var faults []error
 	fiber.Each(f.m.Scheduler, slices.Sorted(maps.Keys(f.thaws)), atOnce, func(node string) {

@@ -19,46 +19,55 @@ import (
 type group struct {
 	*session.Group
 	m *Manager
-	// life ends when the group is given back or given up; its cause says which.
+	// life ends when the group is given back or given up. Its cause says which.
 	life context.Context
 	end  context.CancelCauseFunc
-	// change is held by who changes the group (V2), scrubbing by who starts or ends a scrub.
-	change, scrubbing fiber.Lock
+
+	// change is held during each change of the group's records or of its tables in iod: V2.
+	change fiber.Lock
+	// scrubbing is held while a scrub is started or ended. Take it before change.
+	scrubbing fiber.Lock
 	// resizing are the identities of volumes whose file systems are being resized.
 	resizing []string
-	// zeroed are free places that this manager has zeroed, and zeroings the tasks that add to them.
-	zeroed   []*recordpb.Subdisk
+	// zeroed are free places that this manager has zeroed. A place leaves the list before iod may write there: V20.
+	zeroed []*recordpb.Subdisk
+	// zeroings are the running tasks that add to zeroed.
 	zeroings []*zeroing
 
 	// snapshots and replicas belong to those parts. The core only calls their entry points.
 	snapshots *snapshotWork
 	replicas  *replicaWork
 
-	// disks by identity.
+	// disks has the state of each disk, by its identity.
 	disks map[string]*disk
-	// refused devices by path: they are here, and must not be used.
+	// refused says, by path, why a device that is here must not be used.
 	refused map[string]error
-	// unanswered failures at the last look.
+	// unanswered are the failures for which iod awaited a decision when it was last asked. Each counts as one strike.
 	unanswered map[waitingFailure]bool
-	// idle volumes by identity: why iod can't serve them, though it should.
-	idle map[string]string
-	// behind: iod may serve a former table, so free space may still be in use (V2).
-	behind error
-	// spoilers are plexes because of which iod has refused a table.
-	spoilers []*iodpb.PlexFailed
-	// aligned is the life of iod that has last got all that it could take.
-	aligned uint64
-	// starting: iod is getting tables, and then block devices for them.
+	// unservable says, by identity, why iod can't serve a volume that it should serve.
+	unservable map[string]string
+	// staleTables is not nil while iod may serve a former table. Free space may still be in use then, so no volume may
+	// get any: V2.
+	staleTables error
+	// rejectedPlexes are plexes because of which iod has refused a table. The next align treats them as failed.
+	rejectedPlexes []*iodpb.PlexFailed
+	// alignedWith is the last incarnation of iod that has got all that it could take. It is 0 before the first.
+	alignedWith uint64
+	// starting is true while align gives iod tables, and then block devices for them.
 	starting bool
-	// misaligned and stirred count reasons to align iod, and to look at the disks.
-	misaligned, stirred uint64
+	// alignWakeups grows whenever align has a reason to run.
+	alignWakeups uint64
+	// tendWakeups grows whenever tend has a reason to look at the disks.
+	tendWakeups uint64
 
-	// inherited: a vold before this one had the group, and its block devices should be there.
+	// inherited is true if a vold before this one had the group, so that its block devices should be there.
 	inherited  bool
 	lastOutage outage
 	absences   absences
-	// noteScrubs is when the progress of scrubs is recorded next, retryMaps when maps that have failed are tried.
-	noteScrubs, retryMaps time.Duration
+	// nextScrubRecord is when the progress of scrubs is recorded next.
+	nextScrubRecord time.Duration
+	// nextMapRetry is when maps that have failed are tried again.
+	nextMapRetry time.Duration
 }
 
 // add a group that was imported. The caller starts it.
@@ -68,8 +77,8 @@ func (m *Manager) add(s *session.Group, scan *session.Scan) *group {
 	g.replicas = newReplicaWork(g)
 	g.inherited = m.awaits(g.ID().String()) != nil
 	g.life, g.end = context.WithCancelCause(m.life)
-	g.behind = errNoIod
-	g.see(g.life, scan, g.Config())
+	g.staleTables = errNoIod
+	g.applyScan(g.life, scan, g.Config())
 	m.groups = append(m.groups, g)
 	slices.SortFunc(m.groups, func(a, b *group) int { return strings.Compare(a.Config().Name, b.Config().Name) })
 	m.stopAwaiting(g.ID())
@@ -83,7 +92,7 @@ func (m *Manager) add(s *session.Group, scan *session.Scan) *group {
 func (g *group) start() {
 	tried := false
 	g.m.Go(func() {
-		news := func() [2]uint64 { return [2]uint64{g.misaligned, g.m.iod.life} }
+		news := func() [2]uint64 { return [2]uint64{g.alignWakeups, g.m.iod.incarnation} }
 		keep(g.life, g.m, time.Minute, news, func() error {
 			defer g.m.Lock(&g.change)()
 			err := g.align(g.life)
@@ -91,7 +100,7 @@ func (g *group) start() {
 			if g.life.Err() != nil {
 				err = nil
 			}
-			return g.m.report(err, "volumes can't be served as decided yet", "group", g.Config().Name)
+			return g.m.warnOnce(err, "volumes can't be served as decided yet", "group", g.Config().Name)
 		})
 	})
 	g.m.Until(g.life, func() bool { return tried })
@@ -146,7 +155,7 @@ func (g *group) giveWay(why error) {
 			if err == errNoIod { // the next one gets no table of this group
 				err = nil
 			}
-			_ = m.report(err, "the data path has not let go of a group that was taken", "group", config.Name)
+			_ = m.warnOnce(err, "the data path has not let go of a group that was taken", "group", config.Name)
 			if err == nil || !m.Sleep(m.life, retryFirst) {
 				return
 			}
@@ -179,7 +188,7 @@ func (g *group) release(ctx context.Context, force bool, o session.DeportOptions
 		return err
 	}
 	if err := g.stopServing(ctx, force); err != nil {
-		g.restore(ctx)
+		g.realign(ctx)
 		return err
 	}
 	if err := context.Cause(g.life); err != nil {
@@ -202,12 +211,12 @@ func (g *group) stopServing(ctx context.Context, force bool) error {
 	if err != nil {
 		return err
 	}
-	ids := [][]byte{g.blanking()}
+	ids := [][]byte{g.scratchVolume()}
 	for _, v := range c.Volumes {
-		if holds(state.Left, v.Id) && !force {
-			return passing{refused("volume %s has a block device that waits for its disks: --force ends it", v.Name)}
+		if containsID(state.Left, v.Id) && !force {
+			return transient{refused("volume %s has a block device that waits for its disks: --force ends it", v.Name)}
 		}
-		if err := iod.unexport(ctx, v.Id, presented(state, v.Id, g.m.linkOf(c, v)), force); err != nil {
+		if err := iod.unexport(ctx, v.Id, exportAt(state, v.Id, g.m.linkOf(c, v)), force); err != nil {
 			return err
 		}
 		ids = append(ids, v.Id)
@@ -218,7 +227,7 @@ func (g *group) stopServing(ctx context.Context, force bool) error {
 		return err
 	}
 	for _, d := range g.disks {
-		d.opened = 0
+		d.openedBy = 0
 	}
 	if g.Shared() { // gates keep what is still on its way from the next import, so no disk is waited for
 		return iod.revoke(ctx, disksOf(c))

@@ -11,7 +11,7 @@ import (
 
 // TestHandOverWithALateRecord: the new master's record of the cluster lacks the last import, which the disks show.
 func TestHandOverWithALateRecord(t *testing.T) {
-	for lag, works := range map[time.Duration]bool{recordPatience / 2: true, time.Minute: false} {
+	for lag, works := range map[time.Duration]bool{recordTimeout / 2: true, time.Minute: false} {
 		r := newRig(t, true, "a")
 		r.must(&v1.CreateDiskGroupRequest{Name: "data", Shared: true, Disks: []string{"/a"}})
 		late := maps.Clone(r.records)

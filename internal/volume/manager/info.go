@@ -20,29 +20,30 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// A sight is what iod says at one moment. Its state is nil if iod does not answer.
-type sight struct {
+// An observation is what iod says at one moment. Its state is nil if iod does not answer.
+type observation struct {
 	state   *iodpb.StateResponse
 	waiting []*iodpb.Event
 }
 
-// look at iod, to show the volumes of some groups. One that has just started first gets their tables: V8. A volume
-// that is starting first gets its block device, since agents mount it as soon as it is shown as served.
-func (m *Manager) look(ctx context.Context, groups ...*group) (s sight) {
-	behind := func(g *group) bool { return g.aligned != m.iod.life && g.life.Err() == nil }
+// observe asks iod for its state, to show the volumes of some groups. An iod that has just started first gets their
+// tables: V8. A volume that is starting first gets its block device, since agents mount it as soon as it is shown as
+// served.
+func (m *Manager) observe(ctx context.Context, groups ...*group) (s observation) {
+	behind := func(g *group) bool { return g.alignedWith != m.iod.incarnation && g.life.Err() == nil }
 	caughtUp := func() bool { return m.iod.up && !slices.ContainsFunc(groups, behind) }
-	for limit := min(requestOf(ctx).until, m.Now()+iodPatience); ; {
+	for limit := min(requestOf(ctx).until, m.Now()+iodTimeout); ; {
 		m.Within(ctx, limit-m.Now(), caughtUp)
 		if !m.iod.up {
-			return sight{}
+			return observation{}
 		}
-		life := m.iod.life
+		life := m.iod.incarnation
 		var err error
 		if s.waiting, err = m.iod.waiting(ctx); err == nil {
 			s.state, err = m.iod.state(ctx)
 		}
 		early := slices.ContainsFunc(groups, func(g *group) bool { return g.starting && g.lacksDevice(s.state) })
-		if err == nil && life == m.iod.life && !early || m.Now() >= limit || !m.Sleep(ctx, retryFirst) {
+		if err == nil && life == m.iod.incarnation && !early || m.Now() >= limit || !m.Sleep(ctx, retryFirst) {
 			return s
 		}
 	}
@@ -108,7 +109,7 @@ func (j *verdict) say(format string, args ...any) {
 }
 
 // volumeInfo is a volume of this group as people see it: V9.
-func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
+func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 	c, live := g.Config(), volumeState(s.state, v.Id)
 	info := describe(c, v, live)
 	info.DevicePending = g.devicePending(v, s.state)
@@ -134,7 +135,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 	if info.Lost > 0 {
 		j.degraded = true
 		j.say("%d blocks are damaged on all copies: restore the files that are there from a backup (%s)",
-			info.Lost, few(damaged))
+			info.Lost, shortList(damaged))
 	}
 	for _, e := range s.waiting {
 		why := cmp.Or(e.GetPlexFailed().GetError(), e.GetMapFailed().GetError())
@@ -154,19 +155,20 @@ func (g *group) volumeInfo(v *recordpb.Volume, s sight) *v1.VolumeInfo {
 	case s.state == nil:
 		j.say("the data path (holdfast iod) does not answer; requests wait for it")
 	case live == nil:
-		j.say("it can't be served: %s", cmp.Or(g.idle[string(v.Id)], "the data path is about to begin"))
-	case g.onlyOn(c, v) != "":
-		j.say("%s, and no complete copy is elsewhere: the volume goes on when it is back", missingDisk(g.onlyOn(c, v)))
+		j.say("it can't be served: %s", cmp.Or(g.unservable[string(v.Id)], "the data path is about to begin"))
+	case g.missingSoleDisk(c, v) != "":
+		j.say("%s, and no complete copy is elsewhere: the volume goes on when it is back",
+			missingDisk(g.missingSoleDisk(c, v)))
 	case failure != "":
 		j.say("%s", failure)
 	case j.degraded:
 		info.State = v1.VolumeState_VOLUME_STATE_DEGRADED
 	case j.syncing:
 		info.State = v1.VolumeState_VOLUME_STATE_SYNCING
-	case !same(live.Table, decided):
+	case !sameTable(live.Table, decided):
 		info.State = v1.VolumeState_VOLUME_STATE_SYNCING
 		j.say("its last change has not taken effect: %s",
-			cmp.Or(g.idle[string(v.Id)], "the data path is about to get it"))
+			cmp.Or(g.unservable[string(v.Id)], "the data path is about to get it"))
 	default:
 		info.State = v1.VolumeState_VOLUME_STATE_HEALTHY
 	}
@@ -180,7 +182,7 @@ func (g *group) judgePlex(j *verdict, v, part *recordpb.Volume, p *recordpb.Plex
 		j.say("plex %d of %s takes ten times as long as another one, and is read last: check %s",
 			p.Number, part.Name, strings.Join(diskNames(c, p), ", "))
 	}
-	gone := g.gone(c, p)
+	gone := g.missingDiskOf(c, p)
 	late := diskOf(c, p, func(d *recordpb.Disk) bool { return g.Standing(ondisk.IDOf(d.Id)).Late })
 	switch {
 	case layout.Lent(c, v, p):
@@ -191,13 +193,14 @@ func (g *group) judgePlex(j *verdict, v, part *recordpb.Volume, p *recordpb.Plex
 		}
 		j.degraded = true
 		j.say("plex %d of %s is out of service: %s; %s", p.Number, part.Name, reason, remedy(c, v, p))
-	case gone != "" && live != nil && g.onlyOn(c, v) == "": // the records have it until the next write finds out
+	case gone != "" && live != nil && g.missingSoleDisk(c, v) == "":
+		// The records have it until the next write finds out.
 		j.degraded = true
 		j.say("%s, and with it plex %d of %s: it gets what it lacks when it is back",
 			missingDisk(gone), p.Number, part.Name)
 	case gone == "" && late != nil:
 		j.degraded = true
-		j.say("%s, and with it plex %d of %s", g.trouble(late), p.Number, part.Name)
+		j.say("%s, and with it plex %d of %s", g.diskProblem(late), p.Number, part.Name)
 	default:
 		j.syncing = j.syncing || filling(p.State) || live.GetMissing() > 0 || p.Replaces != 0
 	}
@@ -210,7 +213,7 @@ func (g *group) judgePlex(j *verdict, v, part *recordpb.Volume, p *recordpb.Plex
 
 // volumeInfos of all volumes of some groups.
 func (m *Manager) volumeInfos(ctx context.Context, groups ...*group) (list []*v1.VolumeInfo) {
-	s := m.look(ctx, groups...)
+	s := m.observe(ctx, groups...)
 	for _, g := range groups {
 		for _, v := range g.Config().Volumes {
 			list = append(list, g.volumeInfo(v, s))
@@ -222,7 +225,7 @@ func (m *Manager) volumeInfos(ctx context.Context, groups ...*group) (list []*v1
 
 // info of a volume as it is now; nil: there is none of that name.
 func (m *Manager) info(ctx context.Context, g *group, name string) *v1.VolumeInfo {
-	s := m.look(ctx, g)
+	s := m.observe(ctx, g)
 	v := layout.Find(g.Config(), name)
 	if v == nil {
 		return nil
@@ -239,23 +242,23 @@ func lastResort(c *recordpb.Group, v *recordpb.Volume) string {
 	case layout.LogOf(c, v) != nil:
 		return "run holdfast replica repair " + c.Name + "/" + layout.LogOf(c, v).Replica.Config.Name
 	case v.Cache != nil && len(layout.Cached(c, v)) > 0:
-		return "delete the snapshots that need it: " + few(volumeNames(layout.Cached(c, v)))
+		return "delete the snapshots that need it: " + shortList(volumeNames(layout.Cached(c, v)))
 	case v.Log && len(served) > 0:
 		owner = served[0]
 	}
 	return fmt.Sprintf("take what there is: holdfast volume start %s/%s --force", c.Name, owner.Name)
 }
 
-// onlyOn names a missing disk without which a part of the volume has no complete copy; "": none.
-func (g *group) onlyOn(c *recordpb.Group, v *recordpb.Volume) (name string) {
+// missingSoleDisk names a missing disk without which a part of the volume has no complete copy, or returns "".
+func (g *group) missingSoleDisk(c *recordpb.Group, v *recordpb.Volume) (name string) {
 	for _, p := range layout.Borrowed(c, v) {
-		if gone := g.gone(c, p); gone != "" {
+		if gone := g.missingDiskOf(c, p); gone != "" {
 			return gone
 		}
 	}
 	for _, part := range layout.Parts(v) {
 		if !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
-			gone := g.gone(c, p)
+			gone := g.missingDiskOf(c, p)
 			name = cmp.Or(name, gone)
 			return p.State == plexActive && gone == ""
 		}) {
@@ -281,8 +284,8 @@ func remedy(g *recordpb.Group, v *recordpb.Volume, p *recordpb.Plex) string {
 	return fmt.Sprintf("holdfast plex attach %s/%s %d", g.Name, v.Name, p.Number)
 }
 
-// few of a list that may be long.
-func few(all []string) string {
+// shortList joins the first entries of a list that may be long.
+func shortList(all []string) string {
 	if len(all) > 8 {
 		all = append(slices.Clone(all[:8]), "…")
 	}
@@ -302,7 +305,7 @@ func groupInfo(g *recordpb.Group) *v1.DiskGroupInfo {
 		Generation: g.Generation, NoAutoimport: g.NoAutoimport, Level: g.Level,
 		EvacuateFailing: g.EvacuateFailing, SiteConsistent: g.SiteConsistent,
 	}
-	if err := noTransfer(g); err != nil {
+	if err := checkNoTransfer(g); err != nil {
 		m.Conditions = append(m.Conditions, err.Error())
 	}
 	for _, d := range g.Disks {

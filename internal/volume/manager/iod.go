@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// iodPatience is how long one call of iod may take; a disk that hangs is iod's to give up.
-	iodPatience = 15 * time.Second
-	// startPatience with an iod that is just starting.
-	startPatience = 3 * time.Second
+	// iodTimeout is how long one call of iod may take; a disk that hangs is iod's to give up.
+	iodTimeout = 15 * time.Second
+	// iodStartTimeout is how long a call waits for an iod that is just starting.
+	iodStartTimeout = 3 * time.Second
 	// holdLimit is how long I/O waits for a change to be decided, before it goes on as it was.
 	holdLimit = 5 * time.Second
-	// flushPatience is how often the manager looks whether the flush of a device that goes waits for it.
-	flushPatience = 250 * time.Millisecond
+	// flushCheckEvery is how often the manager looks whether the flush of a device that goes waits for it.
+	flushCheckEvery = 250 * time.Millisecond
 	// atOnce volumes are started, or get copies back, so that hundreds keep within that.
 	atOnce = 32
 )
@@ -32,15 +32,16 @@ const (
 // dataPath is iod as the manager knows it.
 type dataPath struct {
 	m *Manager
-	// up: it answers. life counts how often it has begun to; each time it may have forgotten everything.
-	up   bool
-	life uint64
+	// up is true while iod answers.
+	up bool
+	// incarnation counts how often iod has begun to answer. Each time it may have forgotten everything.
+	incarnation uint64
 }
 
 var errNoIod error = iodError{Unavailable.Errorf("it does not run")}
 
 // IodUp reports that iod answers anew, and that its events will be reported from now on.
-func (m *Manager) IodUp() { m.iod.up, m.iod.life = true, m.iod.life+1 }
+func (m *Manager) IodUp() { m.iod.up, m.iod.incarnation = true, m.iod.incarnation+1 }
 
 // IodDown reports that iod has gone.
 func (m *Manager) IodDown() { m.iod.up = false }
@@ -49,17 +50,17 @@ func (m *Manager) IodDown() { m.iod.up = false }
 func (m *Manager) IodEvent(e *iodpb.Event) {
 	for _, g := range m.groups {
 		if v := volumeByID(g.Config(), e.Volume); v != nil {
-			g.heard(g.Config().Name+"/"+v.Name, e)
+			g.handleEvent(g.Config().Name+"/"+v.Name, e)
 		}
 	}
 }
 
 // call iod within its time limit. An iod that is restarting is waited for.
 func call[R any](ctx context.Context, d *dataPath, f func(context.Context) (R, error)) (none R, _ error) {
-	if !d.m.Within(ctx, startPatience, func() bool { return d.up }) {
+	if !d.m.Within(ctx, iodStartTimeout, func() bool { return d.up }) {
 		return none, errNoIod
 	}
-	ctx, cancel := d.m.WithTimeout(ctx, iodPatience)
+	ctx, cancel := d.m.WithTimeout(ctx, iodTimeout)
 	defer cancel()
 	r, err := f(ctx)
 	if err != nil {
@@ -136,7 +137,7 @@ func (d *dataPath) takeAway(ctx context.Context, q proto.Message, force bool, vo
 			slices.ContainsFunc(volumes, func(id []byte) bool { return bytes.Equal(id, e.Volume) })
 	}
 	d.m.Go(func() {
-		for d.m.Sleep(ctx, flushPatience) {
+		for d.m.Sleep(ctx, flushCheckEvery) {
 			if events, _ := d.waiting(ctx); slices.ContainsFunc(events, holdsWrites) {
 				cancel()
 			}
@@ -178,7 +179,7 @@ func (d *dataPath) exportDevice(
 	return d.export(ctx, &iodpb.ExportRequest{Volume: volume, ReadOnly: ro, How: how})
 }
 
-// unexport what presented has found; nil: nothing.
+// unexport ends an export that exportAt has found. It does nothing if e is nil.
 func (d *dataPath) unexport(ctx context.Context, volume []byte, e *iodpb.ExportState, force bool) error {
 	if e == nil {
 		return nil
@@ -196,8 +197,8 @@ func volumeState(s *iodpb.StateResponse, id []byte) *iodpb.VolumeState {
 	return s.Volumes[i]
 }
 
-// presented is how iod presents a volume at an address; nil: it does not.
-func presented(s *iodpb.StateResponse, volume []byte, address string) *iodpb.ExportState {
+// exportAt returns the export of a volume at an address, or nil.
+func exportAt(s *iodpb.StateResponse, volume []byte, address string) *iodpb.ExportState {
 	for _, e := range volumeState(s, volume).GetExports() {
 		if e.Address == address {
 			return e

@@ -39,7 +39,7 @@ type LoadFiles interface {
 
 // loads are the records that were used since their groups came here.
 type loads struct {
-	// lock is held by who uses them.
+	// lock is held during each use of the records and their files.
 	lock fiber.Lock
 	of   map[string]*load
 }
@@ -56,7 +56,7 @@ type load struct {
 type reading struct {
 	at                            time.Duration
 	writes, zeroes, bytes, logged int64
-	life, term                    uint64
+	incarnation, term             uint64
 	volumes                       int
 }
 
@@ -72,7 +72,7 @@ func (m *Manager) loadOf(g *group, id []byte) *load {
 		if b != nil {
 			l.record, err = advisor.Decode(b)
 		}
-		_ = m.report(err, "a record of the write load begins anew", "volume", ondisk.IDOf(id))
+		_ = m.warnOnce(err, "a record of the write load begins anew", "volume", ondisk.IDOf(id))
 		m.loads.of[string(id)] = l
 	}
 	m.loads.of[string(id)].group = g
@@ -92,13 +92,13 @@ func (m *Manager) sampleLoads(ctx context.Context) {
 	}
 	now := m.Now()
 	date := m.Date()
-	life := m.iod.life
+	life := m.iod.incarnation
 	defer m.Lock(&m.loads.lock)()
 	for _, g := range m.imported() {
 		c := g.Config()
 		for _, v := range c.Volumes {
 			if measured(v) {
-				m.loadOf(g, v.Id).advance(readLoad(state, c, v, reading{at: now, life: life}), date)
+				m.loadOf(g, v.Id).advance(readLoad(state, c, v, reading{at: now, incarnation: life}), date)
 			}
 		}
 	}
@@ -141,7 +141,7 @@ func readLoad(state *iodpb.StateResponse, c *recordpb.Group, v *recordpb.Volume,
 func (l *load) advance(now *reading, date time.Time) {
 	was := l.last
 	l.last = now
-	if was == nil || now == nil || now.life != was.life || now.term != was.term ||
+	if was == nil || now == nil || now.incarnation != was.incarnation || now.term != was.term ||
 		now.volumes != was.volumes || now.writes < was.writes || now.bytes < was.bytes || now.zeroes < was.zeroes ||
 		now.logged < was.logged {
 		return
@@ -159,7 +159,7 @@ func (l *load) advance(now *reading, date time.Time) {
 func (m *Manager) saveLoad(id string) {
 	if l := m.loads.of[id]; l.unsaved > 0 {
 		l.unsaved = 0
-		_ = m.report(m.LoadFiles.Write(ondisk.IDOf([]byte(id)), l.record.Encode()), "write loads are not saved")
+		_ = m.warnOnce(m.LoadFiles.Write(ondisk.IDOf([]byte(id)), l.record.Encode()), "write loads are not saved")
 	}
 }
 
@@ -232,7 +232,7 @@ func (s loadService) Collect(ctx context.Context, q *v1.CollectLoadRequest) (*v1
 		return nil, err
 	}
 	state, _ := s.iod.state(ctx)
-	first := reading{at: s.Now(), life: s.iod.life}
+	first := reading{at: s.Now(), incarnation: s.iod.incarnation}
 	defer s.Lock(&s.loads.lock)()
 	for _, v := range volumes {
 		if q.Stop {

@@ -38,16 +38,18 @@ type Manager struct {
 	// sites belongs to the part for replicas. The core only calls its entry points.
 	sites *siteWork
 
-	// admin is held by who imports, deports or prepares disks.
+	// admin is held while a group is imported or deported, or a disk is prepared. Take it before a group's locks.
 	admin fiber.Lock
-	// routing is held by who gives iod the paths of disks, disabling by who disables one.
-	routing, disabling fiber.Lock
-	// groups that are imported, sorted by name.
+	// routing is held while iod gets the paths of disks, so that older settings cannot overtake newer ones.
+	routing fiber.Lock
+	// disabling is held while a path is disabled, so that two commands cannot each rely on the other's path.
+	disabling fiber.Lock
+	// groups are those that are imported here, sorted by name.
 	groups []*group
 	// awaited groups are shared, and a vold before this one had them. This one imports them once it can write their
 	// records. iod serves them meanwhile.
 	awaited []*session.SharedGroup
-	// surveyed: awaited follows from the cluster's records, and not only from this machine's disks.
+	// surveyed is true once awaited follows from the cluster's records, and not only from this machine's disks.
 	surveyed bool
 	// givenUp are shared groups that this vold has lost or let go of: their cluster places them.
 	givenUp map[ondisk.ID]bool
@@ -71,7 +73,8 @@ func New(life context.Context, c Config) *Manager {
 		closing: map[string]int{}, detaching: map[string]int{},
 	}
 	m.set = session.New(session.Options{
-		Env: c.Env, Host: c.Host, Devices: c.Machine, Cluster: m.cluster, Seize: m.seize, GiveWay: 3 * guardEvery,
+		Env: c.Env, Host: c.Host, Devices: c.Machine, Cluster: m.cluster, Seize: m.revokeBeforeImport,
+		GiveWay: 3 * guardEvery,
 	})
 	return m
 }
@@ -107,7 +110,8 @@ func (m *Manager) Close() {
 	}
 }
 
-// keep doing something until ctx ends: at once when news has another value, after every, and soon after a failure.
+// keep calls do until ctx ends. It repeats the call when news returns another value, soon after a failure, and
+// otherwise after the pause every.
 func keep[N comparable](ctx context.Context, m *Manager, every time.Duration, news func() N, do func() error) {
 	for pause := retryFirst; ctx.Err() == nil; {
 		seen, wait := news(), every
@@ -122,8 +126,8 @@ func keep[N comparable](ctx context.Context, m *Manager, every time.Duration, ne
 	}
 }
 
-// report an error once for as long as it stays the same, and return it. nil ends that.
-func (m *Manager) report(err error, text string, args ...any) error {
+// warnOnce logs an error unless it is the one last logged for this subject, and returns it. A nil error resets that.
+func (m *Manager) warnOnce(err error, text string, args ...any) error {
 	subject := text + fmt.Sprint(args...)
 	switch {
 	case err == nil:
@@ -145,7 +149,7 @@ func (m *Manager) announce(code, format string, args ...any) {
 // imported groups, as a list that stays as it is while its user waits.
 func (m *Manager) imported() []*group { return slices.Clone(m.groups) }
 
-// lookup an imported group by name or identity; nil: it is not here.
+// lookup returns the imported group with a name or identity, or nil.
 func (m *Manager) lookup(name string) *group {
 	for _, g := range m.groups {
 		if g.Config().Name == name || g.ID().String() == name {

@@ -18,15 +18,15 @@ const retryMapsEvery = 10 * time.Second
 func (g *group) restoreMaps(ctx context.Context) error {
 	c := g.Config()
 	due := func(p *recordpb.Plex) bool {
-		return p.MapFailed && diskOf(c, p, func(d *recordpb.Disk) bool { return !g.sound(d) }) == nil
+		return p.MapFailed && diskOf(c, p, func(d *recordpb.Disk) bool { return !g.isHealthy(d) }) == nil
 	}
-	if g.m.Now() < g.retryMaps {
+	if g.m.Now() < g.nextMapRetry {
 		return nil
 	}
 	var faults []error
 	for v, part := range partsOf(c) {
 		if i := slices.IndexFunc(part.Plexes, due); i >= 0 && g.runs(v) {
-			g.retryMaps = g.m.Now() + retryMapsEvery
+			g.nextMapRetry = g.m.Now() + retryMapsEvery
 			why := cause{"vold", "the map of " + part.Name + " can be written again"}
 			faults = append(faults, g.edit(ctx, why, false, func(next *recordpb.Group) error {
 				if _, p := findPlex(next, part.Id, part.Plexes[i].Number); p != nil {

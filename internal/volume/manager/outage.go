@@ -30,21 +30,21 @@ func (g *group) checkOutage() {
 	for v, part := range partsOf(c) {
 		switch {
 		case !v.Attached || v.Stopped || !startable(v):
-		case g.idle[string(v.Id)] != "":
-			g.noteOutage("volume %s/%s can't be served: %s", c.Name, v.Name, g.idle[string(v.Id)])
+		case g.unservable[string(v.Id)] != "":
+			g.noteOutage("volume %s/%s can't be served: %s", c.Name, v.Name, g.unservable[string(v.Id)])
 		case !slices.ContainsFunc(part.Plexes, works):
 			g.noteOutage("volume %s/%s has lost the disks of all complete copies", c.Name, v.Name)
 		}
 	}
 }
 
-// outage says why users get errors, or have got some lately; "": they do not.
+// outage says why users get errors, or have got some lately, or returns "".
 func (g *group) outage() string {
 	g.checkOutage()
 	switch {
 	case g.m.Now() < g.lastOutage.until:
 		return g.lastOutage.why
-	case !g.m.iod.up || g.aligned != g.m.iod.life:
+	case !g.m.iod.up || g.alignedWith != g.m.iod.incarnation:
 		return "the data path is restarting"
 	}
 	return ""

@@ -47,7 +47,7 @@ func (m *Manager) withPaths(d *iodpb.Disk) *iodpb.Disk {
 func (m *Manager) syncPaths(ctx context.Context, thorough bool, retry string) ([]*v1.MultipathDisk, error) {
 	defer m.Lock(&m.routing)() // older settings must not overtake newer ones
 	all, err := m.Paths.Survey(thorough)
-	_ = m.report(err, "the names of disks with several paths can't be saved")
+	_ = m.warnOnce(err, "the names of disks with several paths can't be saved")
 	if len(all) == 0 {
 		return nil, nil
 	}
@@ -103,7 +103,7 @@ func findPath(all []*v1.MultipathDisk, device string) (*v1.MultipathDisk, *v1.Pa
 // keepRouting keeps iod's paths current, and reports those that fail and return.
 func (m *Manager) keepRouting() {
 	var good map[string]bool
-	keep(m.life, m, surveyEvery, func() uint64 { return m.iod.life }, func() error {
+	keep(m.life, m, surveyEvery, func() uint64 { return m.iod.incarnation }, func() error {
 		all, err := m.syncPaths(m.life, false, "")
 		if err == nil {
 			good = m.announcePaths(good, all)
@@ -111,7 +111,7 @@ func (m *Manager) keepRouting() {
 		if len(all) == 0 { // most machines never have a second path
 			m.Sleep(m.life, lookEvery)
 		}
-		return m.report(err, "the data path does not know the current paths yet")
+		return m.warnOnce(err, "the data path does not know the current paths yet")
 	})
 }
 

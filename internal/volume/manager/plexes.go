@@ -22,8 +22,8 @@ const (
 	plexTemp      = recordpb.PlexState_PLEX_STATE_TEMP
 )
 
-// heard an event of iod about a volume of the group.
-func (g *group) heard(volume string, e *iodpb.Event) {
+// handleEvent takes an event of iod about a volume of the group. It does not wait.
+func (g *group) handleEvent(volume string, e *iodpb.Event) {
 	logger := g.m.Log
 	switch k := e.Kind.(type) {
 	case *iodpb.Event_Healed:
@@ -37,25 +37,25 @@ func (g *group) heard(volume string, e *iodpb.Event) {
 				k.PlexSlow.Plex, volume)
 		}
 	case *iodpb.Event_RelayoutReady:
-		g.stirred++
+		g.tendWakeups++
 	case *iodpb.Event_SnapshotsChanged:
 		g.snapshots.wake()
 	case *iodpb.Event_Replica:
 		g.replicas.handleEvent(k.Replica)
 	case *iodpb.Event_DiskFailed:
 		d := g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error, true)
-		d.hurtUsers = mediumError(k.DiskFailed.Error) && g.m.Now() >= d.excused
+		d.usersGotErrors = mediumError(k.DiskFailed.Error) && g.m.Now() >= d.excusedUntil
 	default:
-		g.misaligned++
+		g.alignWakeups++
 	}
 }
 
-// noteSpoiler remembers the plex because of which iod has refused a table, if it names one.
-func (g *group) noteSpoiler(err error) {
+// noteRejectedPlex remembers the plex because of which iod has refused a table, if it names one.
+func (g *group) noteRejectedPlex(err error) {
 	e, ok := errors.AsType[*Error](err)
 	known := func(k *iodpb.PlexFailed) bool { return bytes.Equal(k.Mirror, e.Plex.Mirror) && k.Plex == e.Plex.Plex }
-	if ok && e.Plex != nil && !slices.ContainsFunc(g.spoilers, known) {
-		g.spoilers = append(g.spoilers, e.Plex)
+	if ok && e.Plex != nil && !slices.ContainsFunc(g.rejectedPlexes, known) {
+		g.rejectedPlexes = append(g.rejectedPlexes, e.Plex)
 	}
 }
 
@@ -66,8 +66,8 @@ type reply struct {
 	apply  func(next *recordpb.Group)
 }
 
-// answer all that iod waits for: V5. Failures come first, as writes wait for them.
-func (g *group) answer(ctx context.Context, state *iodpb.StateResponse) error {
+// answerEvents decides all that iod waits for: V5. Failures come first, as writes wait for them.
+func (g *group) answerEvents(ctx context.Context, state *iodpb.StateResponse) error {
 	events, err := g.m.iod.waiting(ctx)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (g *group) answer(ctx context.Context, state *iodpb.StateResponse) error {
 	known := g.unanswered
 	g.unanswered = map[waitingFailure]bool{}
 	fresh := func(mirror []byte, plex uint32) bool {
-		f := waitingFailure{string(mirror), plex, g.m.iod.life}
+		f := waitingFailure{string(mirror), plex, g.m.iod.incarnation}
 		g.unanswered[f] = true
 		return !known[f]
 	}
@@ -97,17 +97,17 @@ func (g *group) answer(ctx context.Context, state *iodpb.StateResponse) error {
 			gains = append(gains, plexReady(k.PlexReady, config.Name+"/"+v.Name))
 		}
 	}
-	spoilers := len(g.spoilers)
-	for _, k := range g.spoilers {
+	spoilers := len(g.rejectedPlexes)
+	for _, k := range g.rejectedPlexes {
 		g.suspectPlex(k, true)
 		failures = append(failures, g.plexFailed(k, nil))
 	}
 	err = g.reply(ctx, state, failures)
-	if len(g.spoilers) == spoilers { // else the next try needs the old ones and the new one
-		g.spoilers = nil
+	if len(g.rejectedPlexes) == spoilers { // else the next try needs the old ones and the new one
+		g.rejectedPlexes = nil
 	}
 	if len(gains) > 0 {
-		defer func() { g.stirred++ }() // a move may be complete
+		defer func() { g.tendWakeups++ }() // a move may be complete
 	}
 	return errors.Join(err, g.reply(ctx, state, slices.Concat(gains, incomplete(g.Config(), state))))
 }
@@ -158,11 +158,11 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 			}
 		}
 		reason := k.Error
-		if name := g.gone(next, p); name != "" {
+		if name := g.missingDiskOf(next, p); name != "" {
 			reason = missingDisk(name)
 		}
 		if otherActive(part, p) {
-			fail(p, plexStale, reason)
+			detachPlex(p, plexStale, reason)
 		}
 	}}
 }
@@ -171,7 +171,7 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 // copy goes on without. Else writes wait until they are back, and iod tries again by itself.
 func (g *group) mapFailed(k *iodpb.MapFailed, strike bool) reply {
 	_, p := findPlex(g.Config(), k.Mirror, k.Plex)
-	here := p.GetState() == plexActive && !wayError(k.Error)
+	here := p.GetState() == plexActive && !transportError(k.Error)
 	if p != nil {
 		for _, d := range g.suspectAll(p, k.Error, strike) {
 			here = here && d.confirmed
@@ -180,7 +180,7 @@ func (g *group) mapFailed(k *iodpb.MapFailed, strike bool) reply {
 	return reply{k.Mirror, "a map can't be written: " + k.Error, func(next *recordpb.Group) {
 		if _, p := findPlex(next, k.Mirror, k.Plex); here {
 			p.MapFailed = true
-			g.retryMaps = g.m.Now() + retryMapsEvery
+			g.nextMapRetry = g.m.Now() + retryMapsEvery
 		}
 	}}
 }
@@ -219,50 +219,51 @@ func whole(p *iodpb.PlexProgress) bool {
 	return p.State == tablepb.PlexState_PLEX_STATE_ACTIVE && p.Missing == 0
 }
 
-// giveUp plexes whose disks can't be used, where another complete copy can. For a volume that is not served this is
-// decided before it is served without them. In one that is, a write would find out; so only disks count that are
-// known to be lost.
-func (g *group) giveUp(ctx context.Context, state *iodpb.StateResponse) error {
-	if !slices.ContainsFunc(g.Config().Disks, func(d *recordpb.Disk) bool { return !g.sound(d) }) {
+// detachUnusable detaches plexes whose disks can't be used, where another complete copy can. For a volume that is not
+// served, this is decided before it is served without them. In a served volume a write would find out, so only disks
+// count that are known to be lost.
+func (g *group) detachUnusable(ctx context.Context, state *iodpb.StateResponse) error {
+	if !slices.ContainsFunc(g.Config().Disks, func(d *recordpb.Disk) bool { return !g.isHealthy(d) }) {
 		return nil
 	}
 	out := func(served bool, bad func(*recordpb.Disk) bool) error {
 		return g.amend(ctx, cause{"vold", "disks are missing"}, state, func(next *recordpb.Group) {
 			for v, part := range partsOf(next) {
 				if (volumeState(state, v.Id) != nil) == served {
-					g.lose(next, part, bad)
+					g.detachPlexes(next, part, bad)
 				}
 			}
 		})
 	}
 	return errors.Join(out(false, func(d *recordpb.Disk) bool {
-		return !g.sound(d) && (!g.pending(d) || g.disk(d.Id).unopened == g.m.iod.life)
+		return !g.isHealthy(d) && (!g.pending(d) || g.disk(d.Id).openFailedBy == g.m.iod.incarnation)
 	}), out(true, g.lost))
 }
 
-// lose the plexes of a part that lie on bad disks, if a complete one is here and does not.
-func (g *group) lose(c *recordpb.Group, part *recordpb.Volume, bad func(*recordpb.Disk) bool) {
+// detachPlexes detaches the plexes of a part that lie on bad disks, if a complete plex on good disks is present.
+func (g *group) detachPlexes(c *recordpb.Group, part *recordpb.Volume, bad func(*recordpb.Disk) bool) {
 	stays := func(p *recordpb.Plex) bool {
-		return p.State == plexActive && diskOf(c, p, bad) == nil && g.away(c, p) == "" && g.gone(c, p) == ""
+		return p.State == plexActive && diskOf(c, p, bad) == nil && g.unopenedDiskOf(c, p) == "" &&
+			g.missingDiskOf(c, p) == ""
 	}
 	if !slices.ContainsFunc(part.Plexes, stays) {
 		return
 	}
 	for _, p := range part.Plexes {
 		if d := diskOf(c, p, bad); d != nil {
-			fail(p, plexStale, g.trouble(d))
+			detachPlex(p, plexStale, g.diskProblem(d))
 		}
 	}
 }
 
-// comeBack lets STALE plexes on proven disks return: V10. What they miss is copied.
-func (g *group) comeBack(ctx context.Context, proven map[string]bool) (more bool, err error) {
+// returnPlexes lets STALE plexes on proven disks return: V10. What they miss is copied.
+func (g *group) returnPlexes(ctx context.Context, proven map[string]bool) (more bool, err error) {
 	defer g.m.Lock(&g.change)()
 	state, err := g.m.iod.state(ctx)
 	if err != nil {
 		return false, err
 	}
-	unproven := func(d *recordpb.Disk) bool { return !proven[string(d.Id)] || !g.sound(d) }
+	unproven := func(d *recordpb.Disk) bool { return !proven[string(d.Id)] || !g.isHealthy(d) }
 	back := 0
 	waits := waitsForSite(g.Config(), state, unproven)
 	err = g.amend(ctx, cause{"vold", "disks are back"}, state, func(next *recordpb.Group) {
@@ -273,14 +274,14 @@ func (g *group) comeBack(ctx context.Context, proven map[string]bool) (more bool
 				}
 				if _, p := findPlex(next, part.Id, x.Number); p.GetState() == plexStale &&
 					diskOf(next, p, unproven) == nil && !waits(p) {
-					comesBack(p)
+					returnPlex(p)
 					back++
 				}
 			}
 		}
 	})
-	if len(g.spoilers) > 0 {
-		g.misaligned++
+	if len(g.rejectedPlexes) > 0 {
+		g.alignWakeups++
 	}
 	return back == atOnce && err == nil, err
 }
@@ -295,15 +296,15 @@ func otherActive(part *recordpb.Volume, p *recordpb.Plex) bool {
 	return slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool { return q != p && q.State == plexActive })
 }
 
-// fail a plex that was in service, or was coming back.
-func fail(p *recordpb.Plex, state recordpb.PlexState, reason string) {
+// detachPlex takes a plex out of service that was in service, or was returning.
+func detachPlex(p *recordpb.Plex, state recordpb.PlexState, reason string) {
 	if inUse(p.State) {
 		p.State, p.Reason = state, reason
 	}
 }
 
-// comesBack lets a plex return: what it misses is copied, or all of it where that is not known.
-func comesBack(p *recordpb.Plex) {
+// returnPlex lets a plex return: what it misses is copied, or all of it where that is not known.
+func returnPlex(p *recordpb.Plex) {
 	p.State = plexReturning
 	p.Reason = ""
 	p.MapFailed = false

@@ -19,8 +19,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// lent is the address of what iod serves to nodes of the cluster.
-const lent = "cluster"
+// lentAddress is the address of what iod serves to nodes of the cluster.
+const lentAddress = "cluster"
 
 // presentAtOnce volumes get their sockets and block devices: devices that are asked for together share a process, which
 // mostly waits.
@@ -41,7 +41,7 @@ func (g *group) present(ctx context.Context) error {
 		if g.snapshots.awaitsReplay(v) {
 			return
 		}
-		if offered(g.Config(), v) != nil || replaces(v, volumeState(state, v.Id).Table) {
+		if checkUsable(g.Config(), v) != nil || replacesContent(v, volumeState(state, v.Id).Table) {
 			return // V15
 		}
 		if err := g.presentOne(ctx, v, state); err != nil {
@@ -54,9 +54,9 @@ func (g *group) present(ctx context.Context) error {
 
 func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb.StateResponse) error {
 	m := g.m
-	has := func(address string) bool { return presented(state, v.Id, address) != nil }
+	has := func(address string) bool { return exportAt(state, v.Id, address) != nil }
 	var faults []error
-	if len(v.Users) > 0 || has(lent) { // first, as they may be waiting
+	if len(v.Users) > 0 || has(lentAddress) { // first, as they may be waiting
 		faults = append(faults, g.lend(ctx, v))
 	}
 	socket := m.socketOf("nbd", g.Config(), v)
@@ -69,7 +69,7 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 		}
 	}
 	if link := m.linkOf(g.Config(), v); v.Attached && !has(link) {
-		if g.aligned != m.iod.life && (g.aligned != 0 || g.inherited) {
+		if g.alignedWith != m.iod.incarnation && (g.alignedWith != 0 || g.inherited) {
 			g.noteOutage("the block device of volume %s/%s has ended with the data path", g.Config().Name, v.Name)
 		}
 		_, err := m.iod.exportDevice(ctx, v.Id, m.deviceOf(g.Config(), v), v.ReadOnly || v.AttachedReadOnly)
@@ -84,15 +84,15 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 	return errors.Join(faults...)
 }
 
-// lacksDevice: a volume's device is pending.
+// lacksDevice reports whether a volume's device is pending.
 func (g *group) lacksDevice(state *iodpb.StateResponse) bool {
 	return slices.ContainsFunc(g.Config().Volumes, func(v *recordpb.Volume) bool { return g.devicePending(v, state) })
 }
 
-// devicePending: iod serves a volume that should have a block device, and has none.
+// devicePending reports whether iod serves a volume that should have a block device, and has none.
 func (g *group) devicePending(v *recordpb.Volume, state *iodpb.StateResponse) bool {
-	return v.Attached && volumeState(state, v.Id) != nil && offered(g.Config(), v) == nil &&
-		presented(state, v.Id, g.m.linkOf(g.Config(), v)) == nil
+	return v.Attached && volumeState(state, v.Id) != nil && checkUsable(g.Config(), v) == nil &&
+		exportAt(state, v.Id, g.m.linkOf(g.Config(), v)) == nil
 }
 
 // socketOf a volume: by its names, or where these are too long for a socket's path by its identity.
@@ -139,15 +139,15 @@ func (g *group) withdraw(ctx context.Context, v *recordpb.Volume, address string
 	if err != nil {
 		return err
 	}
-	return g.m.iod.unexport(ctx, v.Id, presented(state, v.Id, address), force)
+	return g.m.iod.unexport(ctx, v.Id, exportAt(state, v.Id, address), force)
 }
 
-// uses says who has some volumes open.
-func (g *group) uses(ctx context.Context, volumes []*recordpb.Volume) (list []string) {
+// openUses describes who has some volumes open.
+func (g *group) openUses(ctx context.Context, volumes []*recordpb.Volume) (list []string) {
 	if len(volumes) == 0 {
 		return nil
 	}
-	state := g.m.look(ctx, g).state
+	state := g.m.observe(ctx, g).state
 	var infos []*v1.VolumeInfo
 	for _, v := range volumes {
 		infos = append(infos, describe(g.Config(), v, volumeState(state, v.Id)))
@@ -158,7 +158,7 @@ func (g *group) uses(ctx context.Context, volumes []*recordpb.Volume) (list []st
 			list = append(list, fmt.Sprintf("%s is in use on node %s", v.Name, u.Node))
 		}
 		for _, e := range v.Exports {
-			if e.Clients > 0 && e.Address != lent {
+			if e.Clients > 0 && e.Address != lentAddress {
 				list = append(list, fmt.Sprintf("%s is in use at %s", v.Name, e.Address))
 			}
 		}
@@ -172,22 +172,22 @@ func (g *group) evict(ctx context.Context, id []byte, force bool) error {
 	if err != nil {
 		return err
 	}
-	if holds(state.Left, id) && volumeState(state, id) == nil {
+	if containsID(state.Left, id) && volumeState(state, id) == nil {
 		if !force {
 			return refused("a block device of the volume waits for its disks: --force ends it")
 		}
 		return g.m.iod.remove(ctx, [][]byte{id}, true)
 	}
 	for _, e := range volumeState(state, id).GetExports() {
-		if err := g.m.iod.unexport(ctx, id, e, force || e.Address == lent); err != nil {
+		if err := g.m.iod.unexport(ctx, id, e, force || e.Address == lentAddress); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// replaces says whether the records give a volume other content than the table in force does.
-func replaces(v *recordpb.Volume, live *tablepb.Table) bool {
+// replacesContent says whether the records give a volume other content than the table in force does.
+func replacesContent(v *recordpb.Volume, live *tablepb.Table) bool {
 	if view := live.GetRoot().GetView(); view != nil && view.Moment != v.Snapshot.GetMoment() {
 		return true
 	}
@@ -196,8 +196,8 @@ func replaces(v *recordpb.Volume, live *tablepb.Table) bool {
 		f.Id != cmp.Or(live.Snapshots.GetFill(), live.Snapshots.GetRewrite()).GetId()
 }
 
-// offered refuses a volume that users must not have.
-func offered(c *recordpb.Group, v *recordpb.Volume) error {
+// checkUsable refuses a volume that users must not have.
+func checkUsable(c *recordpb.Group, v *recordpb.Volume) error {
 	if why := layout.Withheld(c, v); why != "" {
 		return refused("volume %s can't be used: %s", v.Name, why)
 	}

@@ -19,8 +19,8 @@ const (
 	// discardAtOnce bytes. Other changes of the group wait meanwhile, and get their turn in discardPause.
 	discardAtOnce = 512 << 20
 	discardPause  = time.Millisecond
-	// deletePatience is how long a delete waits for its space. The rest goes back in the background.
-	deletePatience = 2 * time.Second
+	// deleteTimeout is how long a delete waits for its space. The rest goes back in the background.
+	deleteTimeout = 2 * time.Second
 )
 
 var (
@@ -63,7 +63,7 @@ func (g *group) reclaimFreed(ctx context.Context, v *recordpb.Volume) {
 				"group", g.Config().Name, "volume", v.Name, "disks", r.Skipped, "error", err)
 		}
 	})
-	g.m.Within(ctx, deletePatience, func() bool { return done })
+	g.m.Within(ctx, deleteTimeout, func() bool { return done })
 }
 
 // reclaim what is free of these places.
@@ -91,19 +91,19 @@ func (g *group) reclaim(ctx context.Context, places []*recordpb.Subdisk) (*v1.Re
 // discardSome discards what is still free of a piece. Like blanking it goes through iod, which is fenced.
 func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64, error) {
 	defer g.m.Lock(&g.change)()
-	if err := cmp.Or(context.Cause(g.life), ctx.Err(), g.behind); err != nil {
+	if err := cmp.Or(context.Cause(g.life), ctx.Err(), g.staleTables); err != nil {
 		return 0, err
 	}
 	config := g.Config()
 	iod := g.m.iod
-	id := g.blanking()
+	id := g.scratchVolume()
 	places := layout.Unused(config, piece)
 	switch {
 	case config.Transfer != nil:
 		return 0, errInTransfer(config)
 	case len(places) == 0:
 		return 0, nil
-	case !g.sound(diskByID(config, piece.Disk)):
+	case !g.isHealthy(diskByID(config, piece.Disk)):
 		return 0, errUnsound
 	}
 	g.zeroed = layout.Except(g.zeroed, places) // not every disk returns zeroes after a discard
@@ -120,8 +120,8 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 		err = iod.remove(ctx, [][]byte{id}, true)
 	}
 	if err != nil {
-		g.behind = errDiscarding
-		g.misaligned++
+		g.staleTables = errDiscarding
+		g.alignWakeups++
 		return 0, err
 	}
 	return table.Root.Length, nil
@@ -129,7 +129,7 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 
 // endDiscard that has failed, or whose vold has died. Until its disk has answered, no volume may get free space.
 func (g *group) endDiscard(ctx context.Context, state *iodpb.StateResponse) error {
-	iod, id := g.m.iod, g.blanking()
+	iod, id := g.m.iod, g.scratchVolume()
 	left := volumeState(state, id)
 	if left == nil {
 		return nil

@@ -27,7 +27,7 @@ func partsOf(g *recordpb.Group) iter.Seq2[*recordpb.Volume, *recordpb.Volume] {
 	}
 }
 
-// findPlex by the identity of its part; nil: there is none.
+// findPlex returns the part with an identity and its plex with a number, or nil for both.
 func findPlex(g *recordpb.Group, mirror []byte, number uint32) (*recordpb.Volume, *recordpb.Plex) {
 	for _, part := range partsOf(g) {
 		for _, p := range part.Plexes {
@@ -76,15 +76,15 @@ func userOf(v *recordpb.Volume, node string) *recordpb.User {
 	return nil
 }
 
-// departed: users of a group are out of the view.
+// departed reports whether users of a group are out of the view.
 func departed(g *recordpb.Group, view *v1.ClusterView) bool {
 	return view != nil && slices.ContainsFunc(g.Volumes, func(v *recordpb.Volume) bool {
 		return slices.ContainsFunc(v.Users, func(u *recordpb.User) bool { return memberOf(view, u.Node) == nil })
 	})
 }
 
-// left are the disks that a change has taken out of the group.
-func left(old, next *recordpb.Group) (ids [][]byte) {
+// removedDisks are the disks that a change has taken out of the group.
+func removedDisks(old, next *recordpb.Group) (ids [][]byte) {
 	for _, d := range old.Disks {
 		if now := diskByID(next, d.Id); !d.Removed && (now == nil || now.Removed) {
 			ids = append(ids, d.Id)
@@ -96,17 +96,17 @@ func left(old, next *recordpb.Group) (ids [][]byte) {
 // difference between two configurations as iod sees it: tables that are new or others, and volumes that are no longer
 // served.
 func difference(old, next *recordpb.Group) (tables []*tablepb.Table, gone [][]byte, err error) {
-	before, err := served(old)
+	before, err := servedTables(old)
 	if err != nil {
 		return nil, nil, err
 	}
-	after, err := served(next)
+	after, err := servedTables(next)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, t := range after {
 		i := slices.IndexFunc(before, func(b *tablepb.Table) bool { return bytes.Equal(b.Volume, t.Volume) })
-		if i < 0 || !same(before[i], t) {
+		if i < 0 || !sameTable(before[i], t) {
 			tables = append(tables, t)
 		}
 	}
@@ -118,8 +118,8 @@ func difference(old, next *recordpb.Group) (tables []*tablepb.Table, gone [][]by
 	return tables, gone, nil
 }
 
-// served are the tables of all volumes that are not stopped and have a copy that can be read.
-func served(g *recordpb.Group) ([]*tablepb.Table, error) {
+// servedTables are the tables of all volumes that are not stopped and have a copy that can be read.
+func servedTables(g *recordpb.Group) ([]*tablepb.Table, error) {
 	var tables []*tablepb.Table
 	for _, v := range g.Volumes {
 		if v.Stopped || !startable(v) {
@@ -134,7 +134,7 @@ func served(g *recordpb.Group) ([]*tablepb.Table, error) {
 	return tables, nil
 }
 
-// startable: each part of the volume has a complete copy.
+// startable reports whether each part of the volume has a complete copy.
 func startable(v *recordpb.Volume) bool {
 	if v.Snapshot.GetPhase() == layout.BreakingOff {
 		return false
@@ -144,8 +144,9 @@ func startable(v *recordpb.Volume) bool {
 	})
 }
 
-// same tables, whatever generation they were compiled from. iod does not show the site's key, which never changes.
-func same(a, b *tablepb.Table) bool {
+// sameTable compares two tables without their generations. It also ignores the site's key, which iod does not show and
+// which never changes.
+func sameTable(a, b *tablepb.Table) bool {
 	b = proto.CloneOf(b)
 	b.Generation = a.GetGeneration()
 	if b.Replica != nil {
@@ -161,12 +162,12 @@ func volumesOf(tables []*tablepb.Table) (ids [][]byte) {
 	return ids
 }
 
-func holds(ids [][]byte, id []byte) bool {
+func containsID(ids [][]byte, id []byte) bool {
 	return slices.ContainsFunc(ids, func(x []byte) bool { return bytes.Equal(x, id) })
 }
 
-// named volumes of a group, each once.
-func named(c *recordpb.Group, names []string) (list []*recordpb.Volume, _ error) {
+// volumesNamed returns the volumes of a group that have these names. It refuses a name that is unknown or repeated.
+func volumesNamed(c *recordpb.Group, names []string) (list []*recordpb.Volume, _ error) {
 	if len(names) == 0 {
 		return nil, invalid("no volume is named")
 	}
@@ -225,6 +226,6 @@ func fillKind(v *recordpb.Volume) string {
 	return "restore"
 }
 
-func includes(volumes []*recordpb.Volume, id []byte) bool {
+func containsVolume(volumes []*recordpb.Volume, id []byte) bool {
 	return slices.ContainsFunc(volumes, func(v *recordpb.Volume) bool { return bytes.Equal(v.Id, id) })
 }

@@ -33,7 +33,7 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 			v.CopyRate = *q.Rate
 		}
 		if q.Reverse {
-			return v, turn(v, !v.Relayout.GetReverse())
+			return v, setDirection(v, !v.Relayout.GetReverse())
 		}
 		v, err := g.planRelayout(next, v, q)
 		if err != nil || q.DryRun {
@@ -53,7 +53,7 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 		action += " --reverse"
 	}
 	info, err := volumeService(s).change(ctx, q.Volume, action, false, plan)
-	g.stirred++
+	g.tendWakeups++
 	return &v1.RelayoutResponse{Volume: info}, err
 }
 
@@ -67,7 +67,7 @@ func (g *group) planRelayout(c *recordpb.Group, v *recordpb.Volume, q *v1.Relayo
 	case scrubOf(c, v.Name) != nil:
 		return nil, refused("volume %s is being scrubbed: wait, or holdfast task abort scrub:%s", v.Name, name)
 	}
-	v, err := layout.Relayout(g.without(c, nil), v, rulesOf(q.Rules), q.Step, g.m.newID)
+	v, err := layout.Relayout(g.allocatable(c, nil), v, rulesOf(q.Rules), q.Step, g.m.newID)
 	if err != nil {
 		return nil, err
 	}
@@ -76,8 +76,8 @@ func (g *group) planRelayout(c *recordpb.Group, v *recordpb.Volume, q *v1.Relayo
 	return v, nil
 }
 
-// turn a volume's relayout in a direction.
-func turn(v *recordpb.Volume, reverse bool) error {
+// setDirection sets the direction of a volume's relayout, and ends its pause.
+func setDirection(v *recordpb.Volume, reverse bool) error {
 	if v.Relayout == nil || layout.Goal(v) == v.Relayout.Border {
 		return refused("no relayout of volume %s is under way: start one to the layout that you want", v.Name)
 	}
@@ -107,7 +107,7 @@ func (g *group) advance(ctx context.Context, volume []byte) error {
 	}
 	decided, err := layout.Table(c, v)
 	last := layout.Goal(v) == v.Relayout.Border
-	ready := err == nil && live.GetRelayout().GetReady() && same(live.Table, decided)
+	ready := err == nil && live.GetRelayout().GetReady() && sameTable(live.Table, decided)
 	if !ready && (!last || live != nil) { // the last step copies nothing, and so needs no data path
 		return err
 	}
@@ -117,14 +117,14 @@ func (g *group) advance(ctx context.Context, volume []byte) error {
 	why := cause{"vold", progress}
 	if last {
 		why.action = "relayout of " + v.Name + " has ended"
-		g.misaligned++ // the volume may have waited for disks that it needs no more
-		g.stirred++    // and another one for this, its log
+		g.alignWakeups++ // the volume may have waited for disks that it needs no more
+		g.tendWakeups++  // and another one for this, its log
 	}
 	return g.amend(ctx, why, state, func(next *recordpb.Group) {
 		v := volumeByID(next, volume)
 		layout.Advance(v)
-		if v.Relayout.GetBorder() == v.Length && g.behind == nil {
-			plan := layout.RelayoutLog(g.without(next, nil), v, g.m.newID)
+		if v.Relayout.GetBorder() == v.Length && g.staleTables == nil {
+			plan := layout.RelayoutLog(g.allocatable(next, nil), v, g.m.newID)
 			if plan != nil {
 				volumeByID(next, v.Tracking.Log).Relayout = plan
 			}

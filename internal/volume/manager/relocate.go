@@ -47,8 +47,8 @@ func (a absences) look(now time.Duration, g *recordpb.Group) (due func(part *rec
 	}
 }
 
-// settle moves whose copies are complete.
-func (g *group) settle(ctx context.Context) error {
+// finishMoves ends the moves whose copies are complete.
+func (g *group) finishMoves(ctx context.Context) error {
 	if !layout.Moving(g.Config()) {
 		return nil
 	}
@@ -58,8 +58,8 @@ func (g *group) settle(ctx context.Context) error {
 	})
 }
 
-// relieve copies that are due by spare disks.
-func (g *group) relieve(ctx context.Context) error {
+// useSpares moves copies to spare disks when they have been out of service for long enough.
+func (g *group) useSpares(ctx context.Context) error {
 	absent := g.absences.look(g.m.Now(), g.Config())
 	due := func(part *recordpb.Volume, p *recordpb.Plex) bool {
 		return absent(part, p) && !g.onlyWaits(g.Config(), p)
@@ -74,8 +74,8 @@ func (g *group) relieve(ctx context.Context) error {
 	action := "spares take over " + strings.Join(moved, ", ")
 	err := g.edit(ctx, cause{"vold", action}, false, func(next *recordpb.Group) error {
 		var changed *recordpb.Group
-		changed, moved = layout.Relieve(next, g.has, due)
-		return replaced(next)(changed, nil)
+		changed, moved = layout.Relieve(next, g.isOpen, due)
+		return adoptLayout(next)(changed, nil)
 	})
 	if err == nil && len(moved) > 0 {
 		g.m.announce("volume.spare", "spare disks of group %s take over %s", g.Config().Name, strings.Join(moved, ", "))
@@ -83,8 +83,9 @@ func (g *group) relieve(ctx context.Context) error {
 	return err
 }
 
-// replaced takes the disks and volumes of changed records.
-func replaced(next *recordpb.Group) func(changed *recordpb.Group, err error) error {
+// adoptLayout returns a function that copies the disks and volumes of changed records into next, unless it gets an
+// error.
+func adoptLayout(next *recordpb.Group) func(changed *recordpb.Group, err error) error {
 	return func(changed *recordpb.Group, err error) error {
 		if err == nil {
 			next.Disks = changed.Disks

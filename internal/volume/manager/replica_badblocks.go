@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// checksummed is the unit in which blocks are damaged.
-const checksummed = 4096
+// checksumBlock is the unit in which blocks are damaged.
+const checksumBlock = 4096
 
 // mend has the replica read a range, and get its bad blocks from other sites. That goes on in the background.
 func (r replica) mend(ctx context.Context, x *replicapb.Range) error {
@@ -43,26 +43,26 @@ func overlapsAny(x *replicapb.Range, others []*replicapb.Range) bool {
 	})
 }
 
-// badBlockWords tell the administrator of a Primary how to get rid of bad blocks.
-func (r replica) badBlockWords(volume string, bad *replicapb.Range) string {
+// badBlockAdvice tells the administrator of a Primary how to get rid of bad blocks.
+func (r replica) badBlockAdvice(volume string, bad *replicapb.Range) string {
 	return fmt.Sprintf("no site has the %s at byte %d of volume %s. Restore the file that lies there, or give them "+
 		"up: holdfast volume attach %s/%[3]s, and then dd if=/dev/zero of=/dev/holdfast/%[4]s/%[3]s bs=%[5]d seek=%d "+
 		"count=%d oflag=direct conv=nocreat,fsync", layout.Bytes(bad.Length), bad.Offset, volume, r.g.Config().Name,
-		checksummed, bad.Offset/checksummed, bad.Length/checksummed)
+		checksumBlock, bad.Offset/checksumBlock, bad.Length/checksumBlock)
 }
 
-// copyObstacle says why the Primary can't copy the rest of a volume that was added or grown; "": it can.
+// copyObstacle says why the Primary can't copy the rest of a volume that was added or grown, or returns "".
 func (r replica) copyObstacle(live *replicapb.State, v *replicapb.Volume) string {
 	bad := firstBad(live, v, v.GetLength()-v.GetUncopied())
 	if live.GetRole() != rolePrimary || v.GetUncopied() == 0 || bad == nil {
 		return ""
 	}
-	return r.badBlockWords(v.Name, bad)
+	return r.badBlockAdvice(v.Name, bad)
 }
 
 // mendDamage tells the replica of bad blocks that it has not met itself: a scrub, a snapshot or an earlier process has.
 func (r replica) mendDamage(ctx context.Context, state *iodpb.StateResponse) error {
-	live := r.in(state)
+	live := r.stateIn(state)
 	hasState := live.GetUsable() || live.GetKept() != ""
 	if !hasState || live.Mending || r.record() == nil {
 		return nil
@@ -88,14 +88,14 @@ func (g *group) mendsAfterScrub(ctx context.Context, v *recordpb.Volume, state *
 	r := g.replicaOf(layout.LogOf(g.Config(), v))
 	work := r.work()
 	if work.mending[v.Binding.Number] {
-		work.mending[v.Binding.Number] = r.in(state).GetMending()
-		return r.in(state).GetMending()
+		work.mending[v.Binding.Number] = r.stateIn(state).GetMending()
+		return r.stateIn(state).GetMending()
 	}
 	ranges := damagedRanges(v, live)
 	var named int64
 	for _, part := range layout.Parts(v) {
 		for _, d := range mirrorState(live, part.Id).GetDamaged() {
-			named += d.Length / checksummed
+			named += d.Length / checksumBlock
 		}
 	}
 	if named < wrong { // iod does not say where a disk has refused a read
@@ -125,7 +125,7 @@ func (r replica) digest(ctx context.Context, snapshot *recordpb.Volume, at, leng
 		return sums, err
 	}
 	r.await(ctx, usualTimeout, func(s *replicapb.State) bool { return !s.GetMending() })
-	if r.g.brokenBy(snapshot, r.g.m.look(ctx, r.g).state) != "" {
+	if r.g.brokenBy(snapshot, r.g.m.observe(ctx, r.g).state) != "" {
 		return nil, err
 	}
 	for end := min(at+length, snapshot.Length); at < end; at += digestUnit {

@@ -19,26 +19,29 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
-// A campaign brings new members into a replica. They make their volumes first, and the Primary's record decides: V18.
-type campaign struct {
+// An enrollment brings new members into a replica. They make their volumes first, and the Primary's record decides:
+// V18.
+type enrollment struct {
 	g *group
 	// config has the new members.
-	config  *replicapb.Config
-	wishes  []*v1.NewSecondary
-	mirrors uint32
+	config   *replicapb.Config
+	requests []*v1.NewSecondary
+	mirrors  uint32
 	// epoch is the Primary's present one.
 	epoch uint64
-	// mismatches are all that is in the way.
-	mismatches, actions, notes []string
+	// mismatches are all that is in the way. Nothing is changed unless there are none.
+	mismatches []string
+	// actions and notes are for the user.
+	actions, notes []string
 }
 
-func (c *campaign) object(err error) {
+func (c *enrollment) addMismatch(err error) {
 	if err != nil {
 		c.mismatches = append(c.mismatches, strings.Split(err.Error(), "\n")...)
 	}
 }
 
-// refuseAll mismatches in one error; nil: there is none.
+// refuseAll returns one error for all mismatches, or nil if there are none.
 func refuseAll(mismatches []string) error {
 	switch len(mismatches) {
 	case 0:
@@ -51,25 +54,25 @@ func refuseAll(mismatches []string) error {
 }
 
 // admit a site to the configuration.
-func (c *campaign) admit(q *v1.NewSecondary) {
+func (c *enrollment) admit(q *v1.NewSecondary) {
 	p, err := peerNamed(c.g.Config(), q.GetSite())
 	if err != nil {
-		c.object(err)
+		c.addMismatch(err)
 		return
 	}
 	if layout.MemberNamed(c.config, p.Name) != nil {
-		c.object(fmt.Errorf("site %s is a member of replica %s already", p.Name, c.config.Name))
+		c.addMismatch(fmt.Errorf("site %s is a member of replica %s already", p.Name, c.config.Name))
 		return
 	}
 	m := &replicapb.Member{Name: p.Name, Key: p.Key, Addresses: layout.Shifted(p.Addresses, 1)}
 	m.Settings, err = withSettings(nil, q.GetSettings())
-	c.object(err)
+	c.addMismatch(err)
 	if q.GetStopped() {
 		m.Activity = replicapb.Activity_ACTIVITY_STOPPED
 	}
 	switch point := checkpointNamed(c.config, q.GetCheckpoint()); {
 	case q.GetEqual() && q.GetCheckpoint() != "":
-		c.object(errors.New("volumes are either equal, or restored after a checkpoint"))
+		c.addMismatch(errors.New("volumes are either equal, or restored after a checkpoint"))
 	case q.GetEqual():
 		m.Seed = &replicapb.Position{}
 		c.notes = append(c.notes, fmt.Sprintf("Nothing has checked that the volumes at site %s are equal: "+
@@ -81,12 +84,12 @@ func (c *campaign) admit(q *v1.NewSecondary) {
 	case point != nil:
 		m.Seed = point.Position
 	case q.GetCheckpoint() != "":
-		c.object(fmt.Errorf("replica %s has no checkpoint %q: create the replica, then the checkpoint, then the "+
+		c.addMismatch(fmt.Errorf("replica %s has no checkpoint %q: create the replica, then the checkpoint, then the "+
 			"backup, and add the site last", c.config.Name, q.Checkpoint))
 	}
 	existing := q.GetExisting() || q.GetEqual() || q.GetCheckpoint() != ""
 	wish := &v1.NewSecondary{Site: p.Name, Rules: q.GetRules(), LogRules: q.GetLogRules(), Existing: existing}
-	c.wishes = append(c.wishes, wish)
+	c.requests = append(c.requests, wish)
 	addMember(c.config, m)
 }
 
@@ -96,14 +99,14 @@ func addMember(c *replicapb.Config, m *replicapb.Member) {
 }
 
 // enlist all new members, or only ask them.
-func (c *campaign) enlist(ctx context.Context, dryRun bool) error {
+func (c *enrollment) enlist(ctx context.Context, dryRun bool) error {
 	group := c.g.Config()
 	if layout.CheckReplica(c.config) != nil { // the rehearsal has said why
 		return refuseAll(c.mismatches)
 	}
 	answers := map[string]*sitepb.EnlistResponse{}
 	faults := map[string]error{}
-	fiber.Each(c.g.m.Scheduler, c.wishes, atOnce, func(w *v1.NewSecondary) {
+	fiber.Each(c.g.m.Scheduler, c.requests, atOnce, func(w *v1.NewSecondary) {
 		to := layout.PeerNamed(group, w.Site)
 		if to == nil {
 			faults[w.Site] = refused("site %s was unpaired meanwhile", w.Site)
@@ -115,10 +118,10 @@ func (c *campaign) enlist(ctx context.Context, dryRun bool) error {
 				LogRules: w.LogRules,
 			})
 	})
-	for _, w := range c.wishes {
-		c.object(faults[w.Site])
+	for _, w := range c.requests {
+		c.addMismatch(faults[w.Site])
 		if faults[w.Site] == nil && proto.Size(w.LogRules) > 0 && !answers[w.Site].GetPlacesLog() {
-			c.object(fmt.Errorf("site %s runs a release that can't place its log apart: upgrade it first", w.Site))
+			c.addMismatch(fmt.Errorf("site %s runs a release that can't place its log apart: upgrade it first", w.Site))
 		}
 		c.mismatches = append(c.mismatches, atSite(w.Site, answers[w.Site].GetMismatches())...)
 		if dryRun {
@@ -130,13 +133,13 @@ func (c *campaign) enlist(ctx context.Context, dryRun bool) error {
 
 func atSite(site string, sentences []string) (list []string) {
 	for _, s := range sentences {
-		list = append(list, "site "+site+": "+foreign(s))
+		list = append(list, "site "+site+": "+sanitize(s))
 	}
 	return list
 }
 
-// run the campaign. decide makes the Primary's record.
-func (c *campaign) run(ctx context.Context, dryRun bool, decide func() error) error {
+// run the enrollment. decide makes the Primary's record.
+func (c *enrollment) run(ctx context.Context, dryRun bool, decide func() error) error {
 	if err := c.enlist(ctx, true); err != nil || dryRun {
 		return err
 	}
@@ -145,7 +148,7 @@ func (c *campaign) run(ctx context.Context, dryRun bool, decide func() error) er
 		err = decide()
 	}
 	ctx = context.WithoutCancel(ctx)
-	fiber.Each(c.g.m.Scheduler, c.wishes, atOnce, func(w *v1.NewSecondary) {
+	fiber.Each(c.g.m.Scheduler, c.requests, atOnce, func(w *v1.NewSecondary) {
 		if p := layout.PeerNamed(c.g.Config(), w.Site); p != nil {
 			if _, failed := c.g.review(ctx, c.config.Id, p); failed != nil {
 				c.notes = append(c.notes, fmt.Sprintf("%v; it begins by itself when it reaches this site.", failed))
@@ -155,8 +158,8 @@ func (c *campaign) run(ctx context.Context, dryRun bool, decide func() error) er
 	return err
 }
 
-// unreplicable says why a volume can't join a replica, or be overwritten by one; nil: it can.
-func unreplicable(c *recordpb.Group, v *recordpb.Volume) error {
+// checkReplicable refuses a volume that can't join a replica, or be overwritten by one.
+func checkReplicable(c *recordpb.Group, v *recordpb.Volume) error {
 	switch log := layout.LogOf(c, v); {
 	case log != nil:
 		return refused("volume %s belongs to replica %s", v.Name, log.Replica.Config.Name)
@@ -193,19 +196,19 @@ func bind(next *recordpb.Group, log *recordpb.Volume, described []*replicapb.Vol
 		if v.GetLength() != x.Length {
 			return stale("volume %s has changed meanwhile: try again", x.Name)
 		}
-		if err := unreplicable(next, v); err != nil {
+		if err := checkReplicable(next, v); err != nil {
 			return err
 		}
 		if v.Torn { // the other sites would call their copies good
-			return refused("%s", tornWords(next, v))
+			return refused("%s", tornAdvice(next, v))
 		}
 		v.Binding = &replicapb.Binding{Log: log.Id, Number: x.Number}
 	}
 	return nil
 }
 
-// safest is the wish for a log that survives what any of some volumes does.
-func safest(volumes []*recordpb.Volume) *recordpb.Rules {
+// safestRules returns rules for a log that survives what any of some volumes does.
+func safestRules(volumes []*recordpb.Volume) *recordpb.Rules {
 	rules := &recordpb.Rules{Mirrors: 1}
 	for _, v := range volumes {
 		if v.Rules.GetMirrors() > rules.Mirrors {
@@ -221,7 +224,7 @@ func (s replicaService) Create(ctx context.Context, q *v1.CreateReplicaRequest) 
 		return nil, err
 	}
 	defer s.Lock(&g.replicas.busy)()
-	f, err := g.newFounding(ctx, q)
+	f, err := g.newReplicaCreation(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -236,15 +239,15 @@ func (s replicaService) Create(ctx context.Context, q *v1.CreateReplicaRequest) 
 	return m, nil
 }
 
-// A founding is the campaign that makes a replica.
-type founding struct {
-	campaign
+// A replicaCreation is the enrollment that makes a replica.
+type replicaCreation struct {
+	enrollment
 	log layout.Spec
 	// former is the volume whose place the log takes; nil: none.
 	former *recordpb.Volume
 }
 
-func (g *group) newFounding(ctx context.Context, q *v1.CreateReplicaRequest) (*founding, error) {
+func (g *group) newReplicaCreation(ctx context.Context, q *v1.CreateReplicaRequest) (*replicaCreation, error) {
 	c := g.Config()
 	if err := needLevel(c, replicaLevel, "replication"); err != nil {
 		return nil, err
@@ -263,11 +266,11 @@ func (g *group) newFounding(ctx context.Context, q *v1.CreateReplicaRequest) (*f
 	if err := layout.CheckName("replica", name); err != nil {
 		return nil, err
 	}
-	f := &founding{campaign: campaign{g: g, mirrors: safest(volumes).Mirrors}}
+	f := &replicaCreation{enrollment: enrollment{g: g, mirrors: safestRules(volumes).Mirrors}}
 	var size int64
 	for _, v := range volumes {
 		size += v.Length
-		f.object(unreplicable(c, v))
+		f.addMismatch(checkReplicable(c, v))
 	}
 	own := &replicapb.Member{Name: c.Site.Name, Key: publicKey(c.Site), Addresses: layout.Shifted(c.Site.Addresses, 1)}
 	f.config = &replicapb.Config{
@@ -283,11 +286,11 @@ func (g *group) newFounding(ctx context.Context, q *v1.CreateReplicaRequest) (*f
 	for _, wish := range q.Secondaries {
 		f.admit(wish)
 	}
-	if len(f.wishes) > 0 { // the link has the same settings when the roles change
-		own.Settings = layout.MemberNamed(f.config, f.wishes[0].Site).Settings
+	if len(f.requests) > 0 { // the link has the same settings when the roles change
+		own.Settings = layout.MemberNamed(f.config, f.requests[0].Site).Settings
 	}
 	if !sound { // a rehearsal would say the same again
-		f.object(layout.CheckReplica(f.config))
+		f.addMismatch(layout.CheckReplica(f.config))
 		return f, nil
 	}
 	_, err = g.draft(func(next *recordpb.Group) error {
@@ -296,25 +299,27 @@ func (g *group) newFounding(ctx context.Context, q *v1.CreateReplicaRequest) (*f
 		}
 		log, err := f.apply(next)
 		if err == nil {
-			f.actions = atSite(c.Site.Name, []string{creation(next, "log", log)})
+			f.actions = atSite(c.Site.Name, []string{describeCreation(next, "log", log)})
 		}
 		return err
 	})
-	f.object(err)
+	f.addMismatch(err)
 	return f, nil
 }
 
-func (f *founding) planLog(ctx context.Context, q *v1.CreateReplicaRequest, all []*recordpb.Volume, size int64) error {
+func (f *replicaCreation) planLog(
+	ctx context.Context, q *v1.CreateReplicaRequest, all []*recordpb.Volume, size int64,
+) error {
 	c := f.g.Config()
 	f.log = layout.Spec{
 		Name: layout.FreeName(c, f.config.Name, "srl"), Length: cmp.Or(q.LogSize, layout.UsualLog(size)),
-		Rules: safest(all), NoChecksums: true, // batches have their own
+		Rules: safestRules(all), NoChecksums: true, // batches have their own
 	}
 	if proto.Size(q.LogRules) > 0 {
 		f.log.Rules = rulesOf(q.LogRules)
 	}
 	if q.Log != "" {
-		list, err := named(c, []string{q.Log})
+		list, err := volumesNamed(c, []string{q.Log})
 		if err != nil {
 			return err
 		}
@@ -322,10 +327,11 @@ func (f *founding) planLog(ctx context.Context, q *v1.CreateReplicaRequest, all 
 		if q.LogSize != 0 || proto.Size(q.LogRules) > 0 || slices.Contains(all, v) {
 			return invalid("a volume that becomes the log keeps its size and its disks, and is not replicated")
 		}
-		if v.Attached || v.Tracking != nil || len(v.Listeners)+len(f.g.uses(ctx, list)) > 0 {
-			f.object(fmt.Errorf("volume %s is attached, in use or has snapshots, so it can't become the log", v.Name))
+		if v.Attached || v.Tracking != nil || len(v.Listeners)+len(f.g.openUses(ctx, list)) > 0 {
+			f.addMismatch(fmt.Errorf("volume %s is attached, in use or has snapshots, so it can't become the log",
+				v.Name))
 		}
-		f.object(cmp.Or(unreplicable(c, v), inNoSet(c, v)))
+		f.addMismatch(cmp.Or(checkReplicable(c, v), checkNotInSet(c, v)))
 		f.former = v
 		f.log.Name = v.Name
 		f.log.Length = v.Length
@@ -345,14 +351,14 @@ func disksUnder(c *recordpb.Group, v *recordpb.Volume) (names []string) {
 	return names
 }
 
-// creation of a volume, in words.
-func creation(c *recordpb.Group, kind string, v *recordpb.Volume) string {
+// describeCreation says in words how a volume is created.
+func describeCreation(c *recordpb.Group, kind string, v *recordpb.Volume) string {
 	return fmt.Sprintf("create %s %s/%s of %s (%s) on %s", kind, c.Name, v.Name, layout.Bytes(v.Length),
 		v.Rules.GetLayout(), strings.Join(disksUnder(c, v), ", "))
 }
 
-func (f *founding) apply(next *recordpb.Group) (*recordpb.Volume, error) {
-	log, err := layout.Create(f.g.without(next, nil), f.log, f.g.m.newID)
+func (f *replicaCreation) apply(next *recordpb.Group) (*recordpb.Volume, error) {
+	log, err := layout.Create(f.g.allocatable(next, nil), f.log, f.g.m.newID)
 	if err != nil {
 		return nil, fmt.Errorf("log %s: %w", f.log.Name, err)
 	}
@@ -365,10 +371,10 @@ func (f *founding) apply(next *recordpb.Group) (*recordpb.Volume, error) {
 	return log, bind(next, log, f.config.Volumes)
 }
 
-func (f *founding) decide(ctx context.Context, why cause) error {
+func (f *replicaCreation) decide(ctx context.Context, why cause) error {
 	g := f.g
 	if f.former != nil { // its space is not free before iod has let go of it
-		err := g.edit(ctx, why, false, eachOf([]*recordpb.Volume{f.former},
+		err := g.edit(ctx, why, false, editEach([]*recordpb.Volume{f.former},
 			func(next *recordpb.Group, v *recordpb.Volume) error { dropVolume(next, v); return nil }))
 		if err != nil {
 			return err
@@ -382,7 +388,7 @@ func (f *founding) decide(ctx context.Context, why cause) error {
 		return g.blank(ctx, next, nil, log)
 	})
 	if r, ok := g.replicaWith(f.config.Id); ok {
-		r.await(ctx, patience, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary && !s.Starting })
+		r.await(ctx, defaultTimeout, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary && !s.Starting })
 	}
 	return err
 }
@@ -390,18 +396,19 @@ func (f *founding) decide(ctx context.Context, why cause) error {
 func (s replicaService) AddSecondary(ctx context.Context, q *v1.AddSecondaryRequest) (*v1.AddSecondaryResponse, error) {
 	m := &v1.AddSecondaryResponse{}
 	return m, s.withReplica(q, func(r replica) error {
-		live, err := r.leading(ctx)
+		live, err := r.primaryState(ctx)
 		if err != nil {
 			return err
 		}
-		c := &campaign{
-			g: r.g, config: proto.CloneOf(r.config()), mirrors: safest(r.bound()).Mirrors, epoch: live.End.GetEpoch(),
+		c := &enrollment{
+			g: r.g, config: proto.CloneOf(r.config()), mirrors: safestRules(r.bound()).Mirrors,
+			epoch: live.End.GetEpoch(),
 		}
 		c.admit(q.Secondary)
-		if len(c.wishes) == 0 {
+		if len(c.requests) == 0 {
 			return refuseAll(c.mismatches)
 		}
-		member := layout.MemberNamed(c.config, c.wishes[0].Site)
+		member := layout.MemberNamed(c.config, c.requests[0].Site)
 		add := func(_ *recordpb.Group, log *recordpb.Volume) error {
 			if all := log.Replica.Config.Members; len(all) == 1 {
 				all[0].Settings = member.Settings

@@ -20,12 +20,15 @@ import (
 
 // protection is what a group knows of the read-only flags of its devices. Losing it loses nothing: V3.
 type protection struct {
-	// here is held by who sets those of this machine, elsewhere by who asks other nodes to.
-	here, elsewhere fiber.Lock
-	// roles that the devices were last given, by the identity of the log.
+	// here is held while the flags on this machine are set.
+	here fiber.Lock
+	// elsewhere is held while other nodes are asked to set theirs.
+	elsewhere fiber.Lock
+	// roles has the role that the devices were last given, by the identity of the log.
 	roles map[string]replicapb.Role
-	// told is what each node has last carried out, with the records of this generation.
-	told       map[string]map[string]bool
+	// told has the flags that each node has last set, by node and volume.
+	told map[string]map[string]bool
+	// generation is that of the records for which told is valid.
 	generation uint64
 }
 
@@ -47,7 +50,7 @@ func (r replica) claimDevices(ctx context.Context, to *replicapb.Member) (releas
 		}
 	}
 	return func() {
-		moved := r.g.m.FileSystems != nil && r.glance(ctx).GetRole() == roleSecondary
+		moved := r.g.m.FileSystems != nil && r.peek(ctx).GetRole() == roleSecondary
 		_ = f.thaw(ctx)
 		if moved { // without this call its devices follow a moment after the command has returned
 			_, _ = askMember[*sitepb.PromotedResponse](ctx, r, to, &sitepb.PromotedRequest{Replica: r.config().GetId()})
@@ -55,7 +58,7 @@ func (r replica) claimDevices(ctx context.Context, to *replicapb.Member) (releas
 	}, nil
 }
 
-// mountsHere says what keeps this site's devices from being claimed; "": nothing.
+// mountsHere says what keeps this site's devices from being claimed, or returns "".
 func (r replica) mountsHere(ctx context.Context) string {
 	f, err := r.g.freeze(ctx, r.bound(), true)
 	if err != nil {
@@ -67,14 +70,14 @@ func (r replica) mountsHere(ctx context.Context) string {
 
 // mountsAt is mountsHere of another site. One that is away, or of an older release, names nothing.
 func (r replica) mountsAt(ctx context.Context, m *replicapb.Member) string {
-	if r.g.m.FileSystems == nil || !linkTo(r.glance(ctx), m.Name).GetConnected() {
+	if r.g.m.FileSystems == nil || !linkTo(r.peek(ctx), m.Name).GetConnected() {
 		return ""
 	}
 	answer, _ := askMember[*sitepb.MountsResponse](ctx, r, m, &sitepb.MountsRequest{Replica: r.config().GetId()})
-	return foreign(answer.GetUsers())
+	return sanitize(answer.GetUsers())
 }
 
-func (v visit) Mounts(ctx context.Context, q *sitepb.MountsRequest) (*sitepb.MountsResponse, error) {
+func (v siteCall) Mounts(ctx context.Context, q *sitepb.MountsRequest) (*sitepb.MountsResponse, error) {
 	r, _, err := v.replica(q.Replica)
 	if err != nil {
 		return nil, err
@@ -87,7 +90,7 @@ func (r replica) mountWarnings(ctx context.Context, live *replicapb.State, force
 	if r.g.m.FileSystems == nil {
 		return nil
 	}
-	brief, cancel := r.g.m.WithTimeout(ctx, patience)
+	brief, cancel := r.g.m.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	if live.Role != rolePrimary {
 		if users := r.mountsHere(brief); users != "" && brief.Err() == nil {
@@ -108,12 +111,12 @@ func (r replica) mountWarnings(ctx context.Context, live *replicapb.State, force
 }
 
 // Promoted returns when the devices of this site can be written.
-func (v visit) Promoted(ctx context.Context, q *sitepb.PromotedRequest) (*sitepb.PromotedResponse, error) {
+func (v siteCall) Promoted(ctx context.Context, q *sitepb.PromotedRequest) (*sitepb.PromotedResponse, error) {
 	r, _, err := v.replica(q.Replica)
 	if err != nil {
 		return nil, err
 	}
-	r.await(ctx, peerPatience, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary })
+	r.await(ctx, peerTimeout, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary })
 	return &sitepb.PromotedResponse{}, nil
 }
 
@@ -165,7 +168,7 @@ func (g *group) protectHere(ctx context.Context) error {
 }
 
 func (m *Manager) protect(ctx context.Context, c *recordpb.Group, v *recordpb.Volume, readOnly bool) error {
-	ctx, cancel := m.WithTimeout(ctx, peerPatience)
+	ctx, cancel := m.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	if err := m.FileSystems.Protect(ctx, m.linkOf(c, v), readOnly); err != nil {
 		return fmt.Errorf("the device of volume %s/%s does not follow its role: %w", c.Name, v.Name, err)
@@ -208,8 +211,8 @@ func (g *group) protectElsewhere(ctx context.Context) error {
 			return
 		}
 		delete(p.told, node)
-		_, err := m.cluster.ship(ctx, member, &v1.ProtectDevicesRequest{Group: c.Name, ReadOnly: want[node]},
-			peerPatience)
+		_, err := m.cluster.forward(ctx, member, &v1.ProtectDevicesRequest{Group: c.Name, ReadOnly: want[node]},
+			peerTimeout)
 		if err != nil && !unknownThere(err) {
 			faults = append(faults, fmt.Errorf("node %s: %w", node, err))
 			return

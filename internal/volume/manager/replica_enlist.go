@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
-// An outfit gives a member the volumes that a configuration needs, in a copy of the records.
-type outfit struct {
+// A provisioning gives a member the volumes that a configuration needs, in a copy of the records.
+type provisioning struct {
 	g    *group
 	next *recordpb.Group
 	// rules of new volumes.
@@ -25,40 +25,44 @@ type outfit struct {
 	// fresh are volumes that are new or longer, each as it was (nil if it was not) and as it is.
 	fresh               [][2]*recordpb.Volume
 	mismatches, actions []string
-	// cramped: it may work with fewer mirrors.
-	cramped bool
-	// aside says which volumes have got other names. blocked are the names of those that can't yet.
-	aside, blocked []string
-	// decided: the Primary has made the configuration, and does not merely ask.
+	// lacksSpace is true if a mismatch is for lack of space. The plan may then work with fewer mirrors.
+	lacksSpace bool
+	// aside has a sentence for each volume that has got another name.
+	aside []string
+	// blocked are the names of volumes that need another name, and can't get one yet.
+	blocked []string
+	// decided is true if the Primary has made the configuration, and does not merely ask.
 	decided bool
 }
 
-func (o *outfit) object(what string, err error) {
-	o.cramped = o.cramped || errors.Is(err, layout.ErrNoSpace)
+func (o *provisioning) addMismatch(what string, err error) {
+	o.lacksSpace = o.lacksSpace || errors.Is(err, layout.ErrNoSpace)
 	o.mismatches = append(o.mismatches, what+err.Error())
 }
 
-// advised are the mismatches, with what to type where room is lacking.
-func (o *outfit) advised() []string {
+// withAdvice returns the mismatches, with what to type where room is lacking.
+func (o *provisioning) withAdvice() []string {
 	all := slices.Clone(o.mismatches)
-	if o.cramped {
+	if o.lacksSpace {
 		all[len(all)-1] += "; holdfast dg add-disk " + o.next.Name + " --init PATH adds room"
 	}
 	return all
 }
 
-// outfitted tries a plan with some mirrors, then with fewer, and returns the first outfit that has room, or the last.
-// Rules that name their mirrors or a layout are taken as they are.
-func (g *group) outfitted(next *recordpb.Group, rules *recordpb.Rules, mirrors uint32, plan func(*outfit)) *outfit {
+// provision tries a plan with some mirrors, then with fewer. It returns the first try that has room, or the last. Rules
+// that name their mirrors or a layout are taken as they are.
+func (g *group) provision(
+	next *recordpb.Group, rules *recordpb.Rules, mirrors uint32, plan func(*provisioning),
+) *provisioning {
 	mirrors = min(max(mirrors, 1), layout.MaxMirrors)
 	for ; rules.GetMirrors() == 0 && rules.GetLayout() == ""; mirrors-- {
-		trial := &outfit{g: g, next: proto.CloneOf(next), rules: withMirrors(rules, mirrors)}
+		trial := &provisioning{g: g, next: proto.CloneOf(next), rules: withMirrors(rules, mirrors)}
 		plan(trial)
-		if !trial.cramped || mirrors == 1 {
+		if !trial.lacksSpace || mirrors == 1 {
 			rules = trial.rules
 		}
 	}
-	o := &outfit{g: g, next: next, rules: rules}
+	o := &provisioning{g: g, next: next, rules: rules}
 	plan(o)
 	return o
 }
@@ -70,39 +74,39 @@ func withMirrors(rules *recordpb.Rules, mirrors uint32) *recordpb.Rules {
 }
 
 // logRules give a log that has disks of its own as many mirrors as the volumes, or as fit on those disks.
-func (o *outfit) logRules(spec layout.Spec, wish *recordpb.Rules) *recordpb.Rules {
+func (o *provisioning) logRules(spec layout.Spec, wish *recordpb.Rules) *recordpb.Rules {
 	if wish == nil || wish.Mirrors > 0 {
 		return wish
 	}
 	for mirrors := o.rules.Mirrors; mirrors > 1; mirrors-- {
 		spec.Rules = withMirrors(wish, mirrors)
-		if _, err := layout.Create(o.g.without(o.next, nil), spec, o.g.m.newID); err == nil {
+		if _, err := layout.Create(o.g.allocatable(o.next, nil), spec, o.g.m.newID); err == nil {
 			return spec.Rules
 		}
 	}
 	return wish
 }
 
-func (o *outfit) create(kind string, spec layout.Spec) *recordpb.Volume {
+func (o *provisioning) create(kind string, spec layout.Spec) *recordpb.Volume {
 	spec.Rules = cmp.Or(spec.Rules, o.rules)
-	v, err := layout.Create(o.g.without(o.next, nil), spec, o.g.m.newID)
+	v, err := layout.Create(o.g.allocatable(o.next, nil), spec, o.g.m.newID)
 	if err != nil {
-		o.object(fmt.Sprintf("%s %s of %s: ", kind, spec.Name, layout.Bytes(spec.Length)), err)
+		o.addMismatch(fmt.Sprintf("%s %s of %s: ", kind, spec.Name, layout.Bytes(spec.Length)), err)
 		return nil
 	}
 	o.fresh = append(o.fresh, [2]*recordpb.Volume{nil, v})
 	o.next.Volumes = append(o.next.Volumes, v)
-	o.actions = append(o.actions, creation(o.next, kind, v))
+	o.actions = append(o.actions, describeCreation(o.next, kind, v))
 	return v
 }
 
-func (o *outfit) grow(v *recordpb.Volume, length int64) {
+func (o *provisioning) grow(v *recordpb.Volume, length int64) {
 	if v.Length >= length {
 		return
 	}
-	grown, err := layout.Resize(o.g.without(o.next, v), v.Name, length)
+	grown, err := layout.Resize(o.g.allocatable(o.next, v), v.Name, length)
 	if err != nil {
-		o.object(fmt.Sprintf("volume %s can't grow to %s: ", v.Name, layout.Bytes(length)), err)
+		o.addMismatch(fmt.Sprintf("volume %s can't grow to %s: ", v.Name, layout.Bytes(length)), err)
 		return
 	}
 	o.fresh = append(o.fresh, [2]*recordpb.Volume{proto.CloneOf(v), v})
@@ -110,7 +114,7 @@ func (o *outfit) grow(v *recordpb.Volume, length int64) {
 }
 
 // provide what a configuration needs. A volume that is there is bound only if somebody has offered it.
-func (o *outfit) provide(log *recordpb.Volume, want *replicapb.Config, offered func(*recordpb.Volume) bool) {
+func (o *provisioning) provide(log *recordpb.Volume, want *replicapb.Config, offered func(*recordpb.Volume) bool) {
 	o.grow(log, want.LogSize)
 	for _, x := range want.Volumes {
 		if v := layout.BoundAs(o.next, log, x.Number); v != nil {
@@ -128,17 +132,17 @@ func (o *outfit) provide(log *recordpb.Volume, want *replicapb.Config, offered f
 		case slices.Contains(o.blocked, v.Name):
 			continue
 		case !offered(v):
-			o.object("", o.nameTaken(v))
+			o.addMismatch("", o.nameTaken(v))
 			continue
-		case unreplicable(o.next, v) != nil:
-			o.object("", unreplicable(o.next, v))
+		case checkReplicable(o.next, v) != nil:
+			o.addMismatch("", checkReplicable(o.next, v))
 			continue
 		default:
 			o.actions = append(o.actions, fmt.Sprintf("overwrite volume %s/%s where it differs", o.next.Name, v.Name))
 			o.grow(v, x.Length)
 		}
 		if has := layout.BlockSize(o.next, v); has != x.BlockSize {
-			o.object("", fmt.Errorf("volume %s has blocks of %d bytes there, and of %d at the Primary: use disks "+
+			o.addMismatch("", fmt.Errorf("volume %s has blocks of %d bytes there, and of %d at the Primary: use disks "+
 				"with the Primary's block size", v.Name, has, x.BlockSize))
 		}
 		v.Binding = &replicapb.Binding{Log: log.Id, Number: x.Number}
@@ -146,7 +150,7 @@ func (o *outfit) provide(log *recordpb.Volume, want *replicapb.Config, offered f
 }
 
 // nameTaken by a volume that nobody has offered. Once the Primary has decided, it is too late to offer it.
-func (o *outfit) nameTaken(v *recordpb.Volume) error {
+func (o *provisioning) nameTaken(v *recordpb.Volume) error {
 	rename := fmt.Sprintf("holdfast volume set %s/%s --name %s", o.next.Name, v.Name,
 		layout.FreeName(o.next, v.Name, "old"))
 	if v.Attached || len(v.Users) > 0 {
@@ -161,7 +165,7 @@ func (o *outfit) nameTaken(v *recordpb.Volume) error {
 
 // blank what is fresh, as the last step of an edit. A member is not usable before it has got all of a new volume from
 // its Primary, so only what a volume grows by must be zeroed at any cost.
-func (o *outfit) blank(ctx context.Context) error {
+func (o *provisioning) blank(ctx context.Context) error {
 	for _, pair := range o.fresh {
 		blank := o.g.blank
 		if pair[0] == nil {
@@ -175,7 +179,7 @@ func (o *outfit) blank(ctx context.Context) error {
 }
 
 // zeroAhead what volumes will grow by, while the Primary zeroes its own. Then the log need not wait for that.
-func (o *outfit) zeroAhead() {
+func (o *provisioning) zeroAhead() {
 	for _, pair := range o.fresh {
 		places := layout.Fresh(pair[0], pair[1])
 		if pair[0] != nil && pair[1].Replica == nil && layout.Total(places) > zeroAtOnce {
@@ -184,8 +188,11 @@ func (o *outfit) zeroAhead() {
 	}
 }
 
-// unfit says why volumes that are here can't be overwritten by those of a Primary. With required they must be here.
-func (g *group) unfit(ctx context.Context, want []*replicapb.Volume, required bool) (mismatches []string) {
+// overwriteMismatches says why volumes that are here can't be overwritten by those of a Primary. With required they
+// must be here.
+func (g *group) overwriteMismatches(
+	ctx context.Context, want []*replicapb.Volume, required bool,
+) (mismatches []string) {
 	c := g.Config()
 	var here []*recordpb.Volume
 	for _, x := range want {
@@ -206,14 +213,14 @@ func (g *group) unfit(ctx context.Context, want []*replicapb.Volume, required bo
 			here = append(here, v)
 		}
 	}
-	for _, use := range g.uses(ctx, here) {
+	for _, use := range g.openUses(ctx, here) {
 		mismatches = append(mismatches, use+": unmount and detach it first")
 	}
 	return mismatches
 }
 
 // Enlist makes a member that sleeps until the caller confirms it: V18.
-func (v visit) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.EnlistResponse, error) {
+func (v siteCall) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.EnlistResponse, error) {
 	g := v.g
 	sponsor, err := v.peer()
 	if err != nil {
@@ -228,20 +235,20 @@ func (v visit) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.Enl
 	}
 	m := &sitepb.EnlistResponse{PlacesLog: true}
 	if q.Existing {
-		m.Mismatches = g.unfit(ctx, q.Config.Volumes, true)
+		m.Mismatches = g.overwriteMismatches(ctx, q.Config.Volumes, true)
 	}
 	// The caller has no such member, or it would not ask. So what an earlier try has left can go.
 	forget := func(next *recordpb.Group) error {
 		for _, log := range layout.ReplicaLogs(next) {
 			if log.Replica.Sponsor == sponsor.Name && log.Replica.Config.Name == q.Config.Name {
-				dismiss(next, log)
+				dropUnconfirmed(next, log)
 			}
 		}
 		return nil
 	}
-	var o *outfit
+	var o *provisioning
 	enlist := func(next *recordpb.Group) error {
-		o = g.enlisted(next, sponsor.Name, q)
+		o = g.provisionMember(next, sponsor.Name, q)
 		return refuseAll(slices.Concat(m.Mismatches, o.mismatches))
 	}
 	_, err = g.draft(func(next *recordpb.Group) error { return errors.Join(forget(next), enlist(next)) })
@@ -267,7 +274,7 @@ func (v visit) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.Enl
 	})
 }
 
-func (g *group) enlisted(next *recordpb.Group, sponsor string, q *sitepb.EnlistRequest) *outfit {
+func (g *group) provisionMember(next *recordpb.Group, sponsor string, q *sitepb.EnlistRequest) *provisioning {
 	var rules, logRules *recordpb.Rules
 	if proto.Size(q.LogRules) > 0 {
 		logRules = rulesOf(q.LogRules)
@@ -276,10 +283,10 @@ func (g *group) enlisted(next *recordpb.Group, sponsor string, q *sitepb.EnlistR
 		rules = rulesOf(q.Rules)
 	}
 	want := q.Config
-	return g.outfitted(next, rules, q.Mirrors, func(o *outfit) {
+	return g.provision(next, rules, q.Mirrors, func(o *provisioning) {
 		for _, log := range layout.ReplicaLogs(o.next) {
 			if c := log.Replica.Config; c.Name == want.Name || bytes.Equal(c.Id, want.Id) {
-				o.object("", fmt.Errorf("group %s has a replica %s already: choose another name, or end it there "+
+				o.addMismatch("", fmt.Errorf("group %s has a replica %s already: choose another name, or end it there "+
 					"with holdfast replica delete %[1]s/%[2]s --force", o.next.Name, c.Name))
 				return
 			}
@@ -291,7 +298,7 @@ func (g *group) enlisted(next *recordpb.Group, sponsor string, q *sitepb.EnlistR
 			log = &recordpb.Volume{Id: g.m.newID(), Length: want.LogSize}
 		}
 		log.Replica = &recordpb.Replica{
-			Config: stored(want), Sponsor: sponsor, JoinedTerm: want.Term, JoinedVersion: want.Version,
+			Config: forRecords(want), Sponsor: sponsor, JoinedTerm: want.Term, JoinedVersion: want.Version,
 		}
 		o.provide(log, want, func(*recordpb.Volume) bool { return q.Existing })
 		for _, pair := range o.fresh {
@@ -302,8 +309,8 @@ func (g *group) enlisted(next *recordpb.Group, sponsor string, q *sitepb.EnlistR
 	})
 }
 
-// stored is a configuration as records have it.
-func stored(c *replicapb.Config) *replicapb.Config {
+// forRecords returns a configuration without the fields that only the log keeps.
+func forRecords(c *replicapb.Config) *replicapb.Config {
 	c = proto.CloneOf(c)
 	for _, v := range c.Volumes {
 		v.Uncopied = 0
@@ -316,32 +323,33 @@ func stored(c *replicapb.Config) *replicapb.Config {
 	return c
 }
 
-// dismiss a member that was never confirmed, with what was created for it. A volume that people have taken up stays.
-func dismiss(next *recordpb.Group, log *recordpb.Volume) {
+// dropUnconfirmed removes a member that was never confirmed, with what was created for it. A volume that people have
+// taken up stays.
+func dropUnconfirmed(next *recordpb.Group, log *recordpb.Volume) {
 	for _, v := range layout.Bound(next, log) {
-		used := v.Attached || v.Tracking != nil || len(v.Users)+len(v.Listeners) > 0 || inNoSet(next, v) != nil
+		used := v.Attached || v.Tracking != nil || len(v.Users)+len(v.Listeners) > 0 || checkNotInSet(next, v) != nil
 		v.Binding = nil
-		if holds(log.Replica.Created, v.Id) && !used {
+		if containsID(log.Replica.Created, v.Id) && !used {
 			dropVolume(next, v)
 		}
 	}
 	dropVolume(next, log)
 }
 
-// following gives a copy of the records all that a configuration needs.
-func (r replica) following(next *recordpb.Group, want *replicapb.Config, decided bool) *outfit {
-	return r.g.outfitted(next, nil, safest(r.bound()).Mirrors, func(o *outfit) {
+// provisionFor gives a copy of the records all that a configuration needs.
+func (r replica) provisionFor(next *recordpb.Group, want *replicapb.Config, decided bool) *provisioning {
+	return r.g.provision(next, nil, safestRules(r.bound()).Mirrors, func(o *provisioning) {
 		log := volumeByID(o.next, r.id)
 		o.decided = decided
 		if decided {
 			o.clearNames(log, want)
 		}
-		o.provide(log, want, func(v *recordpb.Volume) bool { return holds(log.Replica.Offered, v.Id) })
+		o.provide(log, want, func(v *recordpb.Volume) bool { return containsID(log.Replica.Offered, v.Id) })
 	})
 }
 
 // Fit notes which volumes may be overwritten, and says what would keep this member from following its Primary.
-func (v visit) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitResponse, error) {
+func (v siteCall) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitResponse, error) {
 	r, caller, err := v.replica(q.Config.GetId())
 	if err != nil {
 		return nil, err
@@ -358,9 +366,10 @@ func (v visit) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitRespon
 	}
 	m := &sitepb.FitResponse{}
 	if q.Existing {
-		m.Mismatches = r.g.unfit(ctx, slices.DeleteFunc(slices.Clone(q.Config.Volumes), func(x *replicapb.Volume) bool {
+		added := slices.DeleteFunc(slices.Clone(q.Config.Volumes), func(x *replicapb.Volume) bool {
 			return !slices.Contains(q.Added, x.Name)
-		}), false)
+		})
+		m.Mismatches = r.g.overwriteMismatches(ctx, added, false)
 	}
 	offer := r.editing(func(next *recordpb.Group, log *recordpb.Volume) error {
 		offers := &log.Replica.Offered
@@ -378,11 +387,11 @@ func (v visit) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitRespon
 	if err := offer(trial); err != nil {
 		return nil, err
 	}
-	o := r.following(trial, q.Config, false)
+	o := r.provisionFor(trial, q.Config, false)
 	m.Mismatches = append(m.Mismatches, o.mismatches...)
 	if len(m.Mismatches) > 0 {
 		return m, nil
 	}
 	o.zeroAhead()
-	return m, r.g.upkeep(ctx, "site "+caller+" adds "+few(q.Added)+" to replica "+r.name, offer)
+	return m, r.g.upkeep(ctx, "site "+caller+" adds "+shortList(q.Added)+" to replica "+r.name, offer)
 }

@@ -131,8 +131,8 @@ func (w *replicaWork) lackingBlocks(volumes []*recordpb.Volume, state *iodpb.Sta
 // write. It is a step of the edit that begins the restore.
 func (w *replicaWork) announceRestore(next *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) error {
 	r := w.g.replicaOf(layout.LogOf(next, v))
-	live := r.in(state)
-	if err := r.leads(live); err != nil {
+	live := r.stateIn(state)
+	if err := r.checkPrimary(live); err != nil {
 		return err
 	}
 	return r.revised(live, func(*recordpb.Group, *recordpb.Volume) error { return nil })(next)

@@ -34,8 +34,8 @@ func roughly(d *durationpb.Duration) string {
 	}
 }
 
-// behind says how far a Secondary is.
-func behind(m *v1.ReplicaMember) string {
+// lagText says how far a Secondary is behind.
+func lagText(m *v1.ReplicaMember) string {
 	switch {
 	case m.Overflowed:
 		return "behind by more than the log holds"
@@ -55,7 +55,7 @@ func usability(f *v1.ReplicaFitness) string {
 	case len(f.Reasons) == 0:
 		return "not usable"
 	}
-	return "not usable (" + few(f.Reasons) + ")"
+	return "not usable (" + shortList(f.Reasons) + ")"
 }
 
 // explain a member: its summary, why it is not synchronous, and the next command. secondary is that end of the link.
@@ -87,7 +87,7 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 	case phase == phaseReplicating && !isFit(fitness):
 		m.Summary = usable
 	case phase == phaseReplicating:
-		m.Summary = usable + ", " + behind(m)
+		m.Summary = usable + ", " + lagText(m)
 		if m.Remaining.AsDuration() >= time.Second {
 			m.Summary += ", catches up in about " + roughly(m.Remaining)
 		}
@@ -107,14 +107,14 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 		m.Summary = "disconnected, and not heard since this site started"
 		if fitness.Verdict != verdictNames[verdictUnknown] {
 			m.Summary = fmt.Sprintf("disconnected, %s when last heard %s ago, %s", usable, roughly(fitness.Age),
-				behind(m))
+				lagText(m))
 		}
 		m.Next = fmt.Sprintf("holdfast replica sites %s --probe", r.g.Config().Name)
 	case follows:
 		m.Summary = fmt.Sprintf("%s, so this copy may be behind; it is %s", m.State, usable)
 		m.Next = resume
 	default:
-		m.Summary = fmt.Sprintf("%s, %s, %s", m.State, usable, behind(m))
+		m.Summary = fmt.Sprintf("%s, %s, %s", m.State, usable, lagText(m))
 		m.Next = resume
 	}
 	switch {
@@ -135,7 +135,7 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 
 // judge a replica: its state, its summary and its conditions.
 func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
-	live, record := r.in(state), r.record()
+	live, record := r.stateIn(state), r.record()
 	var j verdict
 	defer func() { info.Conditions = j.conditions }()
 	if live.GetRole() == rolePrimary {
@@ -153,7 +153,7 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		j.degraded = true
 		j.say("%s", words)
 	}
-	unserved := state != nil && live == nil && (r.g.idle[string(r.id)] != "" || !startable(r.log()))
+	unserved := state != nil && live == nil && (r.g.unservable[string(r.id)] != "" || !startable(r.log()))
 	broken := unserved || live.GetError() != ""
 	switch {
 	case record.Sponsor != "":
@@ -188,7 +188,7 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 	case live.GetAwaits() != "":
 		info.State = "starting"
 		info.Summary = "This site is the Primary, and refuses reads and writes."
-		j.say("%s", r.awaitingWords(live))
+		j.say("%s", r.awaitedSiteText(live))
 		return
 	case live.GetRole() == 0 || live.Starting:
 		info.State = "starting"
@@ -200,7 +200,7 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 	if failed := r.failedParts(state); len(failed) > 0 {
 		j.degraded = true
 		j.say("the disks of %s have failed: bring them back, or run holdfast replica repair %s",
-			few(volumeNames(failed)), r)
+			shortList(volumeNames(failed)), r)
 	}
 	var usable []string
 	for _, m := range info.Members {
@@ -237,7 +237,7 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 func (r replica) stuckRestores(state *iodpb.StateResponse) (all []string) {
 	for _, v := range r.bound() {
 		why := fillObstacle(r.g.Config(), v, volumeState(state, v.Id))
-		if why != "" && goesBack(v) {
+		if why != "" && isReverting(v) {
 			all = append(all, fmt.Sprintf("volume %s can't go back to its last usable state: %s", v.Name, why))
 		}
 	}
@@ -260,22 +260,22 @@ func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 		degrade("this copy is %s", usability(info.Fitness))
 	}
 	for _, v := range live.Config.GetVolumes() {
-		if words := r.forcedWords(v); words != "" {
+		if words := r.tornText(v); words != "" {
 			degrade("%s", words)
 		}
 		switch bad := firstBad(live, v, 0); {
 		case r.copyObstacle(live, v) != "":
 			degrade("volume %s is not copied further: %s", v.Name, r.copyObstacle(live, v))
-		case bad != nil && goesBack(layout.BoundAs(r.g.Config(), r.log(), v.Number)): // a write there would fail
+		case bad != nil && isReverting(layout.BoundAs(r.g.Config(), r.log(), v.Number)): // a write there would fail
 			degrade("volume %s has bad blocks from byte %d on", v.Name, bad.Offset)
 		case bad != nil && live.Role == rolePrimary:
-			degrade("%s", r.badBlockWords(v.Name, bad))
+			degrade("%s", r.badBlockAdvice(v.Name, bad))
 		case bad != nil && info.Usable:
 			degrade("volume %s has bad blocks from byte %d on, which the Primary lacks, too", v.Name, bad.Offset)
 		}
 	}
 	if awaited := r.awaitedVolumes(live); live.Role == rolePrimary && len(awaited) > 0 {
-		degrade("%s", awaitedWords(awaited))
+		degrade("%s", awaitedVolumesText(awaited))
 	}
 	if info.NoSpareLog != "" {
 		j.say("log failure is set to replace, but %s", info.NoSpareLog)
@@ -316,7 +316,7 @@ func (r replica) judgeBranch(j *verdict, info *v1.ReplicaInfo, state *iodpb.Stat
 		j.say("%s of writes never reached the site that took over; they are in snapshots until holdfast snapshot "+
 			"delete %s/%s", layout.Bytes(b.Written), info.Group, strings.Join(b.Snapshots, " "+info.Group+"/"))
 	}
-	for _, s := range r.marked(r.in(state).GetBranch().GetLabel()) {
+	for _, s := range r.marked(r.stateIn(state).GetBranch().GetLabel()) {
 		switch verdict := r.g.judgeSnapshot(s, state); verdict.State {
 		case snapshot.Broken:
 			j.degraded = true
@@ -338,19 +338,19 @@ func (r replica) awaitedVolumes(live *replicapb.State) (names []string) {
 	return names
 }
 
-func awaitedWords(names []string) string {
+func awaitedVolumesText(names []string) string {
 	return fmt.Sprintf("do not use %s yet: the old Primary has added or grown that, and this site follows when its "+
-		"volumes have the earlier writes", few(names))
+		"volumes have the earlier writes", shortList(names))
 }
 
-// awaitingWords are about a Primary that has started without a member which it must not go on without.
-func (r replica) awaitingWords(live *replicapb.State) string {
+// awaitedSiteText describes a Primary that has started without a member which it must not go on without.
+func (r replica) awaitedSiteText(live *replicapb.State) string {
 	return fmt.Sprintf("reads and writes fail until site %s is back, because its setting is synchronous fail. If that "+
 		"site has not taken over, holdfast replica stop %s --site %[1]s goes on without it", live.Awaits, r)
 }
 
-// forcedWords say what a forced takeover has done to a volume; "": nothing.
-func (r replica) forcedWords(v *replicapb.Volume) string {
+// tornText says what a forced takeover has done to a volume, or returns "".
+func (r replica) tornText(v *replicapb.Volume) string {
 	var harm string
 	switch {
 	case v.GetTorn():
@@ -399,11 +399,11 @@ func (r replica) judgeLink(j *verdict, m *v1.ReplicaMember, live *replicapb.Stat
 	}
 }
 
-// judgeReplicated adds what its replica means for the health of a volume, and says why it fails; "": it does not.
+// judgeReplicated adds what its replica means for the health of a volume, and says why it fails, or returns "".
 func (g *group) judgeReplicated(j *verdict, v *recordpb.Volume, state *iodpb.StateResponse) string {
 	if v.Torn && v.Binding == nil {
 		j.degraded = true
-		j.say("%s", tornWords(g.Config(), v))
+		j.say("%s", tornAdvice(g.Config(), v))
 	}
 	if v.Incomplete && v.Binding == nil {
 		j.degraded = true
@@ -415,20 +415,20 @@ func (g *group) judgeReplicated(j *verdict, v *recordpb.Volume, state *iodpb.Sta
 		return ""
 	}
 	r := g.replicaOf(log)
-	live := r.in(state)
+	live := r.stateIn(state)
 	logged := layout.Configured(live.GetConfig(), v.Binding.Number)
 	switch {
 	case live == nil || live.Error != "":
 		return fmt.Sprintf("replica %s does not work: %s; see holdfast replica show %[1]s", r, r.fault(live))
 	case live.Awaits != "":
 		j.degraded = true
-		j.say("%s", r.awaitingWords(live))
+		j.say("%s", r.awaitedSiteText(live))
 	case live.Role == rolePrimary && v.Length < logged.GetLength():
 		j.degraded = true
-		j.say("%s", awaitedWords([]string{v.Name}))
-	case r.forcedWords(logged) != "":
+		j.say("%s", awaitedVolumesText([]string{v.Name}))
+	case r.tornText(logged) != "":
 		j.degraded = true
-		j.say("%s", r.forcedWords(logged))
+		j.say("%s", r.tornText(logged))
 	case live.Role != 0 && !live.Usable, slices.Contains(live.Incomplete, v.Binding.Number):
 		j.syncing = true
 		j.say("it can't be read until it is copied from the Primary: see holdfast replica show %s", r)

@@ -58,7 +58,7 @@ func timeFor(bytes, rate int64) *durationpb.Duration {
 }
 
 func (s replicaService) List(ctx context.Context, q *v1.ListReplicasRequest) (*v1.ListReplicasResponse, error) {
-	groups, err := s.chosen(q.Group)
+	groups, err := s.selectGroups(q.Group)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (r replica) info(ctx context.Context) *v1.ReplicaInfo {
 }
 
 func (r replica) infoIn(state *iodpb.StateResponse) *v1.ReplicaInfo {
-	log, live := r.log(), r.in(state)
+	log, live := r.log(), r.stateIn(state)
 	if log == nil {
 		return nil
 	}
@@ -139,9 +139,9 @@ func (r replica) infoIn(state *iodpb.StateResponse) *v1.ReplicaInfo {
 	return info
 }
 
-// branchInfo describes the lost branch that snapshots keep; nil: none does.
+// branchInfo describes the lost branch that snapshots keep, or returns nil.
 func (r replica) branchInfo(state *iodpb.StateResponse) *v1.ReplicaBranch {
-	b := r.in(state).GetBranch()
+	b := r.stateIn(state).GetBranch()
 	kept := slices.DeleteFunc(r.marked(b.GetLabel()), func(s *recordpb.Volume) bool {
 		return r.g.brokenBy(s, state) != ""
 	})

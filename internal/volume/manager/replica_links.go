@@ -98,7 +98,7 @@ func (r replica) pauseSelf(ctx context.Context, verb string, paused bool) error 
 	})
 }
 
-// ownLink: a command on a Secondary means its link with the Primary.
+// ownLink reports whether a command runs on a Secondary, and means its link with the Primary.
 func (r replica) ownLink(live *replicapb.State, site string) bool {
 	return live.Role == roleSecondary && (site == "" || site == r.site() || site == live.Primary)
 }
@@ -138,11 +138,11 @@ func (s replicaService) Resume(ctx context.Context, q *v1.ResumeReplicaRequest) 
 		return nil, err
 	}
 	var faults []error
-	brief, cancel := s.WithTimeout(ctx, patience)
+	brief, cancel := s.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	fiber.Each(s.Scheduler, ends, atOnce, func(m *replicapb.Member) {
 		_, err := askMember[*sitepb.ResumeResponse](brief, r, m, &sitepb.ResumeRequest{Replica: r.config().GetId()})
-		if err != nil && !errors.Is(err, errSilent) {
+		if err != nil && !errors.Is(err, errUnreachable) {
 			faults = append(faults, refused("this end of the link is resumed, but not the other: %v", err))
 		}
 	})
@@ -165,7 +165,7 @@ func (r replica) resume(ctx context.Context, site string) (ends []*replicapb.Mem
 		return nil, err
 	}
 	ends, _ = r.secondaries(site)
-	live = r.glance(ctx)
+	live = r.peek(ctx)
 	for _, m := range ends {
 		if linkTo(live, m.Name).GetPhase() == phaseStale {
 			if _, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Resume{Resume: m.Name}}); err != nil {
@@ -176,7 +176,7 @@ func (r replica) resume(ctx context.Context, site string) (ends []*replicapb.Mem
 	return ends, nil
 }
 
-func (v visit) Resume(ctx context.Context, q *sitepb.ResumeRequest) (*sitepb.ResumeResponse, error) {
+func (v siteCall) Resume(ctx context.Context, q *sitepb.ResumeRequest) (*sitepb.ResumeResponse, error) {
 	r, caller, err := v.replica(q.Replica)
 	if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (s replicaService) CreateCheckpoint(
 ) (*v1.CreateCheckpointResponse, error) {
 	m := &v1.CreateCheckpointResponse{}
 	return m, s.withReplica(q, func(r replica) error {
-		if _, err := r.leading(ctx); err != nil {
+		if _, err := r.primaryState(ctx); err != nil {
 			return err
 		}
 		if checkpointNamed(r.config(), q.Checkpoint) != nil || len(r.config().GetCheckpoints()) >= maxCheckpoints {

@@ -18,8 +18,9 @@ import (
 )
 
 type memberWork struct {
-	// obstacle is why a need is not met, and announced the last need of which people were told.
-	obstacle  string
+	// obstacle says why the replica's need is not met. It is empty if there is none, or it is met.
+	obstacle string
+	// announced is the last need for which an event was sent, so that each gets only one.
 	announced uint64
 	// verifying is the verification that this site leads.
 	verifying *verification
@@ -84,7 +85,7 @@ type replicaRequest interface {
 
 // replicaFor a request. What the request leaves empty matches anything.
 func (m *Manager) replicaFor(q replicaRequest) (replica, error) {
-	groups, err := m.chosen(q.GetGroup())
+	groups, err := m.selectGroups(q.GetGroup())
 	if err != nil {
 		return replica{}, err
 	}
@@ -186,8 +187,8 @@ func askMember[R proto.Message](ctx context.Context, r replica, m *replicapb.Mem
 	return askSite[R](ctx, r.g.m, r.g.Config().Site, r.contact(m), q)
 }
 
-// in is the replica's part of iod's state; nil: iod does not serve it.
-func (r replica) in(state *iodpb.StateResponse) *replicapb.State {
+// stateIn returns the replica's part of iod's state, or nil if iod does not serve it.
+func (r replica) stateIn(state *iodpb.StateResponse) *replicapb.State {
 	return volumeState(state, r.id).GetReplica()
 }
 
@@ -200,11 +201,12 @@ func linkTo(s *replicapb.State, member string) *replicapb.LinkState {
 	return nil
 }
 
-// glance at its state; nil: iod does not answer, or does not serve it.
-func (r replica) glance(ctx context.Context) *replicapb.State {
+// peek returns the replica's state without waiting for a role. It is nil if iod does not answer, or does not serve the
+// replica.
+func (r replica) peek(ctx context.Context) *replicapb.State {
 	state, _ := r.g.m.iod.state(ctx)
-	r.followRole(ctx, r.in(state).GetRole())
-	return r.in(state)
+	r.followRole(ctx, r.stateIn(state).GetRole())
+	return r.stateIn(state)
 }
 
 // await a state for some time, and return the last one. It may be nil.
@@ -212,7 +214,7 @@ func (r replica) await(ctx context.Context, d time.Duration, ok func(*replicapb.
 	m := r.g.m
 	for end, pause := m.Now()+d, retryFirst; ; pause = min(2*pause, retryCalm) {
 		seen := r.g.replicas.wakeups
-		live := r.glance(ctx)
+		live := r.peek(ctx)
 		if done := ok(live); done || m.Now() >= end || ctx.Err() != nil || r.g.life.Err() != nil {
 			return live, done
 		}
@@ -230,7 +232,8 @@ func (r replica) state(ctx context.Context) (*replicapb.State, error) {
 	case record.Leaving:
 		return nil, refused("replica %s is being deleted", r)
 	}
-	live, _ := r.await(ctx, patience, func(s *replicapb.State) bool { return s.GetRole() != 0 || s.GetError() != "" })
+	started := func(s *replicapb.State) bool { return s.GetRole() != 0 || s.GetError() != "" }
+	live, _ := r.await(ctx, defaultTimeout, started)
 	if live.GetRole() == 0 {
 		return live, refused("replica %s does not work now: %s; see holdfast replica show %[1]s", r, r.fault(live))
 	}
@@ -240,37 +243,38 @@ func (r replica) state(ctx context.Context) (*replicapb.State, error) {
 // fault says why a member does not work.
 func (r replica) fault(live *replicapb.State) string {
 	if live == nil {
-		return "its log is not served: " + cmp.Or(r.g.idle[string(r.id)], "the data path is not ready")
+		return "its log is not served: " + cmp.Or(r.g.unservable[string(r.id)], "the data path is not ready")
 	}
 	return cmp.Or(live.Error, "its log is being read")
 }
 
-// leading is the state of a Primary that may change the configuration now.
-func (r replica) leading(ctx context.Context) (*replicapb.State, error) {
+// primaryState returns the replica's state, and an error unless this site is a Primary that may change the
+// configuration now.
+func (r replica) primaryState(ctx context.Context) (*replicapb.State, error) {
 	live, err := r.state(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if live.Role == rolePrimary && r.trails(live) {
-		live, _ = r.await(ctx, patience, func(s *replicapb.State) bool { return !r.trails(s) })
+	if live.Role == rolePrimary && r.recordsLag(live) {
+		live, _ = r.await(ctx, defaultTimeout, func(s *replicapb.State) bool { return !r.recordsLag(s) })
 	}
-	return live, r.leads(live)
+	return live, r.checkPrimary(live)
 }
 
-// trails: the log has a configuration that the records do not have yet, as after a takeover.
-func (r replica) trails(live *replicapb.State) bool {
-	return live.GetNeed().GetConfig() != nil || editionOf(live.GetConfig()).compare(editionOf(r.config())) > 0
+// recordsLag reports whether the log has a configuration that the records do not have yet, as after a takeover.
+func (r replica) recordsLag(live *replicapb.State) bool {
+	return live.GetNeed().GetConfig() != nil || versionOf(live.GetConfig()).compare(versionOf(r.config())) > 0
 }
 
-func (r replica) leads(live *replicapb.State) error {
+func (r replica) checkPrimary(live *replicapb.State) error {
 	switch {
 	case live.GetRole() != rolePrimary:
 		return refused("this site is a Secondary of replica %s: run the command at the Primary, site %s",
 			r, cmp.Or(live.GetPrimary(), "unknown"))
 	case live.Offered != "":
-		return passing{refused("replica %s is being handed to site %s", r, live.Offered)}
-	case r.trails(live):
-		return passing{refused("replica %s has not taken its last change yet: see holdfast replica show %[1]s", r)}
+		return transient{refused("replica %s is being handed to site %s", r, live.Offered)}
+	case r.recordsLag(live):
+		return transient{refused("replica %s has not taken its last change yet: see holdfast replica show %[1]s", r)}
 	}
 	return nil
 }
@@ -328,40 +332,42 @@ func (r replica) revised(live *replicapb.State, f replicaEdit) edit {
 // reconfigure the replica, which only its Primary may: V17. It returns when the log has the change, or is slow. The
 // caller has replicaWork.busy.
 func (r replica) reconfigure(ctx context.Context, why cause, f replicaEdit) error {
-	if _, err := r.leading(ctx); err != nil {
+	if _, err := r.primaryState(ctx); err != nil {
 		return err
 	}
 	err := r.g.edit(ctx, why, false, func(next *recordpb.Group) error {
 		state, err := r.g.m.iod.state(ctx)
 		if err == nil {
-			err = r.leads(r.in(state))
+			err = r.checkPrimary(r.stateIn(state))
 		}
 		if err != nil {
 			return err
 		}
-		return r.revised(r.in(state), f)(next)
+		return r.revised(r.stateIn(state), f)(next)
 	})
 	if err == nil {
-		r.await(ctx, patience, func(s *replicapb.State) bool {
-			return s.GetRole() != rolePrimary || editionOf(s.Config).compare(editionOf(r.config())) >= 0
+		r.await(ctx, defaultTimeout, func(s *replicapb.State) bool {
+			return s.GetRole() != rolePrimary || versionOf(s.Config).compare(versionOf(r.config())) >= 0
 		})
 	}
 	return err
 }
 
-// An edition orders the configurations of a replica.
-type edition struct{ term, version uint64 }
+// A configVersion orders the configurations of a replica.
+type configVersion struct{ term, version uint64 }
 
-func editionOf(c interface {
+func versionOf(c interface {
 	GetTerm() uint64
 	GetVersion() uint64
-}) edition {
-	return edition{c.GetTerm(), c.GetVersion()}
+}) configVersion {
+	return configVersion{c.GetTerm(), c.GetVersion()}
 }
 
-// joined is the edition with which this site became a member.
-func joined(r *recordpb.Replica) edition { return edition{r.GetJoinedTerm(), r.GetJoinedVersion()} }
+// joinedVersion is the version of the configuration with which this site became a member.
+func joinedVersion(r *recordpb.Replica) configVersion {
+	return configVersion{r.GetJoinedTerm(), r.GetJoinedVersion()}
+}
 
-func (e edition) compare(o edition) int {
+func (e configVersion) compare(o configVersion) int {
 	return cmp.Or(cmp.Compare(e.term, o.term), cmp.Compare(e.version, o.version))
 }

@@ -46,11 +46,11 @@ func (g *group) review(ctx context.Context, id []byte, to *recordpb.Peer) ([]str
 	return atSite(to.Name, m.GetNotes()), err
 }
 
-func (v visit) Membership(ctx context.Context, q *sitepb.MembershipRequest) (*sitepb.MembershipResponse, error) {
+func (v siteCall) Membership(ctx context.Context, q *sitepb.MembershipRequest) (*sitepb.MembershipResponse, error) {
 	r, _, stranger := v.replica(q.Replica)
 	var live *replicapb.State
 	if stranger == nil {
-		live = r.glance(ctx)
+		live = r.peek(ctx)
 	}
 	m := &sitepb.MembershipResponse{}
 	if !v.g.replicas.busy.Held() { // else a command may be about to decide
@@ -63,7 +63,7 @@ func (v visit) Membership(ctx context.Context, q *sitepb.MembershipRequest) (*si
 	return m, nil
 }
 
-func (v visit) Review(ctx context.Context, q *sitepb.ReviewRequest) (*sitepb.ReviewResponse, error) {
+func (v siteCall) Review(ctx context.Context, q *sitepb.ReviewRequest) (*sitepb.ReviewResponse, error) {
 	r, caller, err := v.replica(q.Replica)
 	if _, has := v.g.replicaWith(q.Replica); err != nil && has {
 		return nil, refused("it does not know this site as a member of replica %s, and keeps its part", r)
@@ -71,12 +71,14 @@ func (v visit) Review(ctx context.Context, q *sitepb.ReviewRequest) (*sitepb.Rev
 	if err != nil { // it has never joined, or has left
 		return &sitepb.ReviewResponse{}, nil
 	}
-	notes, err := r.heed(ctx, caller, q.Membership)
+	notes, err := r.applyMembership(ctx, caller, q.Membership)
 	return &sitepb.ReviewResponse{Notes: notes}, err
 }
 
-// heed what another member says of this one.
-func (r replica) heed(ctx context.Context, from string, m *sitepb.MembershipResponse) (notes []string, _ error) {
+// applyMembership acts on what another member says about this site's membership.
+func (r replica) applyMembership(
+	ctx context.Context, from string, m *sitepb.MembershipResponse,
+) (notes []string, _ error) {
 	record, by := r.record(), "site "+from
 	switch {
 	case record == nil || m.GetStanding() == 0 || record.Sponsor != "" && record.Sponsor != from:
@@ -91,16 +93,16 @@ func (r replica) heed(ctx context.Context, from string, m *sitepb.MembershipResp
 		return nil, r.edit(ctx, cause{by, "replica " + r.name + " was not created"},
 			func(next *recordpb.Group, log *recordpb.Volume) error {
 				if log.Replica.Sponsor != "" {
-					dismiss(next, log)
+					dropUnconfirmed(next, log)
 				}
 				return nil
 			})
 	case m.Standing == standingMember:
 		return nil, r.learnOfPrimary(ctx, by, m)
-	case editionOf(m).compare(joined(record)) <= 0:
+	case versionOf(m).compare(joinedVersion(record)) <= 0:
 		return nil, nil // a Primary that has deleted only its own part leaves this one the choice to take over
 	}
-	live := r.glance(ctx)
+	live := r.peek(ctx)
 	if !record.Leaving && (live.GetRole() != roleSecondary || m.Term < live.Term) {
 		return nil, refused("it does not follow site %s in replica %s: run holdfast replica delete %[2]s --force there",
 			from, r)
@@ -115,7 +117,7 @@ func (r replica) leave(ctx context.Context, why cause, live *replicapb.State, ab
 		notes = []string{"The volumes may lack writes that only the log had. Check them before you use them."}
 	case live.GetRole() != 0 && !live.Usable && len(kept) > 0:
 		notes = []string{fmt.Sprintf("The volumes are half resynchronised, and of no use. These snapshots have "+
-			"their last usable state: %s.", few(kept))}
+			"their last usable state: %s.", shortList(kept))}
 	case live.GetRole() != 0 && !live.Usable:
 		notes = []string{"The volumes were not copied completely, and are of no use."}
 	}
@@ -132,14 +134,14 @@ func (r replica) leave(ctx context.Context, why cause, live *replicapb.State, ab
 	if err != nil && r.log() != nil {
 		return nil, err
 	}
-	if !r.g.m.Within(ctx, iodPatience, func() bool { return r.log() == nil }) {
+	if !r.g.m.Within(ctx, iodTimeout, func() bool { return r.log() == nil }) {
 		notes = append(notes,
 			fmt.Sprintf("The log goes when the volumes have all of it: see holdfast replica show %s.", r))
 	}
 	return notes, nil
 }
 
-// unknownPrimary names a Primary that was added while this site got nothing; "": this site knows its Primary.
+// unknownPrimary names a Primary that was added while this site got nothing, or returns "".
 func (r replica) unknownPrimary(live *replicapb.State) string {
 	if live.GetRole() != roleSecondary || layout.MemberNamed(r.config(), live.Primary) != nil {
 		return ""
@@ -150,7 +152,7 @@ func (r replica) unknownPrimary(live *replicapb.State) string {
 // learnOfPrimary takes the key and the addresses of such a Primary from another member. The log has them too, but only
 // that Primary sends the log, and only to a site that knows its key.
 func (r replica) learnOfPrimary(ctx context.Context, by string, m *sitepb.MembershipResponse) error {
-	name := r.unknownPrimary(r.glance(ctx))
+	name := r.unknownPrimary(r.peek(ctx))
 	primary := layout.MemberNamed(&replicapb.Config{Members: m.Members}, name)
 	if primary == nil {
 		return nil
@@ -176,7 +178,7 @@ func (g *group) keepInquiring() {
 			due = g.m.Now() + inquireEvery
 		}
 		for _, r := range g.allReplicas() {
-			if all || r.record().GetSponsor() != "" || r.unknownPrimary(r.glance(g.life)) != "" {
+			if all || r.record().GetSponsor() != "" || r.unknownPrimary(r.peek(g.life)) != "" {
 				r.inquire(g.life)
 			}
 		}
@@ -186,7 +188,7 @@ func (g *group) keepInquiring() {
 func (r replica) inquire(ctx context.Context) {
 	whom := r.record().GetSponsor()
 	if whom == "" {
-		live := r.glance(ctx)
+		live := r.peek(ctx)
 		whom = live.GetPrimary()
 		if live.GetRole() != roleSecondary || linkTo(live, whom).GetConnected() {
 			return
@@ -200,8 +202,8 @@ func (r replica) inquire(ctx context.Context) {
 		answer, err := askMember[*sitepb.MembershipResponse](ctx, r, m,
 			&sitepb.MembershipRequest{Replica: r.config().GetId()})
 		if err == nil { // the link's state already says that a site is silent
-			_, err = r.heed(ctx, m.Name, answer)
-			_ = r.g.m.report(err, "a replica can't follow its Primary's decision yet", "replica", r.String())
+			_, err = r.applyMembership(ctx, m.Name, answer)
+			_ = r.g.m.warnOnce(err, "a replica can't follow its Primary's decision yet", "replica", r.String())
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (s replicaService) Migrate(ctx context.Context, q *v1.MigrateReplicaRequest
 // migrate from this Primary, and return for how many nanoseconds writes were held.
 func (r replica) migrate(ctx context.Context, site string, ifUnused bool) (int64, error) {
 	defer r.g.m.Lock(&r.g.replicas.busy)()
-	if _, err := r.leading(ctx); err != nil {
+	if _, err := r.primaryState(ctx); err != nil {
 		return 0, err
 	}
 	if site == r.site() {
@@ -51,9 +51,9 @@ func (r replica) migrate(ctx context.Context, site string, ifUnused bool) (int64
 		return 0, err
 	}
 	if ifUnused {
-		if uses := r.g.uses(ctx, r.bound()); len(uses) > 0 {
+		if uses := r.g.openUses(ctx, r.bound()); len(uses) > 0 {
 			return 0, refused("site %s is the Primary, and %s: take the application offline there first",
-				r.site(), few(uses))
+				r.site(), shortList(uses))
 		}
 	}
 	return r.handOver(ctx, to, false)
@@ -98,7 +98,7 @@ func (r replica) awaitReach(ctx context.Context, to *replicapb.Member) error {
 		}
 		return ""
 	}
-	live, reached := r.await(ctx, patience, func(s *replicapb.State) bool { return unreached(s) == "" })
+	live, reached := r.await(ctx, defaultTimeout, func(s *replicapb.State) bool { return unreached(s) == "" })
 	if reached {
 		return nil
 	}
@@ -113,16 +113,16 @@ func (r replica) askToMigrate(ctx context.Context, live *replicapb.State, to str
 	}
 	answer, err := askMember[*sitepb.MigrateResponse](ctx, r, primary,
 		&sitepb.MigrateRequest{Replica: r.config().GetId(), To: to, IfUnused: ifUnused})
-	if errors.Is(err, errSilent) {
+	if errors.Is(err, errUnreachable) {
 		return 0, fmt.Errorf("%w. If it is lost, holdfast replica takeover %s goes on without it", err, r)
 	}
 	if err == nil {
-		r.await(ctx, patience, func(s *replicapb.State) bool { return s.GetPrimary() == to })
+		r.await(ctx, defaultTimeout, func(s *replicapb.State) bool { return s.GetPrimary() == to })
 	}
 	return answer.GetHeld(), err
 }
 
-func (v visit) Migrate(ctx context.Context, q *sitepb.MigrateRequest) (*sitepb.MigrateResponse, error) {
+func (v siteCall) Migrate(ctx context.Context, q *sitepb.MigrateRequest) (*sitepb.MigrateResponse, error) {
 	r, _, err := v.replica(q.Replica)
 	if err != nil {
 		return nil, err

@@ -11,14 +11,14 @@ import (
 
 // clearNames lets a configuration of another history have its names. A volume that the replica has or had under such a
 // name, and that this configuration does not mean, keeps its content under another name.
-func (o *outfit) clearNames(log *recordpb.Volume, want *replicapb.Config) {
+func (o *provisioning) clearNames(log *recordpb.Volume, want *replicapb.Config) {
 	for _, x := range want.Volumes {
 		v := layout.Find(o.next, x.Name)
 		meant := layout.BoundAs(o.next, log, x.Number)
 		switch {
 		case v == nil || v == meant:
 		case layout.LogOf(o.next, v) == log && v != log,
-			v.Binding == nil && holds(log.Replica.Former, v.Id) && !holds(log.Replica.Offered, v.Id):
+			v.Binding == nil && containsID(log.Replica.Former, v.Id) && !containsID(log.Replica.Offered, v.Id):
 			o.setAside(v)
 		}
 	}
@@ -30,9 +30,9 @@ func (o *outfit) clearNames(log *recordpb.Volume, want *replicapb.Config) {
 	}
 }
 
-func (o *outfit) setAside(v *recordpb.Volume) {
+func (o *provisioning) setAside(v *recordpb.Volume) {
 	if v.Attached || len(v.Users) > 0 {
-		o.object("", fmt.Errorf("volume %s is not the one that the Primary has under that name, and gets another "+
+		o.addMismatch("", fmt.Errorf("volume %s is not the one that the Primary has under that name, and gets another "+
 			"name when it has no block device: holdfast volume detach %s/%[1]s", v.Name, o.next.Name))
 		o.blocked = append(o.blocked, v.Name)
 		return

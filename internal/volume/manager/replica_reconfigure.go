@@ -27,7 +27,7 @@ func (s replicaService) Delete(ctx context.Context, q *v1.DeleteReplicaRequest) 
 		switch record := r.record(); {
 		case record.GetSponsor() != "" && q.Force:
 			return r.edit(ctx, why, func(next *recordpb.Group, log *recordpb.Volume) error {
-				dismiss(next, log)
+				dropUnconfirmed(next, log)
 				return nil
 			})
 		case record.GetLeaving(), q.Abandon:
@@ -39,9 +39,9 @@ func (s replicaService) Delete(ctx context.Context, q *v1.DeleteReplicaRequest) 
 		case err != nil:
 			return err
 		case live.Role != rolePrimary:
-			return fmt.Errorf("%w; --force deletes only this site's part", r.leads(live))
+			return fmt.Errorf("%w; --force deletes only this site's part", r.checkPrimary(live))
 		default:
-			if m.Notes, err = r.expel(ctx, why, r.others(), false); err != nil {
+			if m.Notes, err = r.removeMembers(ctx, why, r.others(), false); err != nil {
 				return err
 			}
 		}
@@ -63,15 +63,17 @@ func (s replicaService) RemoveSecondary(
 		member, err := r.other(q.Site)
 		if err == nil {
 			why := byCaller(ctx, "replica remove "+member.Name+" from "+r.name)
-			m.Notes, err = r.expel(ctx, why, []*replicapb.Member{member}, q.Force)
+			m.Notes, err = r.removeMembers(ctx, why, []*replicapb.Member{member}, q.Force)
 		}
 		return err
 	})
 }
 
-// expel Secondaries. They keep their volumes.
-func (r replica) expel(ctx context.Context, why cause, all []*replicapb.Member, force bool) (notes []string, _ error) {
-	if _, err := r.leading(ctx); err != nil {
+// removeMembers takes Secondaries out of the replica. They keep their volumes.
+func (r replica) removeMembers(
+	ctx context.Context, why cause, all []*replicapb.Member, force bool,
+) (notes []string, _ error) {
+	if _, err := r.primaryState(ctx); err != nil {
 		return nil, err
 	}
 	var mismatches []string
@@ -86,7 +88,7 @@ func (r replica) expel(ctx context.Context, why cause, all []*replicapb.Member, 
 		return nil, refuseAll(mismatches)
 	}
 	// What is on its way should still arrive, so that the copies of idle volumes end equal.
-	live, _ := r.await(ctx, patience, func(s *replicapb.State) bool {
+	live, _ := r.await(ctx, defaultTimeout, func(s *replicapb.State) bool {
 		return !slices.ContainsFunc(all, func(m *replicapb.Member) bool {
 			l := linkTo(s, m.Name)
 			return l.GetPhase() == phaseReplicating && l.LagBytes+l.Unapplied > 0
@@ -120,11 +122,11 @@ func (r replica) expel(ctx context.Context, why cause, all []*replicapb.Member, 
 	return notes, nil
 }
 
-// canvass asks Secondaries whether they could follow a change, and makes it.
-func (r replica) canvass(
+// proposeChange asks Secondaries whether they could follow a change, and makes it.
+func (r replica) proposeChange(
 	ctx context.Context, why cause, q *sitepb.FitRequest, skipSilent bool, rehearse, apply replicaEdit,
 ) error {
-	live, err := r.leading(ctx)
+	live, err := r.primaryState(ctx)
 	if err != nil {
 		return err
 	}
@@ -139,7 +141,7 @@ func (r replica) canvass(
 			return // a full file system can't wait for it
 		}
 		answer, err := askMember[*sitepb.FitResponse](ctx, r, m, q)
-		switch silent := errors.Is(err, errSilent); {
+		switch silent := errors.Is(err, errUnreachable); {
 		case silent && !skipSilent:
 			mismatches = append(mismatches, err.Error()+"; with --force it creates the volumes when it is back")
 		case err != nil && !skipSilent:
@@ -158,7 +160,7 @@ func (s replicaService) AddVolumes(
 ) (*v1.AddReplicaVolumesResponse, error) {
 	m := &v1.AddReplicaVolumesResponse{}
 	return m, s.withReplica(q, func(r replica) error {
-		volumes, err := named(r.g.Config(), q.Volumes)
+		volumes, err := volumesNamed(r.g.Config(), q.Volumes)
 		if err != nil {
 			return err
 		}
@@ -167,8 +169,8 @@ func (s replicaService) AddVolumes(
 			layout.Configure(log.Replica.Config, proto.CloneOf(&replicapb.Config{Volumes: described}).Volumes...)
 			return bind(next, log, described)
 		}
-		why := byCaller(ctx, "replica add "+few(q.Volumes)+" to "+r.name)
-		err = r.canvass(ctx, why, &sitepb.FitRequest{Added: q.Volumes, Existing: q.Existing}, q.Force, add, add)
+		why := byCaller(ctx, "replica add "+shortList(q.Volumes)+" to "+r.name)
+		err = r.proposeChange(ctx, why, &sitepb.FitRequest{Added: q.Volumes, Existing: q.Existing}, q.Force, add, add)
 		if err == nil {
 			m.Replica = r.info(ctx)
 		}
@@ -181,12 +183,12 @@ func (s replicaService) RemoveVolumes(
 ) (*v1.RemoveReplicaVolumesResponse, error) {
 	m := &v1.RemoveReplicaVolumesResponse{}
 	return m, s.withReplica(q, func(r replica) error {
-		volumes, err := named(r.g.Config(), q.Volumes)
+		volumes, err := volumesNamed(r.g.Config(), q.Volumes)
 		if err != nil {
 			return err
 		}
-		live := r.glance(ctx)
-		why := byCaller(ctx, "replica remove "+few(q.Volumes)+" from "+r.name)
+		live := r.peek(ctx)
+		why := byCaller(ctx, "replica remove "+shortList(q.Volumes)+" from "+r.name)
 		err = r.reconfigure(ctx, why, func(next *recordpb.Group, log *recordpb.Volume) error {
 			c := log.Replica.Config
 			for _, v := range volumes {
@@ -204,7 +206,7 @@ func (s replicaService) RemoveVolumes(
 		if err != nil {
 			return err
 		}
-		s.Within(ctx, iodPatience, func() bool { return len(r.bound()) <= len(r.config().GetVolumes()) })
+		s.Within(ctx, iodTimeout, func() bool { return len(r.bound()) <= len(r.config().GetVolumes()) })
 		m.Replica = r.info(ctx)
 		return nil
 	})
@@ -242,8 +244,8 @@ func (g *group) growReplicated(ctx context.Context, v *recordpb.Volume, size int
 func (r replica) grow(ctx context.Context, was *recordpb.Volume, size int64) error {
 	resize := func(blank bool) replicaEdit {
 		return func(next *recordpb.Group, _ *recordpb.Volume) error {
-			return eachOf([]*recordpb.Volume{was}, func(next *recordpb.Group, v *recordpb.Volume) error {
-				grown, err := layout.Resize(r.g.without(next, v), v.Name, size)
+			return editEach([]*recordpb.Volume{was}, func(next *recordpb.Group, v *recordpb.Volume) error {
+				grown, err := layout.Resize(r.g.allocatable(next, v), v.Name, size)
 				if err == nil && blank {
 					err = r.g.blank(ctx, next, v, grown)
 				}
@@ -255,5 +257,5 @@ func (r replica) grow(ctx context.Context, was *recordpb.Volume, size int64) err
 		}
 	}
 	why := byCaller(ctx, "volume resize "+was.Name)
-	return r.canvass(ctx, why, &sitepb.FitRequest{}, true, resize(false), resize(true))
+	return r.proposeChange(ctx, why, &sitepb.FitRequest{}, true, resize(false), resize(true))
 }

@@ -20,19 +20,21 @@ const (
 	replaceLogAfter = 3 * time.Second
 	// replaceLogAgain leaves the old log a chance between two attempts: iod does not read it for a minute after one.
 	replaceLogAgain = 2 * time.Minute
-	// spareCircle is what a log gets for its batches if there is no room for its whole size.
-	spareCircle = 20 << 20
+	// spareRingSize is what a log gets for its batches if there is no room for its whole size.
+	spareRingSize = 20 << 20
 )
 
 // A renewal gives parts of a member new space. The member always gets a log with a new identity. So the one change
 // that brings an empty volume also makes the member forget that it was usable.
 type renewal struct {
 	r replica
-	// parts that move: volumes, or the log. named are those that people have named.
-	parts, named []*recordpb.Volume
-	disks        []string
-	how          *replicapb.Renewal
-	actions      []string
+	// parts get new space. They are volumes, or the log.
+	parts []*recordpb.Volume
+	// named are the parts that the user has named, although they are not known to have failed.
+	named   []*recordpb.Volume
+	disks   []string
+	how     *replicapb.Renewal
+	actions []string
 }
 
 // parts of the member are its volumes and its log.
@@ -55,17 +57,18 @@ func (r replica) failedParts(state *iodpb.StateResponse) []*recordpb.Volume {
 		})
 	}
 	failed := func(v *recordpb.Volume) bool {
-		return !startable(v) || g.onlyOn(c, v) != "" || g.idle[string(v.Id)] != "" || g.goingBackFault(v) != "" ||
-			r.in(state).GetError() != "" && slices.ContainsFunc(layout.Parts(v), onlyFailing)
+		return !startable(v) || g.missingSoleDisk(c, v) != "" || g.unservable[string(v.Id)] != "" ||
+			g.revertFault(v) != "" ||
+			r.stateIn(state).GetError() != "" && slices.ContainsFunc(layout.Parts(v), onlyFailing)
 	}
 	return slices.DeleteFunc(r.parts(), func(v *recordpb.Volume) bool {
 		return !failed(v) && (v.Tracking == nil || !failed(volumeByID(c, v.Tracking.Log))) &&
-			(v.Replica == nil || !r.in(state).GetRescuable())
+			(v.Replica == nil || !r.stateIn(state).GetRescuable())
 	})
 }
 
-// onlyLog: no volume loses its content.
-func (n *renewal) onlyLog() bool { return len(n.parts) == 1 && includes(n.parts, n.r.id) }
+// onlyLog reports whether no volume loses its content.
+func (n *renewal) onlyLog() bool { return len(n.parts) == 1 && containsVolume(n.parts, n.r.id) }
 
 // apply implements [edit]. It blanks nothing: the old space must stay whole until the change is decided, and nobody
 // reads the new one before it is filled.
@@ -78,7 +81,7 @@ func (n *renewal) apply(next *recordpb.Group) error {
 	bound := layout.Bound(next, old)
 	emptied := old.Replica.Renewal.GetEmptied() // by an earlier repair
 	for _, v := range bound {
-		if !includes(n.parts, v.Id) {
+		if !containsVolume(n.parts, v.Id) {
 			continue
 		}
 		if err := n.moveVolume(next, v); err != nil {
@@ -107,7 +110,7 @@ func (n *renewal) moveVolume(next *recordpb.Group, v *recordpb.Volume) error {
 	for _, s := range snapshots {
 		s.Snapshot.Source = v.Id
 	}
-	log, err := layout.NewLog(n.r.g.without(next, nil), v, n.r.g.m.newID)
+	log, err := layout.NewLog(n.r.g.allocatable(next, nil), v, n.r.g.m.newID)
 	if err != nil {
 		return err
 	}
@@ -119,12 +122,12 @@ func (n *renewal) moveVolume(next *recordpb.Group, v *recordpb.Volume) error {
 // move a volume or the log to new space, with a new identity.
 func (n *renewal) move(next *recordpb.Group, v *recordpb.Volume, kind string) error {
 	g := n.r.g
-	free := g.without(next, nil)
+	free := g.allocatable(next, nil)
 	dropVolume(free, volumeByID(free, v.Id))
 	n.avoidDisks(free, v)
 	var fresh *recordpb.Volume
 	var err error
-	for _, spec := range n.wishes(next, v) {
+	for _, spec := range n.candidateSpecs(next, v) {
 		if fresh, err = layout.Create(free, spec, g.m.newID); err == nil {
 			break
 		}
@@ -152,7 +155,7 @@ func (n *renewal) move(next *recordpb.Group, v *recordpb.Volume, kind string) er
 	v.ReadPolicy = ""
 	v.Relayout = nil
 	v.Users = nil
-	n.actions = append(n.actions, creation(next, kind, v))
+	n.actions = append(n.actions, describeCreation(next, kind, v))
 	return nil
 }
 
@@ -162,14 +165,15 @@ func (n *renewal) avoidDisks(free *recordpb.Group, v *recordpb.Volume) {
 		return !layout.UsesDisk(v, d.Id)
 	})
 	known := slices.ContainsFunc(under, func(d *recordpb.Disk) bool { return d.Removed || d.Failing })
-	suspect := !known && startable(v) && includes(n.parts, v.Id) && !includes(n.named, v.Id)
+	suspect := !known && startable(v) && containsVolume(n.parts, v.Id) && !containsVolume(n.named, v.Id)
 	for _, d := range under {
 		d.Removed = d.Removed || (d.Failing || suspect) && len(n.disks) == 0
 	}
 }
 
-// wishes for a part's new space, the best first: its old disks, its rules, any disks, fewer copies, a shorter log.
-func (n *renewal) wishes(c *recordpb.Group, v *recordpb.Volume) (all []layout.Spec) {
+// candidateSpecs lists ways to give a part new space, the best first: its old disks, its rules, any disks, fewer
+// copies, a shorter log.
+func (n *renewal) candidateSpecs(c *recordpb.Group, v *recordpb.Volume) (all []layout.Spec) {
 	wish := func(length int64, rules *recordpb.Rules, disks []string) {
 		rules = proto.CloneOf(rules)
 		rules.Disks = disks
@@ -180,7 +184,7 @@ func (n *renewal) wishes(c *recordpb.Group, v *recordpb.Volume) (all []layout.Sp
 	rules := &recordpb.Rules{}
 	proto.Merge(rules, v.Rules)
 	var disks []string
-	if len(n.disks) > 0 && includes(n.parts, v.Id) {
+	if len(n.disks) > 0 && containsVolume(n.parts, v.Id) {
 		disks = n.disks
 	} else {
 		if len(rules.Disks) == 0 {
@@ -204,8 +208,8 @@ func (r replica) rescue(ctx context.Context) (token uint64, _ error) {
 	return answer.GetRescue(), err
 }
 
-// carryOut the renewal, and return the member with its new log. The caller has replicaWork.busy.
-func (n *renewal) carryOut(ctx context.Context, why cause) (replica, error) {
+// execute makes the renewal, and returns the member with its new log. The caller has replicaWork.busy.
+func (n *renewal) execute(ctx context.Context, why cause) (replica, error) {
 	g, id := n.r.g, n.r.config().GetId()
 	if err := g.edit(ctx, why, true, n.apply); err != nil {
 		return n.r, err
@@ -214,8 +218,8 @@ func (n *renewal) carryOut(ctx context.Context, why cause) (replica, error) {
 	if !ok {
 		return n.r, n.r.deleted()
 	}
-	g.m.announce("replica.repaired", "replica %s has new space for %s", r, few(volumeNames(n.parts)))
-	r.await(ctx, iodPatience, func(s *replicapb.State) bool { return s.GetRole() != 0 && !s.Starting })
+	g.m.announce("replica.repaired", "replica %s has new space for %s", r, shortList(volumeNames(n.parts)))
+	r.await(ctx, iodTimeout, func(s *replicapb.State) bool { return s.GetRole() != 0 && !s.Starting })
 	return r, nil
 }
 
@@ -231,7 +235,7 @@ func (r replica) replacesLog() bool {
 	return layout.MemberNamed(r.config(), r.site()).GetSettings().GetReplaceLog()
 }
 
-// noSpareLog says why replaceFailedLog would fail if the log's disks failed now; "": it would not, or is not allowed.
+// noSpareLog says why replaceFailedLog would fail if the log's disks failed now, or returns "".
 func (r replica) noSpareLog() string {
 	if !r.replacesLog() {
 		return ""
@@ -246,13 +250,13 @@ func (r replica) noSpareLog() string {
 
 // shortLog is the least length of a log that takes the place of another one.
 func shortLog(log *recordpb.Volume) int64 {
-	return min(log.Length, layout.MinLog(log.Replica.Config.MapPages)+spareCircle)
+	return min(log.Length, layout.MinLog(log.Replica.Config.MapPages)+spareRingSize)
 }
 
 // replaceFailedLog of a Primary whose administrator has allowed that.
 func (r replica) replaceFailedLog(ctx context.Context, state *iodpb.StateResponse) error {
 	m, work := r.g.m, r.work()
-	if !r.in(state).GetRescuable() || !r.replacesLog() {
+	if !r.stateIn(state).GetRescuable() || !r.replacesLog() {
 		work.replaceLogAt = 0
 		return nil
 	}
@@ -261,7 +265,7 @@ func (r replica) replaceFailedLog(ctx context.Context, state *iodpb.StateRespons
 	}
 	n := &renewal{r: r, parts: r.failedParts(state), how: rescuing()}
 	if m.Now() < work.replaceLogAt || r.g.replicas.busy.Held() || !n.onlyLog() {
-		return passing{errors.New("its log fails, and will be replaced")}
+		return transient{errors.New("its log fails, and will be replaced")}
 	}
 	defer m.Lock(&r.g.replicas.busy)()
 	_, err := r.g.draft(n.apply)
@@ -270,7 +274,7 @@ func (r replica) replaceFailedLog(ctx context.Context, state *iodpb.StateRespons
 		n.how.Rescue, err = r.rescue(ctx)
 	}
 	if err == nil {
-		_, err = n.carryOut(ctx, cause{"vold", "replica " + r.name + " replaces its failed log"})
+		_, err = n.execute(ctx, cause{"vold", "replica " + r.name + " replaces its failed log"})
 	}
 	if err != nil {
 		return fmt.Errorf("its log fails, and can't be replaced: %w", err)

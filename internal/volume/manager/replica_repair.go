@@ -17,8 +17,8 @@ import (
 // A repair is a renewal with what it means for people.
 type repair struct {
 	renewal
-	// heir is the site that gets the Primary's role first; "": the roles stay.
-	heir         string
+	// nextPrimary is the site that gets the Primary's role first; "": the roles stay.
+	nextPrimary  string
 	risks, notes []string
 }
 
@@ -29,7 +29,7 @@ func (s replicaService) Repair(ctx context.Context, q *v1.RepairReplicaRequest) 
 		if err != nil {
 			return err
 		}
-		if p.heir != "" && (q.DryRun || !q.Force) { // nobody is asked to accept what would be refused
+		if p.nextPrimary != "" && (q.DryRun || !q.Force) { // nobody is asked to accept what would be refused
 			if err := p.handOver(ctx, true); err != nil {
 				return err
 			}
@@ -69,12 +69,12 @@ func (r replica) planRepair(ctx context.Context, q *v1.RepairReplicaRequest, tok
 		if layout.LogOf(r.g.Config(), v) != r.log() {
 			return nil, notFound("replica %s has no volume or log %q; holdfast replica show %[1]s lists them", r, name)
 		}
-		if !includes(p.parts, v.Id) {
+		if !containsVolume(p.parts, v.Id) {
 			p.parts = append(p.parts, v)
 			p.named = append(p.named, v)
 		}
 	}
-	live := r.in(state)
+	live := r.stateIn(state)
 	leads := live.GetRole() == rolePrimary
 	switch {
 	case len(p.parts) == 0:
@@ -82,7 +82,7 @@ func (r replica) planRepair(ctx context.Context, q *v1.RepairReplicaRequest, tok
 			"it: holdfast replica repair %[1]s %s", r, r.log().Name)
 	case p.onlyLog() && (leads || live.GetRescuable() || token != 0):
 		p.how = rescuing()
-	case live != nil && live.Role == 0 && !includes(p.parts, r.id):
+	case live != nil && live.Role == 0 && !containsVolume(p.parts, r.id):
 		return nil, refused("the log of replica %s is not known to have failed, and may have writes that no other "+
 			"site has: %s. Repeat this when holdfast replica status %[1]s shows a role", r, r.fault(live))
 	case leads:
@@ -103,19 +103,19 @@ func (p *repair) planHandOver(live *replicapb.State) error {
 	r := p.r
 	for _, l := range live.Links {
 		usable := isFit(fitnessInfo(l.Fitness, l.Usable))
-		if l.Phase == phaseReplicating && usable && (p.heir == "" || l.Listed) {
-			p.heir = l.Member
+		if l.Phase == phaseReplicating && usable && (p.nextPrimary == "" || l.Listed) {
+			p.nextPrimary = l.Member
 		}
 	}
-	if p.heir == "" {
+	if p.nextPrimary == "" {
 		return refused("no other site replicates with a usable copy now, so nothing could fill %s. Bring the disks "+
 			"back, or run holdfast replica takeover %s at a Secondary, and then repeat this",
-			few(volumeNames(p.parts)), r)
+			shortList(volumeNames(p.parts)), r)
 	}
-	p.how = &replicapb.Renewal{Reason: "it has new space for " + few(volumeNames(p.parts))}
-	p.risks = append(p.risks, fmt.Sprintf("site %s becomes the Primary, and this site refuses writes", p.heir))
+	p.how = &replicapb.Renewal{Reason: "it has new space for " + shortList(volumeNames(p.parts))}
+	p.risks = append(p.risks, fmt.Sprintf("site %s becomes the Primary, and this site refuses writes", p.nextPrimary))
 	p.notes = append(p.notes, fmt.Sprintf("Site %s fills this copy. When holdfast replica wait %s has ended, "+
-		"holdfast replica migrate %[2]s brings the role back.", p.heir, r))
+		"holdfast replica migrate %[2]s brings the role back.", p.nextPrimary, r))
 	return nil
 }
 
@@ -124,7 +124,7 @@ func (p *repair) planRefill(ctx context.Context, live *replicapb.State) {
 	r := p.r
 	primary, term := r.otherPrimary(ctx, live)
 	unique := live.GetDiverged() || r.record().GetLed() || primary == "" && live.GetRole() == 0
-	p.how = &replicapb.Renewal{Reason: "it has new space for " + few(volumeNames(p.parts)), Unique: unique}
+	p.how = &replicapb.Renewal{Reason: "it has new space for " + shortList(volumeNames(p.parts)), Unique: unique}
 	if unique {
 		p.risks = append(p.risks, "this site may have been the Primary, and writes that only it has on the failed "+
 			"disks or in its log are lost, even if the disks return")
@@ -166,7 +166,7 @@ func (r replica) otherPrimary(ctx context.Context, live *replicapb.State) (name 
 	if l := linkTo(live, live.GetPrimary()); l.GetConnected() && l.Role == rolePrimary {
 		return l.Member, live.Term
 	}
-	brief, cancel := r.g.m.WithTimeout(ctx, patience)
+	brief, cancel := r.g.m.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	fiber.Each(r.g.m.Scheduler, r.others(), atOnce, func(m *replicapb.Member) {
 		answer, _ := askMember[*sitepb.MembershipResponse](brief, r, m, // a silent site is no Primary that answers
@@ -190,12 +190,12 @@ func (p *repair) weighSnapshots() {
 		}
 	}
 	if len(broken) > 0 {
-		p.risks = append(p.risks, "these snapshots break: "+few(volumeNames(broken)))
+		p.risks = append(p.risks, "these snapshots break: "+shortList(volumeNames(broken)))
 	}
 }
 
 func (p *repair) handOver(ctx context.Context, dryRun bool) error {
-	to, err := p.r.other(p.heir)
+	to, err := p.r.other(p.nextPrimary)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (p *repair) handOver(ctx context.Context, dryRun bool) error {
 }
 
 func (p *repair) run(ctx context.Context, why cause) (_ replica, err error) {
-	if p.heir != "" {
+	if p.nextPrimary != "" {
 		err = p.handOver(ctx, false)
 	} else if p.how.Rescue != 0 {
 		p.how.Rescue, err = p.r.rescue(ctx)
@@ -212,7 +212,7 @@ func (p *repair) run(ctx context.Context, why cause) (_ replica, err error) {
 	if err != nil {
 		return p.r, err
 	}
-	return p.carryOut(ctx, why)
+	return p.execute(ctx, why)
 }
 
 // repairAdvice for volumes that are lost with a disk; "": none of them is replicated.
@@ -246,7 +246,7 @@ func (g *group) replaceDisk(ctx context.Context, why cause, disk *recordpb.Disk,
 			lost := slices.DeleteFunc(r.parts(), func(v *recordpb.Volume) bool {
 				return startable(volumeByID(next, v.Id))
 			})
-			if len(lost) == 1 && includes(lost, r.id) {
+			if len(lost) == 1 && containsVolume(lost, r.id) {
 				tokens[r.name], _ = r.rescue(ctx) // a Secondary refuses
 			}
 		}
@@ -268,18 +268,18 @@ func (g *group) replaceDisk(ctx context.Context, why cause, disk *recordpb.Disk,
 
 func (r replica) repairAfterReplacement(ctx context.Context, token uint64) (notes []string) {
 	p, err := r.planRepair(ctx, &v1.RepairReplicaRequest{}, token)
-	if err == nil && p.heir != "" {
+	if err == nil && p.nextPrimary != "" {
 		return []string{fmt.Sprintf("This site is the Primary of replica %s, and can't be filled in that role: "+
 			"run holdfast replica repair %[1]s.", r)}
 	}
 	if err == nil {
 		p.how.Rescue = token
-		_, err = p.carryOut(ctx, byCaller(ctx, "replica repair "+r.name))
+		_, err = p.execute(ctx, byCaller(ctx, "replica repair "+r.name))
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("Replica %s still needs holdfast replica repair %[1]s: %v.", r, forCaller(err))}
 	}
-	return append([]string{fmt.Sprintf("Replica %s has %s again.", r, few(volumeNames(p.parts)))}, p.notes...)
+	return append([]string{fmt.Sprintf("Replica %s has %s again.", r, shortList(volumeNames(p.parts)))}, p.notes...)
 }
 
 // withoutSnapshots is the advice for a Secondary whose resynchronisation lacks room.
@@ -332,10 +332,10 @@ func (r replica) waive(ctx context.Context, label string) error {
 	if _, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Waive{Waive: label}}); err != nil {
 		return err
 	}
-	r.await(ctx, patience, func(s *replicapb.State) bool { return s.GetNeed() == nil && !s.GetUsable() })
+	r.await(ctx, defaultTimeout, func(s *replicapb.State) bool { return s.GetNeed() == nil && !s.GetUsable() })
 	defer g.m.Lock(&g.snapshots.busy)()
 	kept := r.marked(label)
-	return g.carryOut(ctx, snapshotPlan{
-		why: byCaller(ctx, "replica resync "+r.name), apply: eachOf(kept, deleteSnapshot), evicted: kept, force: true,
+	return g.executePlan(ctx, snapshotPlan{
+		why: byCaller(ctx, "replica resync "+r.name), apply: editEach(kept, deleteSnapshot), evicted: kept, force: true,
 	})
 }

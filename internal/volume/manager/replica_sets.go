@@ -102,8 +102,8 @@ func (g *group) changeSet(ctx context.Context, why cause, name string, added []s
 	defer g.m.Lock(&g.replicas.busy)()
 	for _, r := range g.allReplicas() {
 		has := slices.ContainsFunc(r.config().GetSets(), func(s *replicapb.VolumeSet) bool { return s.Name == name })
-		if live := r.glance(ctx); has && live.GetRole() == roleSecondary && !r.record().GetLeaving() {
-			return r.leads(live)
+		if live := r.peek(ctx); has && live.GetRole() == roleSecondary && !r.record().GetLeaving() {
+			return r.checkPrimary(live)
 		}
 	}
 	if _, err := g.draft(change); err != nil {
@@ -122,7 +122,7 @@ func (g *group) changeSet(ctx context.Context, why cause, name string, added []s
 		return err
 	}
 	for _, r := range g.allReplicas() {
-		if r.leads(r.glance(ctx)) == nil { // if this fails, lead makes up for it
+		if r.checkPrimary(r.peek(ctx)) == nil { // if this fails, updateRecord makes up for it
 			_ = r.reconfigure(ctx, why, func(*recordpb.Group, *recordpb.Volume) error { return nil })
 		}
 	}
@@ -140,13 +140,14 @@ func (r replica) joinSet(ctx context.Context, why cause, set string, joining []*
 		layout.Configure(log.Replica.Config, proto.CloneOf(&replicapb.Config{Volumes: described}).Volumes...)
 		return bind(next, log, described)
 	}
-	err := r.canvass(ctx, why, &sitepb.FitRequest{Added: names}, true, add, add)
+	err := r.proposeChange(ctx, why, &sitepb.FitRequest{Added: names}, true, add, add)
 	if err == nil {
 		return nil
 	}
 	group := r.g.Config().Name
 	return refused("volume set %s is replicated, and %s can't be: %v. holdfast replica add %s %s/%s has more options; "+
-		"repeat this command after it", set, few(names), forCaller(err), r, group, strings.Join(names, " "+group+"/"))
+		"repeat this command after it", set, shortList(names), forCaller(err), r, group,
+		strings.Join(names, " "+group+"/"))
 }
 
 // unreplicatedMembers says which volumes of the replica's sets no replica has.

@@ -79,7 +79,7 @@ func (r replica) snapshotEverywhere(
 	}
 	label := cmp.Or(q.Label, r.g.m.timeLabel())
 	mark, err := r.g.m.newMark(label)
-	if err = cmp.Or(r.leads(live), err); err != nil {
+	if err = cmp.Or(r.checkPrimary(live), err); err != nil {
 		return nil, err
 	}
 	for _, v := range r.bound() {
@@ -116,7 +116,7 @@ func (r replica) markPosition(ctx context.Context, mark, site string) (position 
 		return 0, err
 	}
 	work := r.work()
-	r.g.m.Within(ctx, revertPatience, func() bool { return len(r.marked(mark)) > 0 || work.missed[0] == mark })
+	r.g.m.Within(ctx, revertTimeout, func() bool { return len(r.marked(mark)) > 0 || work.missed[0] == mark })
 	r.g.awaitChange()
 	switch {
 	case len(r.marked(mark)) > 0:
@@ -131,11 +131,11 @@ func (r replica) markPosition(ctx context.Context, mark, site string) (position 
 // wait, people expect that in a snapshot.
 func (g *group) awaitApplied(ctx context.Context, volumes []*recordpb.Volume) {
 	for _, r := range g.allReplicas() {
-		if !slices.ContainsFunc(r.bound(), func(v *recordpb.Volume) bool { return includes(volumes, v.Id) }) {
+		if !slices.ContainsFunc(r.bound(), func(v *recordpb.Volume) bool { return containsVolume(volumes, v.Id) }) {
 			continue
 		}
-		end := r.glance(ctx).GetEnd().GetOffset()
-		r.await(ctx, patience, func(s *replicapb.State) bool {
+		end := r.peek(ctx).GetEnd().GetOffset()
+		r.await(ctx, defaultTimeout, func(s *replicapb.State) bool {
 			held := s.GetFrozen() != "" || s.GetNeed() != nil || !linkTo(s, s.GetPrimary()).GetConnected()
 			return s.GetRole() != roleSecondary || !s.Usable || held || s.Applied >= end
 		})
@@ -156,7 +156,7 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	if len(r.marked(mark)) > 0 || len(sources) == 0 {
 		return nil
 	}
-	t := &taking{
+	t := &snapshotBatch{
 		CreateSnapshotsRequest: &v1.CreateSnapshotsRequest{Comment: "taken at a message of the Primary"},
 		g:                      g, kind: layout.SpaceOptimised, sources: sources, suffix: labelOf(mark),
 	}
@@ -184,18 +184,18 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	}
 	why := cause{"vold", "replica " + r.name + " takes snapshots"}
 	settled := purpose == replicapb.Purpose_PURPOSE_MESSAGE
-	err := g.carryOut(ctx, snapshotPlan{why: why, equip: t.equip, apply: apply, settled: settled})
+	err := g.executePlan(ctx, snapshotPlan{why: why, prepare: t.prepare, apply: apply, settled: settled})
 	if err != nil {
 		err = fmt.Errorf("no snapshots can be taken: %w", err)
 	} else if settled && use == 0 && t.freeSuffix != t.suffix {
 		g.m.announce("replica.snapshot-renamed", "replica %s has older snapshots with the label %s here, so the new "+
 			"ones are called VOLUME.%s", r, t.suffix, t.freeSuffix)
 	}
-	if err != nil && use != 0 && use != layout.ForVerify && !passes(err) {
+	if err != nil && use != 0 && use != layout.ForVerify && !isTransient(err) {
 		return refused("%v; %s", forCaller(err), r.withoutSnapshots())
 	}
 	if err == nil || purpose != replicapb.Purpose_PURPOSE_MESSAGE || ctx.Err() != nil ||
-		passes(err) && !errors.As(err, new(passing)) {
+		isTransient(err) && !errors.As(err, new(transient)) {
 		return err
 	}
 	// Replication matters more than a message's snapshots.
@@ -215,23 +215,23 @@ func (r replica) revert(ctx context.Context, mark string) error {
 		return refused("the snapshots that kept its last usable state are gone")
 	}
 	if slices.ContainsFunc(kept, func(s *recordpb.Volume) bool { return layout.Restoring(g.Config(), s) }) {
-		return g.behind
+		return g.staleTables
 	}
-	plan := &restoration{reverting: true, g: g, snapshots: kept, state: g.m.look(ctx, g).state}
-	plan.undo = &taking{CreateSnapshotsRequest: &v1.CreateSnapshotsRequest{}, g: g}
+	plan := &restorePlan{reverting: true, g: g, snapshots: kept, state: g.m.observe(ctx, g).state}
+	plan.undo = &snapshotBatch{CreateSnapshotsRequest: &v1.CreateSnapshotsRequest{}, g: g}
 	if err := plan.assess(&v1.RestoreSnapshotsResponse{}); err != nil {
 		return err
 	}
-	err := g.carryOut(ctx, snapshotPlan{
-		why:   cause{"vold", "replica " + r.name + " goes back to its last usable state"},
-		equip: plan.equip, apply: plan.apply, evicted: slices.Concat(kept, plan.sources), force: true,
+	err := g.executePlan(ctx, snapshotPlan{
+		why:     cause{"vold", "replica " + r.name + " goes back to its last usable state"},
+		prepare: plan.prepare, apply: plan.apply, evicted: slices.Concat(kept, plan.sources), force: true,
 	})
-	return cmp.Or(err, g.behind)
+	return cmp.Or(err, g.staleTables)
 }
 
 // makeRoom in the caches of the snapshots with a mark.
 func (r replica) makeRoom(ctx context.Context, mark string, room int64, state *iodpb.StateResponse) error {
-	return r.g.upkeep(ctx, "replica "+r.name+" needs room for its kept state", eachOf(r.marked(mark),
+	return r.g.upkeep(ctx, "replica "+r.name+" needs room for its kept state", editEach(r.marked(mark),
 		func(next *recordpb.Group, s *recordpb.Volume) error {
 			cache := layout.CacheOf(next, s)
 			live := volumeState(state, cache.Id)
@@ -274,7 +274,7 @@ func (r replica) sweep(ctx context.Context, live *replicapb.State) error {
 			}
 			asked, known := work.asked[mark]
 			switch {
-			case s.Snapshot.Use == 0 || offered(g.Config(), s) != nil:
+			case s.Snapshot.Use == 0 || checkUsable(g.Config(), s) != nil:
 			case mark == live.Kept || mark == live.Need.GetSnapshot() || mark == live.Need.GetRestore():
 			case layout.Fallback(s) && !live.Usable && live.Kept == "":
 			case work.verifying != nil && work.verifying.mark == mark, known && now < asked+forgetVerify:
@@ -288,8 +288,8 @@ func (r replica) sweep(ctx context.Context, live *replicapb.State) error {
 		return nil
 	}
 	defer g.m.Lock(&g.snapshots.busy)()
-	why := cause{"vold", "replica " + r.name + " no longer needs " + few(volumeNames(old))}
-	end := eachOf(old, func(next *recordpb.Group, s *recordpb.Volume) error {
+	why := cause{"vold", "replica " + r.name + " no longer needs " + shortList(volumeNames(old))}
+	end := editEach(old, func(next *recordpb.Group, s *recordpb.Volume) error {
 		if s.Snapshot.Use != layout.ForBranch {
 			return deleteSnapshot(next, s)
 		}
@@ -299,5 +299,5 @@ func (r replica) sweep(ctx context.Context, live *replicapb.State) error {
 	evicted := slices.DeleteFunc(slices.Clone(old), func(s *recordpb.Volume) bool {
 		return s.Snapshot.Use == layout.ForBranch
 	})
-	return g.carryOut(ctx, snapshotPlan{why: why, apply: end, evicted: evicted})
+	return g.executePlan(ctx, snapshotPlan{why: why, apply: end, evicted: evicted})
 }

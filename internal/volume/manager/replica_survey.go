@@ -32,7 +32,7 @@ var (
 
 // survey tells the replica what is wrong with its disks, its room and its snapshots, and reports whether that was news.
 func (r replica) survey(ctx context.Context, state *iodpb.StateResponse) (news bool, _ error) {
-	live := r.in(state)
+	live := r.stateIn(state)
 	if live.GetRole() == 0 || live.Fitness == nil || r.log() == nil {
 		return false, nil // its log is not read, or iod is of a release that takes no survey
 	}
@@ -41,14 +41,14 @@ func (r replica) survey(ctx context.Context, state *iodpb.StateResponse) (news b
 		return false, nil
 	}
 	if _, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Survey{Survey: survey}}); err != nil {
-		return false, passing{err}
+		return false, transient{err}
 	}
 	return true, nil
 }
 
 // surveyedState returns iod's state once the replicas of some groups know what the manager knows now.
 func (m *Manager) surveyedState(ctx context.Context, groups ...*group) *iodpb.StateResponse {
-	state := m.look(ctx, groups...).state
+	state := m.observe(ctx, groups...).state
 	outdated := false
 	for _, g := range groups {
 		for _, r := range g.allReplicas() {
@@ -57,7 +57,7 @@ func (m *Manager) surveyedState(ctx context.Context, groups ...*group) *iodpb.St
 		}
 	}
 	if outdated {
-		return m.look(ctx, groups...).state
+		return m.observe(ctx, groups...).state
 	}
 	return state
 }
@@ -66,7 +66,7 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 	add := func(kind replicapb.Flaw_Kind, format string, args ...any) {
 		all = append(all, &replicapb.Flaw{Kind: kind, Text: fmt.Sprintf(format, args...)})
 	}
-	live := r.in(state)
+	live := r.stateIn(state)
 	if r.keptStateLost(state) {
 		add(replicapb.Flaw_KIND_KEPT_STATE_LOST, "the snapshots of its last usable state are lost; holdfast replica "+
 			"delete %s --force frees the volumes as they are", r)
@@ -83,7 +83,7 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 				"the disk back, or let the Primary fill this copy with holdfast replica resync %s --no-snapshots",
 				s.Name, why, r)
 		}
-		if err := steady(r.g.Config(), source); err != nil && !live.Usable && !goesBack(source) {
+		if err := checkSteady(r.g.Config(), source); err != nil && !live.Usable && !isReverting(source) {
 			add(replicapb.Flaw_KIND_NO_ROOM, "it can't go back to its last usable state now: %v", forCaller(err))
 		}
 	}
@@ -99,7 +99,7 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 		}
 		if why := r.g.diskFault(v); why != "" {
 			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s has failed: %s", v.Name, why)
-		} else if why := r.g.goingBackFault(v); why != "" {
+		} else if why := r.g.revertFault(v); why != "" {
 			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s still reads from a snapshot that has failed: %s",
 				v.Name, why)
 		} else if n := lostBlocks(v, state); n > knownBlocks(v, state, live) {
@@ -109,7 +109,7 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 	return all
 }
 
-// cacheFault says why the disks lack what a snapshot needs beside its source; "": they have it.
+// cacheFault says why the disks lack what a snapshot needs beside its source, or returns "".
 func (g *group) cacheFault(s *recordpb.Volume) string {
 	c := g.Config()
 	log := volumeByID(c, layout.SourceOf(c, s).GetTracking().GetLog())
@@ -121,9 +121,9 @@ func (g *group) cacheFault(s *recordpb.Volume) string {
 	return ""
 }
 
-// goingBackFault says why the snapshot fails that a volume reads from until it has gone back to it; "": it does not.
-func (g *group) goingBackFault(v *recordpb.Volume) string {
-	if !goesBack(v) {
+// revertFault says why the snapshot fails that a volume reads from until it has gone back to it, or returns "".
+func (g *group) revertFault(v *recordpb.Volume) string {
+	if !isReverting(v) {
 		return ""
 	}
 	s := volumeByID(g.Config(), layout.Original(v.Tracking.Fill))
@@ -133,9 +133,9 @@ func (g *group) goingBackFault(v *recordpb.Volume) string {
 	return g.cacheFault(s)
 }
 
-// keptStateLost: a takeover would go back to snapshots that are gone or broken. It could never end.
+// keptStateLost reports whether a takeover would go back to snapshots that are gone or broken. It could never end.
 func (r replica) keptStateLost(state *iodpb.StateResponse) bool {
-	live := r.in(state)
+	live := r.stateIn(state)
 	if live.Usable || live.Kept == "" {
 		return false
 	}
@@ -148,23 +148,23 @@ func (r replica) keptStateLost(state *iodpb.StateResponse) bool {
 	return len(kept) == 0
 }
 
-// couldFollow says why the disk group can't get the volumes of the log's newest configuration; nil: it can, or has.
+// couldFollow says why the disk group can't get the volumes of the log's newest configuration, or returns nil.
 func (r replica) couldFollow(live *replicapb.State) error {
-	if live.Config == nil || r.record().Leaving || editionOf(live.Config) == editionOf(r.config()) {
+	if live.Config == nil || r.record().Leaving || versionOf(live.Config) == versionOf(r.config()) {
 		return nil
 	}
-	if live.Role == rolePrimary && !r.trails(live) { // the records are ahead of the log
+	if live.Role == rolePrimary && !r.recordsLag(live) { // the records are ahead of the log
 		return nil
 	}
 	if err := layout.CheckReplica(live.Config); err != nil {
 		return err
 	}
-	return refuseAll(r.following(proto.CloneOf(r.g.Config()), live.Config, true).advised())
+	return refuseAll(r.provisionFor(proto.CloneOf(r.g.Config()), live.Config, true).withAdvice())
 }
 
-// diskFault says why no disk has a complete copy of a volume; "": one has.
+// diskFault says why no disk has a complete copy of a volume, or returns "".
 func (g *group) diskFault(v *recordpb.Volume) string {
-	switch missing := g.onlyOn(g.Config(), v); {
+	switch missing := g.missingSoleDisk(g.Config(), v); {
 	case missing != "":
 		return missingDisk(missing)
 	case !startable(v):
@@ -177,8 +177,8 @@ func (g *group) diskFault(v *recordpb.Volume) string {
 func knownBlocks(v *recordpb.Volume, state *iodpb.StateResponse, live *replicapb.State) (n int64) {
 	damaged := damagedRanges(v, volumeState(state, v.Id))
 	for _, bad := range live.Bad {
-		for at := bad.Offset; at < bad.Offset+bad.Length; at += checksummed {
-			if overlapsAny(&replicapb.Range{Volume: bad.Volume, Offset: at, Length: checksummed}, damaged) {
+		for at := bad.Offset; at < bad.Offset+bad.Length; at += checksumBlock {
+			if overlapsAny(&replicapb.Range{Volume: bad.Volume, Offset: at, Length: checksumBlock}, damaged) {
 				n++
 			}
 		}
@@ -205,17 +205,17 @@ func isFit(f *v1.ReplicaFitness) bool { return f.GetVerdict() == verdictNames[ve
 // replicaLackingBlocks names a replica of some volumes that has lost blocks which its disks can read, or returns "".
 func (g *group) replicaLackingBlocks(volumes []*recordpb.Volume, state *iodpb.StateResponse) string {
 	for _, member := range g.allReplicas() {
-		live, bound := member.in(state), member.bound()
+		live, bound := member.stateIn(state), member.bound()
 		var unexplained int64
 		for _, bad := range live.GetBad() {
-			unexplained += bad.Length / checksummed
+			unexplained += bad.Length / checksumBlock
 		}
 		for _, v := range bound {
 			if live != nil {
 				unexplained -= knownBlocks(v, state, live)
 			}
 		}
-		restored := slices.ContainsFunc(bound, func(v *recordpb.Volume) bool { return includes(volumes, v.Id) })
+		restored := slices.ContainsFunc(bound, func(v *recordpb.Volume) bool { return containsVolume(volumes, v.Id) })
 		if restored && unexplained > 0 {
 			return member.String()
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// revertPatience is how long a takeover waits for its volumes to go back to their kept state.
-const revertPatience = time.Minute
+// revertTimeout is how long a takeover waits for its volumes to go back to their kept state.
+const revertTimeout = time.Minute
 
 // Takeover does not take replicaWork.busy: who has that may be waiting for the site that is lost.
 func (s replicaService) Takeover(
@@ -41,23 +41,23 @@ func (s replicaService) Takeover(
 		Notes: append(r.losses(before, answer), warnings...),
 	}
 	if !q.DryRun {
-		after, ok := r.await(ctx, revertPatience, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary })
+		after, ok := r.await(ctx, revertTimeout, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary })
 		if !ok {
 			return nil, refused("the takeover is decided, and waits: %s; see holdfast replica show %s",
 				cmp.Or(r.work().obstacle, after.GetError(), "the volumes go back to their kept state"), r)
 		}
 		// A file system does not mount on a volume that has yet to grow.
-		after, _ = r.await(ctx, revertPatience, func(s *replicapb.State) bool {
+		after, _ = r.await(ctx, revertTimeout, func(s *replicapb.State) bool {
 			return len(r.awaitedVolumes(s)) == 0 || r.work().obstacle != ""
 		})
 		r.g.awaitChange()
 		if awaited := r.awaitedVolumes(after); len(awaited) > 0 {
 			m.Notes = append(m.Notes, fmt.Sprintf("But %s. holdfast replica status %s shows when it is ready.",
-				awaitedWords(awaited), r))
+				awaitedVolumesText(awaited), r))
 		}
 	}
 	for _, old := range r.others() {
-		if stopsWrites(old) && !linkTo(r.glance(ctx), old.Name).GetConnected() {
+		if stopsWrites(old) && !linkTo(r.peek(ctx), old.Name).GetConnected() {
 			m.Notes = append(m.Notes, fmt.Sprintf("Writes may fail while site %s is away, because its link is set "+
 				"so: holdfast replica stop %s --site %[1]s lets them go on.", old.Name, r))
 		}
@@ -109,7 +109,7 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 	}
 	loss := a.GetFitness().GetLoss()
 	if loss == replicapb.Fitness_LOSS_DATA {
-		say("This copy is not usable: %s. Check the volumes before you use them.", few(a.Fitness.Reasons))
+		say("This copy is not usable: %s. Check the volumes before you use them.", shortList(a.Fitness.Reasons))
 	}
 	switch {
 	case before.Primary == r.site() && before.Usable:
@@ -174,16 +174,16 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 func (s replicaService) Accept(ctx context.Context, q *v1.AcceptReplicaRequest) (*v1.AcceptReplicaResponse, error) {
 	if g, err := s.group(q.Group); err == nil {
 		if list := tornOutsideReplicas(g.Config(), q.Volumes); list != nil {
-			why := byCaller(ctx, "replica accept "+few(q.Volumes))
-			return &v1.AcceptReplicaResponse{}, g.edit(ctx, why, false, eachOf(list, acceptTorn))
+			why := byCaller(ctx, "replica accept "+shortList(q.Volumes))
+			return &v1.AcceptReplicaResponse{}, g.edit(ctx, why, false, editEach(list, acceptTorn))
 		}
 	}
 	info, err := s.onReplica(ctx, q, func(r replica) error {
-		live, err := r.leading(ctx)
+		live, err := r.primaryState(ctx)
 		if err != nil {
 			return err
 		}
-		harmed, err := r.harmed(live, q.Volumes)
+		harmed, err := r.tornVolumes(live, q.Volumes)
 		if err != nil {
 			return err
 		}
@@ -197,8 +197,8 @@ func (s replicaService) Accept(ctx context.Context, q *v1.AcceptReplicaRequest) 
 	return &v1.AcceptReplicaResponse{Replica: info}, err
 }
 
-// harmed returns those of the named volumes that a forced takeover has left torn or incomplete. No names mean all.
-func (r replica) harmed(live *replicapb.State, names []string) (harmed []*replicapb.Volume, _ error) {
+// tornVolumes returns those of the named volumes that a forced takeover has left torn or incomplete. No names mean all.
+func (r replica) tornVolumes(live *replicapb.State, names []string) (tornVolumes []*replicapb.Volume, _ error) {
 	all := live.Config.GetVolumes()
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(v *replicapb.Volume) bool { return v.Name == name }) {
@@ -207,13 +207,13 @@ func (r replica) harmed(live *replicapb.State, names []string) (harmed []*replic
 	}
 	for _, v := range all {
 		named := len(names) == 0 || slices.Contains(names, v.Name)
-		if named && r.forcedWords(v) != "" {
-			harmed = append(harmed, v)
+		if named && r.tornText(v) != "" {
+			tornVolumes = append(tornVolumes, v)
 		}
 	}
-	if len(harmed) == 0 {
+	if len(tornVolumes) == 0 {
 		return nil, refused("there is nothing to accept: holdfast replica status %s names the volumes that a forced "+
 			"takeover has left torn or incomplete", r)
 	}
-	return harmed, nil
+	return tornVolumes, nil
 }

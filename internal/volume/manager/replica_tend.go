@@ -19,7 +19,7 @@ import (
 // the records, so any master ends what another one has begun: V14.
 func (g *group) keepReplicas() {
 	g.m.Go(g.keepInquiring)
-	news := func() [3]uint64 { return [3]uint64{g.replicas.wakeups, g.Config().Generation, g.aligned} }
+	news := func() [3]uint64 { return [3]uint64{g.replicas.wakeups, g.Config().Generation, g.alignedWith} }
 	keep(g.life, g.m, lookEvery, news, func() error {
 		maps.DeleteFunc(g.replicas.members, func(id string, _ *memberWork) bool {
 			return volumeByID(g.Config(), []byte(id)) == nil
@@ -28,7 +28,7 @@ func (g *group) keepReplicas() {
 		for _, r := range g.allReplicas() {
 			err := r.tend(g.life)
 			if g.life.Err() == nil {
-				faults = append(faults, g.m.report(err, "work on a replica waits", "replica", r.String()))
+				faults = append(faults, g.m.warnOnce(err, "work on a replica waits", "replica", r.String()))
 			}
 		}
 		return errors.Join(faults...)
@@ -43,26 +43,26 @@ func (r replica) tend(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	live := r.in(state)
+	live := r.stateIn(state)
 	_, unsurveyed := r.survey(ctx, state)
-	unmet := r.meet(ctx, state)
+	unmet := r.meetNeed(ctx, state)
 	switch work := r.work(); {
 	case unmet == nil:
 		work.obstacle = ""
 	case r.g.life.Err() == nil:
 		work.obstacle = forCaller(unmet).Error()
-		if !passes(unmet) && work.announced != live.Need.Id {
+		if !isTransient(unmet) && work.announced != live.Need.Id {
 			work.announced = live.Need.Id
 			r.g.m.announce("replica.waiting", "replica %s applies nothing: %s", r, work.obstacle)
 		}
 	}
 	return errors.Join(unsurveyed, unmet, r.sweep(ctx, live), r.release(ctx, state), r.tendSets(ctx, live),
-		r.lead(ctx, live), r.mendDamage(ctx, state), r.replaceFailedLog(ctx, state))
+		r.updateRecord(ctx, live), r.mendDamage(ctx, state), r.replaceFailedLog(ctx, state))
 }
 
-// meet the replica's need, if it has one.
-func (r replica) meet(ctx context.Context, state *iodpb.StateResponse) (err error) {
-	live := r.in(state)
+// meetNeed does what the replica in iod waits for, if anything.
+func (r replica) meetNeed(ctx context.Context, state *iodpb.StateResponse) (err error) {
+	live := r.stateIn(state)
 	need := live.GetNeed()
 	switch k := need.GetKind().(type) {
 	case *replicapb.Need_Config:
@@ -80,7 +80,7 @@ func (r replica) meet(ctx context.Context, state *iodpb.StateResponse) (err erro
 		_, err = r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Proceed{Proceed: need.Id}})
 		r.g.replicas.wake()
 		if err != nil { // the need has changed, or the next round repeats this
-			return passing{err}
+			return transient{err}
 		}
 	}
 	return err
@@ -88,19 +88,19 @@ func (r replica) meet(ctx context.Context, state *iodpb.StateResponse) (err erro
 
 // follow a configuration that the log has reached.
 func (r replica) follow(ctx context.Context, want *replicapb.Config) error {
-	if editionOf(want) == editionOf(r.config()) { // iod is about to get the table
+	if versionOf(want) == versionOf(r.config()) { // iod is about to get the table
 		return nil
 	}
 	if err := layout.CheckReplica(want); err != nil {
 		return err
 	}
-	var o *outfit
-	mixed := r.glance(ctx).GetMixed()
+	var o *provisioning
+	mixed := r.peek(ctx).GetMixed()
 	take := r.editing(func(next *recordpb.Group, log *recordpb.Volume) error {
 		markLeftHalfWritten(next, log, want, mixed)
-		o = r.following(next, want, true)
-		record, c := log.Replica, stored(want)
-		history := editionOf(want).compare(joined(record)) < 0
+		o = r.provisionFor(next, want, true)
+		record, c := log.Replica, forRecords(want)
+		history := versionOf(want).compare(joinedVersion(record)) < 0
 		if absent := layout.MemberNamed(c, r.site()) == nil; absent || history {
 			c.Members = record.Config.Members
 			record.Leaving = record.Leaving || !history
@@ -110,7 +110,7 @@ func (r replica) follow(ctx context.Context, want *replicapb.Config) error {
 		record.Offered = slices.DeleteFunc(record.Offered, func(id []byte) bool {
 			return volumeByID(next, id) == nil || volumeByID(next, id).Binding != nil
 		})
-		return refuseAll(o.advised())
+		return refuseAll(o.withAdvice())
 	})
 	if _, err := r.g.draft(take); err != nil {
 		return err
@@ -124,7 +124,7 @@ func (r replica) follow(ctx context.Context, want *replicapb.Config) error {
 		})
 	if slow, ok := errors.AsType[*unzeroed](err); ok { // the group's other replicas can't wait for that
 		r.g.zeroAside(slow)
-		return passing{err}
+		return transient{err}
 	}
 	if err != nil {
 		return err
@@ -137,8 +137,8 @@ func (r replica) follow(ctx context.Context, want *replicapb.Config) error {
 
 // release the volumes that the log no longer needs, and at last the log of a member that leaves.
 func (r replica) release(ctx context.Context, state *iodpb.StateResponse) error {
-	live, record := r.in(state), r.record()
-	if record == nil || !record.Leaving && editionOf(record.Config).compare(joined(record)) < 0 {
+	live, record := r.stateIn(state), r.record()
+	if record == nil || !record.Leaving && versionOf(record.Config).compare(joinedVersion(record)) < 0 {
 		return nil // a later configuration has them again
 	}
 	var free []*recordpb.Volume
@@ -152,13 +152,13 @@ func (r replica) release(ctx context.Context, state *iodpb.StateResponse) error 
 		}
 	}
 	if len(stuck) > 0 { // without a log nobody releases them, so iod has to begin them anew
-		r.g.misaligned++
+		r.g.alignWakeups++
 		if err := r.g.m.iod.remove(ctx, stuck, true); err != nil && KindOf(err) != Lost {
 			return err
 		}
 	}
 	if len(free) > 0 {
-		return r.g.upkeep(ctx, "replica "+r.name+" releases "+few(volumeNames(free)), eachOf(free,
+		return r.g.upkeep(ctx, "replica "+r.name+" releases "+shortList(volumeNames(free)), editEach(free,
 			func(next *recordpb.Group, v *recordpb.Volume) error {
 				if log := layout.LogOf(next, v); log != nil {
 					gone := func(id []byte) bool { return volumeByID(next, id) == nil || bytes.Equal(id, v.Id) }
@@ -181,8 +181,9 @@ func (r replica) release(ctx context.Context, state *iodpb.StateResponse) error 
 	return nil
 }
 
-// lead keeps the record of a Primary true: it has begun, nothing pauses it, and it has the real lengths and addresses.
-func (r replica) lead(ctx context.Context, live *replicapb.State) error {
+// updateRecord keeps the record of a Primary true: it has begun, nothing pauses it, and it has the real lengths and
+// addresses.
+func (r replica) updateRecord(ctx context.Context, live *replicapb.State) error {
 	if r.record() == nil || r.record().Leaving || live.GetRole() == 0 {
 		return nil
 	}
@@ -201,7 +202,7 @@ func (r replica) lead(ctx context.Context, live *replicapb.State) error {
 			log.Replica.Paused = log.Replica.Paused && live.Role != rolePrimary
 			return nil
 		}))
-	if err != nil || r.leads(live) != nil || r.g.replicas.busy.Held() {
+	if err != nil || r.checkPrimary(live) != nil || r.g.replicas.busy.Held() {
 		return err
 	}
 	update := func(next *recordpb.Group, log *recordpb.Volume) error {

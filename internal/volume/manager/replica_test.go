@@ -49,7 +49,7 @@ func (s *rigSite) replicate(to ...*v1.NewSecondary) {
 
 func (s *rigSite) replicas() []replica     { return s.m.lookup("data").allReplicas() }
 func (s *rigSite) replica() replica        { return s.replicas()[0] }
-func (s *rigSite) state() *replicapb.State { return s.replica().in(s.iodState()) }
+func (s *rigSite) state() *replicapb.State { return s.replica().stateIn(s.iodState()) }
 
 func (s *rigSite) show() *v1.ReplicaInfo {
 	s.t.Helper()

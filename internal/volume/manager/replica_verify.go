@@ -48,7 +48,7 @@ func (s replicaService) Verify(ctx context.Context, q *v1.VerifyReplicaRequest) 
 		case q.Cancel:
 			site = running.Member
 			running.cancel(errCancelled)
-			s.Within(ctx, sitePatience, func() bool { return work.verifying == nil })
+			s.Within(ctx, siteTimeout, func() bool { return work.verifying == nil })
 			return nil
 		case running != nil:
 			return refused("replica %s is being compared with site %s: wait for that, or cancel it", r, running.Member)
@@ -71,7 +71,7 @@ func (s replicaService) Verify(ctx context.Context, q *v1.VerifyReplicaRequest) 
 
 func (r replica) beginVerifying(ctx context.Context, member *replicapb.Member) error {
 	m := r.g.m
-	live, err := r.leading(ctx)
+	live, err := r.primaryState(ctx)
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (v *verification) end(err error) {
 	v.Ended = timestamppb.New(m.Date())
 	switch {
 	case err != nil:
-		v.Failure = foreign(forCaller(err).Error())
+		v.Failure = sanitize(forCaller(err).Error())
 		m.announce("replica.unverified", "replica %s was not compared with site %s: %s", r, v.Member, v.Failure)
 	case v.Different > 0:
 		m.announce("replica.differs", "replica %s differs at site %s in %s of %s",
@@ -214,9 +214,9 @@ func (v *verification) end(err error) {
 		m.announce("replica.verified", "replica %s is equal at site %s: %s", r, v.Member, layout.Bytes(v.Size))
 	}
 	err = v.note(life, cause{"vold", "the verification of replica " + r.name + " has ended"})
-	_ = m.report(err, "the result of a verification can't be recorded", "replica", r.String())
+	_ = m.warnOnce(err, "the result of a verification can't be recorded", "replica", r.String())
 	if v.Failure == "" {
-		_ = m.report(v.publish(life), "the Secondary can't be told the result of its verification",
+		_ = m.warnOnce(v.publish(life), "the Secondary can't be told the result of its verification",
 			"replica", r.String())
 	}
 	done := &sitepb.DigestRequest{Replica: r.config().GetId(), Label: v.mark, Done: true}
@@ -248,7 +248,7 @@ func passOnDifference(c *replicapb.Config, primary string) {
 	}
 }
 
-func (v visit) Digest(ctx context.Context, q *sitepb.DigestRequest) (*sitepb.DigestResponse, error) {
+func (v siteCall) Digest(ctx context.Context, q *sitepb.DigestRequest) (*sitepb.DigestResponse, error) {
 	r, _, err := v.replica(q.Replica)
 	if err != nil {
 		return nil, err

@@ -53,8 +53,8 @@ func (s groupService) saved(group ondisk.ID, generation uint64) (*recordpb.Group
 // mark without force. A replicated volume never does: its log and its other sites would not know.
 func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, error) {
 	if v := changedInReplica(old, newest); v != nil {
-		return nil, refused("generation %d is too old for volume %s, which is part of a replica and has changed since: "+
-			"choose a later one", old.Generation, v.Name)
+		return nil, refused("generation %d is too old for volume %s, which is part of a replica and has changed "+
+			"since: choose a later one", old.Generation, v.Name)
 	}
 	old = proto.CloneOf(old)
 	for _, v := range old.Volumes {
@@ -75,7 +75,7 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 	return old, nil
 }
 
-// changedInReplica returns a replicated volume or a log whose record differs in two configurations; nil: none does.
+// changedInReplica returns a replicated volume or a log whose record differs in two configurations, or nil.
 // The log and the other sites go on from the newer record, and each field of it may say where data is.
 func changedInReplica(a, b *recordpb.Group) *recordpb.Volume {
 	for _, v := range slices.Concat(a.Volumes, b.Volumes) {
@@ -112,7 +112,7 @@ func whyOutdated(v, now *recordpb.Volume) string {
 		return "was being restored then"
 	}
 	for _, part := range layout.Parts(v) {
-		stayed := slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return stays(p, now) })
+		stayed := slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return stillActive(p, now) })
 		if !stayed && startable(part) && len(part.Plexes) > 0 {
 			return "has moved since"
 		}
@@ -120,8 +120,8 @@ func whyOutdated(v, now *recordpb.Volume) string {
 	return ""
 }
 
-// stays says whether a complete copy still takes the writes of its volume. It may have grown or shrunk.
-func stays(p *recordpb.Plex, now *recordpb.Volume) bool {
+// stillActive says whether a complete copy still takes the writes of its volume. It may have grown or shrunk.
+func stillActive(p *recordpb.Plex, now *recordpb.Volume) bool {
 	if p.State != plexActive {
 		return false
 	}

@@ -31,8 +31,8 @@ func endScrub(g *recordpb.Group, volume string) {
 	g.Tasks = slices.DeleteFunc(g.Tasks, func(t *recordpb.Task) bool { return t.Kind == "scrub" && t.Volume == volume })
 }
 
-// scrubbing is what iod says of the scrub of a volume.
-type scrubbing struct {
+// scrubProgress is what iod says of the scrub of a volume.
+type scrubProgress struct {
 	running, ended bool
 	done, rate     int64
 	// behind is how far the slowest part is.
@@ -42,8 +42,8 @@ type scrubbing struct {
 	undecided, first int64
 }
 
-// doubt says what a scrub has left undecided; "": nothing.
-func (s scrubbing) doubt(c *recordpb.Group, v *recordpb.Volume) string {
+// doubt says what a scrub has left undecided, or returns "".
+func (s scrubProgress) doubt(c *recordpb.Group, v *recordpb.Volume) string {
 	if s.undecided == 0 {
 		return ""
 	}
@@ -52,7 +52,7 @@ func (s scrubbing) doubt(c *recordpb.Group, v *recordpb.Volume) string {
 		"holdfast volume scrub %s/%s again", s.undecided, s.first, c.Name, v.Name)
 }
 
-func scrubState(v *recordpb.Volume, live *iodpb.VolumeState) (s scrubbing) {
+func scrubState(v *recordpb.Volume, live *iodpb.VolumeState) (s scrubProgress) {
 	s.ended = true
 	for i, part := range layout.Parts(v) {
 		m := mirrorState(live, part.Id).GetScrub()
@@ -148,10 +148,10 @@ func (g *group) tendScrubs(ctx context.Context) error {
 			return err
 		}
 	}
-	if len(far) == 0 || g.m.Now() < g.noteScrubs {
+	if len(far) == 0 || g.m.Now() < g.nextScrubRecord {
 		return nil
 	}
-	g.noteScrubs = g.m.Now() + checkpointEvery
+	g.nextScrubRecord = g.m.Now() + checkpointEvery
 	return g.edit(ctx, cause{"vold", progress}, false, func(next *recordpb.Group) error {
 		for name, at := range far {
 			if t := scrubOf(next, name); t != nil {
@@ -163,7 +163,7 @@ func (g *group) tendScrubs(ctx context.Context) error {
 }
 
 // recordScrub that has ended.
-func (g *group) recordScrub(ctx context.Context, v *recordpb.Volume, s scrubbing) error {
+func (g *group) recordScrub(ctx context.Context, v *recordpb.Volume, s scrubProgress) error {
 	c := g.Config()
 	action := fmt.Sprintf("scrub of %s has ended: %d blocks were wrong", v.Name, s.mismatches)
 	if s.undecided > 0 {

@@ -21,10 +21,11 @@ const shareEvery = 2 * time.Second
 
 // sharing is how far iod serves this node's disks to the others.
 type sharing struct {
+	// turn is held while iod is told which disks to share.
 	turn fiber.Lock
-	// offered are the shared disks as they were last read.
+	// offered are the shared disks as they were last read. Setting it to nil has them read again.
 	offered []*iodpb.Disk
-	// introduced is the life of iod that knows this node's name and certificate.
+	// introduced is the incarnation of iod that knows this node's name and certificate.
 	introduced uint64
 }
 
@@ -32,13 +33,13 @@ type sharing struct {
 func (c *cluster) keepSharing() {
 	m := c.m
 	var carried [2]uint64
-	news := func() [2]uint64 { return [2]uint64{c.memberships, m.iod.life} }
+	news := func() [2]uint64 { return [2]uint64{c.memberships, m.iod.incarnation} }
 	keep(m.life, m, shareEvery, news, func() error {
 		now, view := news(), c.view
 		if view == nil || now == carried && len(m.Shared) == 0 {
 			return nil
 		}
-		late := m.report(c.serve(m.life), "this node's disks are not served to the others yet")
+		late := m.warnOnce(c.serve(m.life), "this node's disks are not served to the others yet")
 		if now == carried {
 			return late
 		}
@@ -85,7 +86,7 @@ func (c *cluster) serve(ctx context.Context) error {
 	if len(q.Nodes) > 1 {
 		q.Addresses = m.Peers.DiskAddresses(self)
 	}
-	life := m.iod.life
+	life := m.iod.incarnation
 	err := tell(ctx, m.iod, q)
 	c.introduced = life
 	if err != nil {
@@ -96,7 +97,7 @@ func (c *cluster) serve(ctx context.Context) error {
 
 // awaitIntroduction of a new iod to the cluster: before that no other node lets it in.
 func (c *cluster) awaitIntroduction(ctx context.Context) {
-	c.m.Within(ctx, peerPatience, func() bool { return c.introduced == c.m.iod.life })
+	c.m.Within(ctx, peerTimeout, func() bool { return c.introduced == c.m.iod.incarnation })
 }
 
 // share disks of this machine with the cluster, or no longer. The caller has m.admin.
@@ -118,8 +119,8 @@ func (c *cluster) shares(path string) bool {
 	return session.Remote(path) || slices.Contains(c.m.Shared, path)
 }
 
-// record of a disk for a group. In a cluster it is known which node the disk fails with.
-func (c *cluster) record(d *session.Device, name string) *recordpb.Disk {
+// diskRecord returns the record of a disk for a group. In a cluster it names the node that the disk fails with.
+func (c *cluster) diskRecord(d *session.Device, name string) *recordpb.Disk {
 	h := c.m.Host
 	node := cmp.Or(nodeOf(d.Path), c.Node())
 	h.Name = cmp.Or(node, h.Name)
@@ -130,8 +131,8 @@ func (c *cluster) record(d *session.Device, name string) *recordpb.Disk {
 	return r
 }
 
-// uses a disk of this machine: some node of the cluster has its group. It can't be taken away from that.
-func (c *cluster) uses(ctx context.Context, path string) error {
+// checkUnused refuses a disk of this machine whose group some node of the cluster has imported.
+func (c *cluster) checkUnused(ctx context.Context, path string) error {
 	for _, d := range c.m.set.LookAt(ctx, []string{path}) {
 		if d.Err != nil {
 			continue
@@ -145,8 +146,8 @@ func (c *cluster) uses(ctx context.Context, path string) error {
 	return nil
 }
 
-// contribute the machine's own disks of a shared group.
-func (c *cluster) contribute(ctx context.Context, members []*recordpb.Disk) error {
+// shareOwnDisks shares those disks of a shared group that this machine has.
+func (c *cluster) shareOwnDisks(ctx context.Context, members []*recordpb.Disk) error {
 	if c.ID().IsZero() {
 		return errNoCluster
 	}

@@ -31,8 +31,8 @@ func (s siteService) commands() []command {
 	return []command{repeatable(s.List), once(s.Invite), once(s.Pair), once(s.Unpair), once(s.Set)}
 }
 
-// chosen are the group that a request names, or all that are here.
-func (m *Manager) chosen(name string) ([]*group, error) {
+// selectGroups returns the group that a request names, or all imported groups if it names none.
+func (m *Manager) selectGroups(name string) ([]*group, error) {
 	if name == "" {
 		return m.imported(), nil
 	}
@@ -45,7 +45,7 @@ func (m *Manager) mergeElsewhere(ctx context.Context, into proto.Message, about 
 	shared, _ := m.cluster.sharedGroups(ctx)
 	for _, g := range shared {
 		if to := m.cluster.otherMaster(g); to != nil && g.Config.Site != nil {
-			if r, err := m.cluster.ship(ctx, to, about(g.Config.Name), peerPatience); err == nil {
+			if r, err := m.cluster.forward(ctx, to, about(g.Config.Name), peerTimeout); err == nil {
 				proto.Merge(into, r)
 			}
 		}
@@ -53,7 +53,7 @@ func (m *Manager) mergeElsewhere(ctx context.Context, into proto.Message, about 
 }
 
 func (s siteService) List(ctx context.Context, q *v1.ListSitesRequest) (*v1.ListSitesResponse, error) {
-	groups, err := s.chosen(q.Group)
+	groups, err := s.selectGroups(q.Group)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (s siteService) withSite(
 		return errNoSites
 	}
 	defer s.Lock(&g.replicas.busy)()
-	site, err := g.identify(q)
+	site, err := g.requestedSite(q)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (s siteService) Pair(ctx context.Context, q *v1.PairSiteRequest) (*v1.PairS
 		card := &sitepb.Card{Name: site.Name, Group: g.Config().Name, Addresses: site.Addresses}
 		_, err := askSite[*sitepb.PairResponse](ctx, s.Manager, site, peer,
 			&sitepb.PairRequest{Secret: token.Secret, Site: card})
-		if errors.Is(err, errSilent) {
+		if errors.Is(err, errUnreachable) {
 			return fmt.Errorf("%w: the token may have expired, or its address is not reached from here; holdfast "+
 				"replica pair at that site makes a new one", err)
 		}
@@ -222,7 +222,7 @@ func addPeer(next *recordpb.Group, p *recordpb.Peer) error {
 	for _, old := range []*recordpb.Peer{namesake, twin} {
 		if shared := layout.SharedWith(next, old.GetKey()); namesake != twin && len(shared) > 0 {
 			return refused("site %s is a member of replica %s with another name or key: remove it from there first, "+
-				"or give the new site another name", old.Name, few(shared))
+				"or give the new site another name", old.Name, shortList(shared))
 		}
 	}
 	peers := slices.DeleteFunc(next.Site.Peers, func(x *recordpb.Peer) bool { return x == namesake || x == twin })
@@ -235,7 +235,7 @@ func addPeer(next *recordpb.Group, p *recordpb.Peer) error {
 func dropPeer(next *recordpb.Group, p *recordpb.Peer) error {
 	if shared := layout.SharedWith(next, p.Key); len(shared) > 0 {
 		return refused("sites %s and %s share replica %s: holdfast replica delete %s/%s at its Primary ends that",
-			next.Site.Name, p.Name, few(shared), next.Name, shared[0])
+			next.Site.Name, p.Name, shortList(shared), next.Name, shared[0])
 	}
 	next.Site.Peers = slices.DeleteFunc(next.Site.Peers, func(x *recordpb.Peer) bool { return x.Name == p.Name })
 	return nil

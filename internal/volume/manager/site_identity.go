@@ -24,8 +24,8 @@ import (
 const (
 	// replicaLevel is the level of disk groups that has sites and replicas.
 	replicaLevel = 2
-	// sitePatience is how long another site may take for a command.
-	sitePatience = 30 * time.Second
+	// siteTimeout is how long another site may take for a command.
+	siteTimeout = 30 * time.Second
 
 	tokenPrefix = "hfsite1."
 	tokenSum    = 4 // bytes that tell a token which was copied wrongly
@@ -78,8 +78,8 @@ func withPorts(addresses []string) (list []string) {
 	return list
 }
 
-// identify returns the group's site as a request wants it, which may be a new one.
-func (g *group) identify(q *v1.SiteIdentity) (*recordpb.Site, error) {
+// requestedSite returns the group's site as a request wants it, which may be a new one.
+func (g *group) requestedSite(q *v1.SiteIdentity) (*recordpb.Site, error) {
 	c := g.Config()
 	if err := needLevel(c, replicaLevel, "replication"); err != nil {
 		return nil, err
@@ -156,13 +156,13 @@ func (m *Manager) listenAsSites() error {
 	}
 	faults := m.Sites.Listen(sites)
 	for i, err := range faults {
-		groups[i].replicas.listenErr = m.report(err, "a site does not listen", "group", groups[i].Config().Name)
+		groups[i].replicas.listenErr = m.warnOnce(err, "a site does not listen", "group", groups[i].Config().Name)
 	}
 	return errors.Join(faults...)
 }
 
-// errSilent is the cause of errors about sites that were not reached.
-var errSilent = errors.New("does not answer")
+// errUnreachable is the cause of errors about sites that were not reached.
+var errUnreachable = errors.New("does not answer")
 
 // askSite something as the site `as`.
 func askSite[R proto.Message](
@@ -171,31 +171,31 @@ func askSite[R proto.Message](
 	if m.Sites == nil {
 		return none, errNoSites
 	}
-	ctx, cancel := m.WithTimeout(ctx, sitePatience)
+	ctx, cancel := m.WithTimeout(ctx, siteTimeout)
 	defer cancel()
 	r, err := ask[R](ctx, m.Sites.Site(privateKey(as), to.Key, to.Addresses), q)
 	switch {
 	case err == nil:
 		return r, nil
 	case KindOf(err) == Unavailable || ctx.Err() != nil:
-		return none, silent{refused("site %s %v (%s)", to.Name, errSilent, foreign(err.Error()))}
+		return none, unreachable{refused("site %s %v (%s)", to.Name, errUnreachable, sanitize(err.Error()))}
 	}
-	return none, refused("site %s: %s", to.Name, foreign(err.Error()))
+	return none, refused("site %s: %s", to.Name, sanitize(err.Error()))
 }
 
 var errNoSites = refused("this volume manager can't reach other sites")
 
-// silent marks the error about a site that was not reached.
-type silent struct{ error }
+// unreachable marks the error about a site that was not reached.
+type unreachable struct{ error }
 
-func (s silent) Unwrap() []error { return []error{s.error, errSilent} }
+func (s unreachable) Unwrap() []error { return []error{s.error, errUnreachable} }
 
-// foreign words, made fit for a terminal.
-func foreign(text string) string {
+// sanitize makes a text from another site fit for a terminal.
+func sanitize(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r >= 0x7f && r < 0xa0 {
 			return ' '
 		}
 		return r
-	}, strings.ToValidUTF8(text[:min(len(text), 4*maxWords)], ""))
+	}, strings.ToValidUTF8(text[:min(len(text), 4*maxAnnotation)], ""))
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
-// A visit is a call of another site to a group.
-type visit struct {
+// A siteCall is a call of another site to a group.
+type siteCall struct {
 	g   *group
 	key []byte
 }
@@ -31,14 +31,14 @@ func (m *Manager) DoForSite(
 	if i < 0 {
 		return nil, Unavailable.Errorf("this machine does not have that site now")
 	}
-	v := visit{m.groups[i], caller}
+	v := siteCall{m.groups[i], caller}
 	c, who := v.g.Config(), "another site"
 	if p := layout.PeerWith(c, caller); p != nil {
 		who = "site " + p.Name
 	} else if _, pairs := q.(*sitepb.PairRequest); !pairs && len(layout.SharedWith(c, caller)) == 0 {
 		return nil, errUnpaired
 	}
-	ctx = context.WithValue(ctx, requestKey{}, request{Caller{Name: who}, m.Now() + patience})
+	ctx = context.WithValue(ctx, requestKey{}, request{Caller{Name: who}, m.Now() + defaultTimeout})
 	for _, c := range []command{
 		once(v.Pair), once(v.Unpair), once(v.Greet), once(v.Enlist), once(v.Membership), once(v.Review), once(v.Fit),
 		once(v.Migrate), once(v.Mounts), once(v.Promoted), once(v.Resume), once(v.Digest),
@@ -57,7 +57,7 @@ func (m *Manager) DoForSite(
 var errUnpaired = refused("it is not paired with the caller: holdfast replica pair does that")
 
 // peer that calls.
-func (v visit) peer() (*recordpb.Peer, error) {
+func (v siteCall) peer() (*recordpb.Peer, error) {
 	if p := layout.PeerWith(v.g.Config(), v.key); p != nil {
 		return p, nil
 	}
@@ -65,7 +65,7 @@ func (v visit) peer() (*recordpb.Peer, error) {
 }
 
 // replica of which the caller is a member, and that member's name.
-func (v visit) replica(id []byte) (r replica, caller string, _ error) {
+func (v siteCall) replica(id []byte) (r replica, caller string, _ error) {
 	r, ok := v.g.replicaWith(id)
 	if ok {
 		for _, m := range r.config().Members {
@@ -77,7 +77,7 @@ func (v visit) replica(id []byte) (r replica, caller string, _ error) {
 	return r, "", notFound("it has no such replica with the caller")
 }
 
-func (v visit) Pair(ctx context.Context, q *sitepb.PairRequest) (*sitepb.PairResponse, error) {
+func (v siteCall) Pair(ctx context.Context, q *sitepb.PairRequest) (*sitepb.PairResponse, error) {
 	g, hash := v.g, digest(q.Secret)
 	p := g.m.newPeer(q.Site, v.key)
 	pair := func(next *recordpb.Group) error {
@@ -102,7 +102,7 @@ func (v visit) Pair(ctx context.Context, q *sitepb.PairRequest) (*sitepb.PairRes
 	return &sitepb.PairResponse{Site: cardOf(g.Config())}, nil
 }
 
-func (v visit) Unpair(ctx context.Context, _ *sitepb.UnpairRequest) (*sitepb.UnpairResponse, error) {
+func (v siteCall) Unpair(ctx context.Context, _ *sitepb.UnpairRequest) (*sitepb.UnpairResponse, error) {
 	p, err := v.peer()
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (v visit) Unpair(ctx context.Context, _ *sitepb.UnpairRequest) (*sitepb.Unp
 		func(next *recordpb.Group) error { return dropPeer(next, p) })
 }
 
-func (v visit) Greet(ctx context.Context, q *sitepb.GreetRequest) (*sitepb.GreetResponse, error) {
+func (v siteCall) Greet(ctx context.Context, q *sitepb.GreetRequest) (*sitepb.GreetResponse, error) {
 	m := &sitepb.GreetResponse{Site: cardOf(v.g.Config())}
 	if q.Site == nil {
 		return m, nil

@@ -27,7 +27,7 @@ func (s snapshotService) CreateCache(ctx context.Context, q *v1.CreateCacheReque
 			if err != nil {
 				return err
 			}
-			if err := g.trusted(next, v); err != nil {
+			if err := g.checkCacheDisks(next, v); err != nil {
 				return refused("%v: name other disks with --disk", err)
 			}
 			return setCacheLimit(v, q.Limit)
@@ -65,7 +65,7 @@ func namedCache(c *recordpb.Group, name string) (*recordpb.Volume, error) {
 
 func (g *group) addCache(next *recordpb.Group, spec layout.Spec) (*recordpb.Volume, error) {
 	spec.NoChecksums = true // a cache has its own for each block
-	v, err := layout.Create(g.without(next, nil), spec, g.m.newID)
+	v, err := layout.Create(g.allocatable(next, nil), spec, g.m.newID)
 	if err != nil {
 		return nil, fmt.Errorf("cache %s: %w", spec.Name, err)
 	}
@@ -74,8 +74,8 @@ func (g *group) addCache(next *recordpb.Group, spec layout.Spec) (*recordpb.Volu
 	return v, nil
 }
 
-// trusted refuses a cache that one more fault would end: a snapshot there only looks like a way back.
-func (g *group) trusted(c *recordpb.Group, cache *recordpb.Volume) error {
+// checkCacheDisks refuses a cache that one more fault would end: a snapshot there only looks like a way back.
+func (g *group) checkCacheDisks(c *recordpb.Group, cache *recordpb.Volume) error {
 	bad := func(d *recordpb.Disk) bool { return d.Failing || g.missing(d.Id) }
 	good := func(p *recordpb.Plex) bool { return p.State == plexActive && diskOf(c, p, bad) == nil }
 	for _, part := range layout.Parts(cache) {
@@ -90,7 +90,7 @@ func (g *group) trusted(c *recordpb.Group, cache *recordpb.Volume) error {
 func (g *group) chooseCache(next *recordpb.Group, source *recordpb.Volume, name string) (err error) {
 	cache := volumeByID(next, source.Tracking.Cache)
 	fit := func(v *recordpb.Volume) bool {
-		return v.Cache != nil && g.trusted(next, v) == nil && len(layout.Cached(next, v)) < layout.MaxCached
+		return v.Cache != nil && g.checkCacheDisks(next, v) == nil && len(layout.Cached(next, v)) < layout.MaxCached
 	}
 	switch i := slices.IndexFunc(next.Volumes, fit); {
 	case cache != nil && name != "" && name != cache.Name:
@@ -113,7 +113,7 @@ func (g *group) chooseCache(next *recordpb.Group, source *recordpb.Volume, name 
 		return err
 	}
 	source.Tracking.Cache = cache.Id
-	err = g.trusted(next, cache)
+	err = g.checkCacheDisks(next, cache)
 	if err == nil {
 		return nil
 	}
@@ -142,7 +142,7 @@ func cachedOf(c *recordpb.Group, source *recordpb.Volume) (names []string) {
 }
 
 func (g *group) resizeCache(next *recordpb.Group, cache *recordpb.Volume, length int64) error {
-	grown, err := layout.Resize(g.without(next, cache), cache.Name, length)
+	grown, err := layout.Resize(g.allocatable(next, cache), cache.Name, length)
 	if err == nil {
 		grown.Cache.Grown = max(0, cache.Cache.Grown+grown.Length-cache.Length)
 		grown.Cache.Goal = 0
@@ -151,7 +151,7 @@ func (g *group) resizeCache(next *recordpb.Group, cache *recordpb.Volume, length
 	return err
 }
 
-func crowded(live *iodpb.CacheState) bool {
+func nearlyFull(live *iodpb.CacheState) bool {
 	return live.GetReady() && (live.Full || live.Used*100 >= live.Size*cacheHighWater)
 }
 
@@ -184,15 +184,15 @@ func (g *group) tendCaches(ctx context.Context) error {
 			faults = append(faults, g.tendShrinking(ctx, v, live))
 		case g.staysSparse(v, live.Cache):
 			faults = append(faults, g.beginShrinking(ctx, v, live.Cache))
-		case crowded(live.Cache):
-			faults = append(faults, g.upkeep(ctx, "cache "+v.Name+" is filling up", eachOf(one, g.growCache)))
+		case nearlyFull(live.Cache):
+			faults = append(faults, g.upkeep(ctx, "cache "+v.Name+" is filling up", editEach(one, g.growCache)))
 			if !v.Cache.Stuck && volumeByID(g.Config(), v.Id).GetCache().GetStuck() {
 				g.m.announce("snapshot.cache-full", "cache %s/%s has used %s of %s, and can't grow",
 					g.Config().Name, v.Name, layout.Bytes(live.Cache.Used), layout.Bytes(v.Length))
 			}
 		case v.Cache.Stuck:
 			faults = append(faults, g.upkeep(ctx, "cache "+v.Name+" has room again",
-				eachOf(one, func(_ *recordpb.Group, v *recordpb.Volume) error {
+				editEach(one, func(_ *recordpb.Group, v *recordpb.Volume) error {
 					v.Cache.Stuck = false
 					return nil
 				})))

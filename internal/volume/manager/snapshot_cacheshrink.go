@@ -15,18 +15,18 @@ import (
 const (
 	// sparseFor is how long a cache is mostly empty before it shrinks by itself.
 	sparseFor = 3 * time.Second
-	// shrinkPatience is how long a command waits. The cache goes on without it.
-	shrinkPatience = 20 * time.Second
+	// shrinkTimeout is how long a command waits. The cache goes on without it.
+	shrinkTimeout = 20 * time.Second
 )
 
-// roomPromised: a restore or a resynchronisation counts on the room that a cache has.
+// roomPromised reports whether a restore or a resynchronisation counts on the room that a cache has.
 func roomPromised(c *recordpb.Group, cache *recordpb.Volume) bool {
 	return slices.ContainsFunc(layout.Served(c, cache), func(v *recordpb.Volume) bool {
 		return v.Tracking.Fill != nil || slices.ContainsFunc(layout.SnapshotsOf(c, v), layout.Fallback)
 	})
 }
 
-// staysSparse: for a while a cache has used less than half of what made it grow last.
+// staysSparse reports whether for a while a cache has used less than half of what made it grow last.
 func (g *group) staysSparse(cache *recordpb.Volume, live *iodpb.CacheState) bool {
 	before := cache.Length - min(cache.Cache.Grown, max(cacheStep, cache.Length/3))
 	sparse := cache.Cache.Grown > 0 && !live.Full && live.Used*100 < before*cacheHighWater/2
@@ -49,7 +49,7 @@ func (g *group) beginShrinking(ctx context.Context, v *recordpb.Volume, live *io
 		return nil
 	}
 	return g.upkeep(ctx, "cache "+v.Name+" is mostly empty",
-		eachOf([]*recordpb.Volume{v}, func(next *recordpb.Group, v *recordpb.Volume) error {
+		editEach([]*recordpb.Volume{v}, func(next *recordpb.Group, v *recordpb.Volume) error {
 			if !roomPromised(next, v) { // one that is being moved shrinks later
 				_ = setGoal(next, v, max(v.Length-v.Cache.Grown, 2*live.Used))
 			}
@@ -73,7 +73,7 @@ func (g *group) tendShrinking(ctx context.Context, was *recordpb.Volume, live *i
 	if live.Cache.Full || live.Cache.Used*100 >= goal*cacheHighWater || roomPromised(g.Config(), was) ||
 		layout.Steady(g.Config(), was) != nil {
 		return g.upkeep(ctx, "cache "+was.Name+" keeps its size",
-			eachOf(one, func(_ *recordpb.Group, v *recordpb.Volume) error {
+			editEach(one, func(_ *recordpb.Group, v *recordpb.Volume) error {
 				v.Cache.Goal = 0
 				return nil
 			}))
@@ -87,7 +87,7 @@ func (g *group) tendShrinking(ctx context.Context, was *recordpb.Volume, live *i
 		}
 		return g.resizeCache(next, v, goal)
 	}
-	err := g.upkeep(ctx, "cache "+was.Name+" has shrunk", eachOf(one, shrink))
+	err := g.upkeep(ctx, "cache "+was.Name+" has shrunk", editEach(one, shrink))
 	if err == nil {
 		g.m.Go(func() { g.reclaimFreed(g.life, was) })
 	}
@@ -96,7 +96,7 @@ func (g *group) tendShrinking(ctx context.Context, was *recordpb.Volume, live *i
 
 // shrinkCache for a command. It loses nothing, so it needs no force.
 func (g *group) shrinkCache(ctx context.Context, v *recordpb.Volume, length int64) error {
-	state := g.m.look(ctx, g).state
+	state := g.m.observe(ctx, g).state
 	if why := g.unavailable(v, state); why != "" {
 		return refused("%s", why)
 	}
@@ -108,7 +108,7 @@ func (g *group) shrinkCache(ctx context.Context, v *recordpb.Volume, length int6
 	}
 	var goal int64
 	err := g.edit(ctx, byCaller(ctx, "volume resize "+v.Name), false,
-		eachOf([]*recordpb.Volume{v}, func(next *recordpb.Group, v *recordpb.Volume) error {
+		editEach([]*recordpb.Volume{v}, func(next *recordpb.Group, v *recordpb.Volume) error {
 			if roomPromised(next, v) {
 				return refused("a restore or a resynchronisation needs the room of cache %s: wait for its end", v.Name)
 			}
@@ -120,7 +120,7 @@ func (g *group) shrinkCache(ctx context.Context, v *recordpb.Volume, length int6
 		return err
 	}
 	now := func() *recordpb.Volume { return volumeByID(g.Config(), v.Id) }
-	if !g.m.Within(ctx, shrinkPatience, func() bool { return now().GetCache().GetGoal() == 0 }) {
+	if !g.m.Within(ctx, shrinkTimeout, func() bool { return now().GetCache().GetGoal() == 0 }) {
 		return stale("cache %s is still moving its blocks, and shrinks after that: see holdfast snapshot cache list",
 			v.Name)
 	}

@@ -25,17 +25,17 @@ func (s snapshotService) Create(
 ) (*v1.CreateSnapshotsResponse, error) {
 	m := &v1.CreateSnapshotsResponse{}
 	return m, s.exclusively(ctx, q.Group, func(g *group) error {
-		t, err := g.newTaking(q)
+		t, err := g.newSnapshotBatch(q)
 		if err != nil {
 			return err
 		}
 		g.replicas.awaitApplied(ctx, t.sources)
-		why := byCaller(ctx, "volume snapshot "+few(volumeNames(t.sources)))
-		p := snapshotPlan{why: why, equip: t.equip, apply: t.apply, stuck: &t.stuck}
+		why := byCaller(ctx, "volume snapshot "+shortList(volumeNames(t.sources)))
+		p := snapshotPlan{why: why, prepare: t.prepare, apply: t.apply, stuck: &t.stuck}
 		if !q.NoFreeze {
 			p.frozen = t.sources
 		}
-		if err := g.carryOut(ctx, p); err != nil {
+		if err := g.executePlan(ctx, p); err != nil {
 			return err
 		}
 		if t.kind == layout.BrokenOff {
@@ -51,20 +51,22 @@ func (s snapshotService) Create(
 	})
 }
 
-// A taking is a request for snapshots of some sources at one moment.
-type taking struct {
+// A snapshotBatch is a request for snapshots of some sources at one moment.
+type snapshotBatch struct {
 	*v1.CreateSnapshotsRequest
 	g       *group
 	kind    recordpb.SnapshotKind
 	sources []*recordpb.Volume
-	// suffix of names that the request leaves open, and freeSuffix what the last apply has made of it.
-	suffix, freeSuffix string
-	// taken by the last apply, in the order of the sources.
+	// suffix ends the names that the request leaves open.
+	suffix string
+	// freeSuffix is suffix as the last apply has used it, with a number if a name was taken.
+	freeSuffix string
+	// taken are the snapshots of the last apply, in the order of the sources.
 	taken []*recordpb.Volume
 	stuck thawFaults
 }
 
-func (g *group) newTaking(q *v1.CreateSnapshotsRequest) (*taking, error) {
+func (g *group) newSnapshotBatch(q *v1.CreateSnapshotsRequest) (*snapshotBatch, error) {
 	kind := recordpb.SnapshotKind(slices.Index(kindNames, cmp.Or(q.Kind, kindNames[layout.SpaceOptimised])))
 	switch {
 	case kind < 0:
@@ -85,8 +87,8 @@ func (g *group) newTaking(q *v1.CreateSnapshotsRequest) (*taking, error) {
 			return nil, invalid("a name is given for the snapshot of %q, which is none of the sources", name)
 		}
 	}
-	t := &taking{CreateSnapshotsRequest: q, g: g, kind: kind, sources: sources, suffix: g.m.timeLabel()}
-	return t, words(q.Comment, nil)
+	t := &snapshotBatch{CreateSnapshotsRequest: q, g: g, kind: kind, sources: sources, suffix: g.m.timeLabel()}
+	return t, checkAnnotations(q.Comment, nil)
 }
 
 func sourcesOf(c *recordpb.Group, q *v1.SnapshotSources) ([]*recordpb.Volume, error) {
@@ -94,11 +96,11 @@ func sourcesOf(c *recordpb.Group, q *v1.SnapshotSources) ([]*recordpb.Volume, er
 	case some && set, q.GetAll() == (some || set):
 		return nil, invalid("name either volumes, a volume set, or the whole group")
 	case some:
-		return named(c, q.Volumes)
+		return volumesNamed(c, q.Volumes)
 	case set && findSet(c, q.VolumeSet) == nil:
 		return nil, notFound("group %s has no volume set %q; holdfast volset list has all", c.Name, q.VolumeSet)
 	case set:
-		return named(c, findSet(c, q.VolumeSet).Volumes)
+		return volumesNamed(c, findSet(c, q.VolumeSet).Volumes)
 	}
 	all := slices.DeleteFunc(slices.Clone(c.Volumes), func(v *recordpb.Volume) bool {
 		return v.Stopped || roleOf(v) != ""
@@ -109,8 +111,8 @@ func sourcesOf(c *recordpb.Group, q *v1.SnapshotSources) ([]*recordpb.Volume, er
 	return all, nil
 }
 
-// steady refuses a volume that can't get a moment now.
-func steady(c *recordpb.Group, v *recordpb.Volume) error {
+// checkSteady refuses a volume that can't get a moment now.
+func checkSteady(c *recordpb.Group, v *recordpb.Volume) error {
 	name := c.Name + "/" + v.Name
 	switch {
 	case v.Relayout != nil:
@@ -122,12 +124,12 @@ func steady(c *recordpb.Group, v *recordpb.Volume) error {
 	case v.Tracking.GetFill() != nil:
 		return refused("a %s of volume %s is under way: wait for it (holdfast task watch %[2]s)", fillKind(v), name)
 	}
-	return offered(c, v)
+	return checkUsable(c, v)
 }
 
-func (t *taking) equip(next *recordpb.Group) error {
-	return eachOf(t.sources, func(next *recordpb.Group, v *recordpb.Volume) error {
-		if err := steady(next, v); err != nil {
+func (t *snapshotBatch) prepare(next *recordpb.Group) error {
+	return editEach(t.sources, func(next *recordpb.Group, v *recordpb.Volume) error {
+		if err := checkSteady(next, v); err != nil {
 			return err
 		}
 		if err := t.g.track(next, v); err != nil || t.kind == layout.BrokenOff {
@@ -142,7 +144,7 @@ func (g *group) track(next *recordpb.Group, v *recordpb.Volume) error {
 	if v.Tracking != nil {
 		return nil
 	}
-	log, err := layout.NewLog(g.without(next, nil), v, g.m.newID)
+	log, err := layout.NewLog(g.allocatable(next, nil), v, g.m.newID)
 	if err == nil {
 		next.Volumes = append(next.Volumes, log)
 		v.Tracking = &recordpb.Tracking{Log: log.Id}
@@ -150,15 +152,15 @@ func (g *group) track(next *recordpb.Group, v *recordpb.Volume) error {
 	return err
 }
 
-func (t *taking) apply(next *recordpb.Group) error {
+func (t *snapshotBatch) apply(next *recordpb.Group) error {
 	t.taken = nil
 	t.freeSuffix = t.numberedSuffix(next)
-	return eachOf(t.sources, t.take)(next)
+	return editEach(t.sources, t.take)(next)
 }
 
 // numberedSuffix is free for all sources. If each got a number of its own, the snapshots with one suffix could be of
 // different moments, and would be restored together.
-func (t *taking) numberedSuffix(c *recordpb.Group) string {
+func (t *snapshotBatch) numberedSuffix(c *recordpb.Group) string {
 	suffix := t.suffix
 	inUse := func(v *recordpb.Volume) bool {
 		return !strings.HasSuffix(layout.FreeName(c, v.Name, suffix), "."+suffix)
@@ -169,7 +171,7 @@ func (t *taking) numberedSuffix(c *recordpb.Group) string {
 	return suffix
 }
 
-func (t *taking) take(next *recordpb.Group, source *recordpb.Volume) (err error) {
+func (t *snapshotBatch) take(next *recordpb.Group, source *recordpb.Volume) (err error) {
 	g := t.g
 	name := layout.FreeName(next, source.Name, t.freeSuffix)
 	if t.Label != "" {
@@ -179,7 +181,7 @@ func (t *taking) take(next *recordpb.Group, source *recordpb.Volume) (err error)
 	if layout.Find(next, name) != nil {
 		return refused("group %s has a volume %s already: choose another name", next.Name, name)
 	}
-	if err := cmp.Or(layout.CheckName("snapshot", name), steady(next, source)); err != nil {
+	if err := cmp.Or(layout.CheckName("snapshot", name), checkSteady(next, source)); err != nil {
 		return err
 	}
 	v := &recordpb.Volume{Name: name, Id: g.m.newID(), Length: source.Length}
@@ -214,12 +216,12 @@ func (t *taking) take(next *recordpb.Group, source *recordpb.Volume) (err error)
 }
 
 // place a full-sized snapshot.
-func (t *taking) place(next *recordpb.Group, source *recordpb.Volume, name string) (*recordpb.Volume, error) {
+func (t *snapshotBatch) place(next *recordpb.Group, source *recordpb.Volume, name string) (*recordpb.Volume, error) {
 	spec := layout.Like(next, source, name, source.Length)
 	if proto.Size(t.Rules) > 0 {
 		spec.Rules = rulesOf(t.Rules)
 	}
-	v, err := layout.Create(t.g.without(next, nil), spec, t.g.m.newID)
+	v, err := layout.Create(t.g.allocatable(next, nil), spec, t.g.m.newID)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("a full-sized snapshot of %s: %w", source.Name, err)
@@ -233,7 +235,7 @@ func (t *taking) place(next *recordpb.Group, source *recordpb.Volume, name strin
 }
 
 // breakOff takes a complete copy of the source out of service, and returns its number.
-func (t *taking) breakOff(next *recordpb.Group, source *recordpb.Volume) (uint32, error) {
+func (t *snapshotBatch) breakOff(next *recordpb.Group, source *recordpb.Volume) (uint32, error) {
 	parts := layout.Parts(source)
 	switch copies := layout.Copies(next, source); {
 	case len(parts) == 0 || copies < 2:
@@ -246,7 +248,7 @@ func (t *taking) breakOff(next *recordpb.Group, source *recordpb.Volume) (uint32
 		return 0, refused("volume %s is being moved: wait for that (holdfast task watch)", source.Name)
 	}
 	unfit := func(p *recordpb.Plex) bool {
-		return p.State != plexActive || t.g.away(next, p) != "" || t.Plex != nil && *t.Plex != p.Number
+		return p.State != plexActive || t.g.unopenedDiskOf(next, p) != "" || t.Plex != nil && *t.Plex != p.Number
 	}
 	var best []*recordpb.Plex
 	for _, p := range parts[0].Plexes {
@@ -268,11 +270,11 @@ func (t *taking) breakOff(next *recordpb.Group, source *recordpb.Volume) (uint32
 
 // confirm that mirrors have left their sources at the moment. If the hold ran out first, they have taken later
 // writes. Mirrors that are not confirmed return to their sources, also after a crash.
-func (t *taking) confirm(ctx context.Context, why cause) error {
-	if t.g.behind != nil {
+func (t *snapshotBatch) confirm(ctx context.Context, why cause) error {
+	if t.g.staleTables != nil {
 		return stale("the data path did not detach the mirror in time, so there is no snapshot: try again")
 	}
-	return t.g.edit(ctx, why, false, eachOf(t.taken, func(_ *recordpb.Group, v *recordpb.Volume) error {
+	return t.g.edit(ctx, why, false, editEach(t.taken, func(_ *recordpb.Group, v *recordpb.Volume) error {
 		v.Snapshot.Phase = 0
 		return nil
 	}))

@@ -21,12 +21,12 @@ func (s snapshotService) Diff(ctx context.Context, q *v1.DiffSnapshotsRequest) (
 		return nil, err
 	}
 	c := g.Config()
-	from, to, points, err := between(c, q)
+	from, to, points, err := diffEndpoints(c, q)
 	if err != nil {
 		return nil, err
 	}
 	// What a damaged snapshot has lost may lie elsewhere, and its maps are right all the same.
-	state := s.look(ctx, g).state
+	state := s.observe(ctx, g).state
 	for _, v := range []*recordpb.Volume{from, to} {
 		if v.Snapshot == nil {
 			continue
@@ -81,7 +81,7 @@ func (g *group) trackGrowth(ctx context.Context, old, grown *recordpb.Volume) {
 	t.ZeroedTo = grown.Length
 }
 
-func between(
+func diffEndpoints(
 	c *recordpb.Group, q *v1.DiffSnapshotsRequest,
 ) (from, to *recordpb.Volume, points []*recordpb.Point, _ error) {
 	list, err := namedSnapshots(c, []string{q.From})

@@ -43,7 +43,7 @@ func (w *snapshotWork) wake() { w.wakeups++ }
 
 // awaitsReplay reports whether a snapshot must stay hidden until its file system's log is replayed. It does not wait.
 func (w *snapshotWork) awaitsReplay(v *recordpb.Volume) bool {
-	return holds(w.replaying, v.Id) && !v.ReadOnly
+	return containsID(w.replaying, v.Id) && !v.ReadOnly
 }
 
 // judge adds what snapshots mean for the health of a volume to j. It returns why they make the volume fail, or "".

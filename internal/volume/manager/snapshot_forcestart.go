@@ -24,8 +24,9 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 		}
 		state, err := g.m.iod.state(ctx)
 		if err == nil && volumeState(state, v.Id).GetSnapshots().GetError() != "" {
-			return refused("volume %s belongs to replica %s, whose other sites would not know that it has lost writes: "+
-				"run holdfast replica repair %[2]s %[1]s, or holdfast replica delete %[2]s --force --abandon first",
+			return refused("volume %s belongs to replica %s, whose other sites would not know that it has lost "+
+				"writes: run holdfast replica repair %[2]s %[1]s, or holdfast replica delete %[2]s "+
+				"--force --abandon first",
 				v.Name, g.replicas.name(log))
 		}
 		return err
@@ -34,7 +35,7 @@ func (g *group) startWithLog(ctx context.Context, next *recordpb.Group, v *recor
 	if !whole && v.Cache != nil && len(layout.Cached(next, v)) > 0 {
 		return refused("cache %s has no complete copy here, and an older one would give its snapshots wrong blocks. "+
 			"Bring back the disks that are missing (holdfast disk list), or delete these: %s",
-			v.Name, few(volumeNames(layout.Cached(next, v))))
+			v.Name, shortList(volumeNames(layout.Cached(next, v))))
 	}
 	if err := g.startVolume(next, v, force); err != nil {
 		return err
@@ -77,7 +78,7 @@ func (g *group) renewLog(next *recordpb.Group, v *recordpb.Volume) error {
 		v.Tracking = nil
 		return nil
 	}
-	log, err := layout.NewLog(g.without(next, nil), v, g.m.newID)
+	log, err := layout.NewLog(g.allocatable(next, nil), v, g.m.newID)
 	if err != nil {
 		return fmt.Errorf("%w; without snapshots it needs none", err)
 	}

@@ -25,7 +25,7 @@ func (g *group) whileFrozen(
 ) (thawFaults, error) {
 	warn := func(why any) {
 		g.m.announce("snapshot.unfrozen", "snapshots of %s in group %s are as after a power cut: %v",
-			few(volumeNames(all)), g.Config().Name, why)
+			shortList(volumeNames(all)), g.Config().Name, why)
 	}
 	f, unfrozen := g.freeze(ctx, all, false)
 	if unfrozen != nil && p == freezeOrFail {
@@ -45,7 +45,7 @@ func (g *group) whileFrozen(
 	case unfrozen != nil:
 		warn(unfrozen)
 	case len(f.older) > 0:
-		warn("node " + few(f.older) + " runs a release that can't freeze")
+		warn("node " + shortList(f.older) + " runs a release that can't freeze")
 	}
 	return f.stuck, nil
 }
@@ -78,7 +78,7 @@ func (t thawFaults) err(taken []*recordpb.Volume) error {
 		return nil
 	}
 	return refused("the snapshots are taken (%s), but an application or a file system may still be frozen: %s. "+
-		"Thaw it yourself", few(volumeNames(taken)), strings.Join(t, "; "))
+		"Thaw it yourself", shortList(volumeNames(taken)), strings.Join(t, "; "))
 }
 
 // sourcesOfSnapshots returns each source once.

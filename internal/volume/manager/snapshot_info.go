@@ -26,7 +26,7 @@ func (s snapshotService) List(ctx context.Context, q *v1.ListSnapshotsRequest) (
 		groups = []*group{g}
 	}
 	m := &v1.ListSnapshotsResponse{}
-	state := s.look(ctx, groups...).state
+	state := s.observe(ctx, groups...).state
 	for _, g := range groups {
 		g.listSnapshots(m, state)
 	}
@@ -36,7 +36,7 @@ func (s snapshotService) List(ctx context.Context, q *v1.ListSnapshotsRequest) (
 	shared, _ := s.cluster.sharedGroups(ctx) // as far as the other nodes answer
 	for _, g := range shared {
 		if to := s.cluster.otherMaster(g); to != nil {
-			r, err := s.cluster.ship(ctx, to, &v1.ListSnapshotsRequest{Group: g.Config.Name}, peerPatience)
+			r, err := s.cluster.forward(ctx, to, &v1.ListSnapshotsRequest{Group: g.Config.Name}, peerTimeout)
 			if err == nil {
 				proto.Merge(m, r)
 			}
@@ -80,7 +80,7 @@ func (g *group) listSnapshots(m *v1.ListSnapshotsResponse, state *iodpb.StateRes
 
 // snapshotInfos of some snapshots as they are now.
 func (g *group) snapshotInfos(ctx context.Context, list []*recordpb.Volume) (infos []*v1.SnapshotInfo) {
-	state := g.m.look(ctx, g).state
+	state := g.m.observe(ctx, g).state
 	for _, was := range list {
 		if v := volumeByID(g.Config(), was.Id); v != nil {
 			infos = append(infos, g.snapshotInfo(v, state))
@@ -151,7 +151,7 @@ func (g *group) snapshotFacts(v *recordpb.Volume, state *iodpb.StateResponse) *s
 	return f
 }
 
-// absence says why a volume itself is not served with complete data; "": it is.
+// absence says why a volume itself is not served with complete data, or returns "".
 func (g *group) absence(v *recordpb.Volume, live *iodpb.VolumeState) string {
 	c := g.Config()
 	switch {
@@ -159,20 +159,21 @@ func (g *group) absence(v *recordpb.Volume, live *iodpb.VolumeState) string {
 		return fmt.Sprintf("%s is stopped: holdfast volume start %s/%[1]s", v.Name, c.Name)
 	case live == nil && !startable(v) && v.Snapshot.GetPhase() != layout.BreakingOff:
 		return fmt.Sprintf("no complete copy of %s is left", v.Name)
-	case live == nil || replaces(v, live.Table):
-		return fmt.Sprintf("%s is not served: %s", v.Name, cmp.Or(g.idle[string(v.Id)], "the data path is not ready"))
+	case live == nil || replacesContent(v, live.Table):
+		return fmt.Sprintf("%s is not served: %s", v.Name,
+			cmp.Or(g.unservable[string(v.Id)], "the data path is not ready"))
 	case live.Leaving:
 		return fmt.Sprintf("%s is being taken out of service", v.Name)
-	case g.onlyOn(c, v) != "":
-		return fmt.Sprintf("%s, and with it %s", missingDisk(g.onlyOn(c, v)), v.Name)
-	case v.Tracking != nil && g.onlyOn(c, volumeByID(c, v.Tracking.Log)) != "":
-		disk := g.onlyOn(c, volumeByID(c, v.Tracking.Log))
+	case g.missingSoleDisk(c, v) != "":
+		return fmt.Sprintf("%s, and with it %s", missingDisk(g.missingSoleDisk(c, v)), v.Name)
+	case v.Tracking != nil && g.missingSoleDisk(c, volumeByID(c, v.Tracking.Log)) != "":
+		disk := g.missingSoleDisk(c, volumeByID(c, v.Tracking.Log))
 		return fmt.Sprintf("%s, and with it the log of %s", missingDisk(disk), v.Name)
 	}
 	return ""
 }
 
-// brokenBy says why the content of a snapshot is lost; "": it is not, or v is no snapshot.
+// brokenBy says why the content of a snapshot is lost, or returns "".
 func (g *group) brokenBy(v *recordpb.Volume, state *iodpb.StateResponse) string {
 	if v == nil || !layout.Saved(v) {
 		return ""
@@ -180,7 +181,7 @@ func (g *group) brokenBy(v *recordpb.Volume, state *iodpb.StateResponse) string 
 	return g.snapshotFacts(v, state).Lost()
 }
 
-// unavailable says why a volume, or one that it reads through, is not served now; "": all are.
+// unavailable says why a volume, or one that it reads through, is not served now, or returns "".
 func (g *group) unavailable(v *recordpb.Volume, state *iodpb.StateResponse) string {
 	return g.snapshotFacts(v, state).Away()
 }
@@ -191,7 +192,7 @@ func unfitSnapshot(v *recordpb.Volume, verdict snapshot.Verdict) error {
 		cmp.Or(verdict.Reason, "holdfast task watch shows how far that is"))
 }
 
-// judgeSnapshots adds what snapshots mean for the health of a volume, and says why it fails; "": it does not.
+// judgeSnapshots adds what snapshots mean for the health of a volume, and says why it fails, or returns "".
 func (g *group) judgeSnapshots(j *verdict, v *recordpb.Volume, state *iodpb.StateResponse) string {
 	c := g.Config()
 	live := volumeState(state, v.Id).GetSnapshots()

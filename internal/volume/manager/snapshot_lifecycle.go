@@ -29,7 +29,7 @@ func (s snapshotService) withSnapshots(
 		if err != nil {
 			return err
 		}
-		return f(g, list, byCaller(ctx, "snapshot "+verb+" "+few(q.GetSnapshots())))
+		return f(g, list, byCaller(ctx, "snapshot "+verb+" "+shortList(q.GetSnapshots())))
 	})
 }
 
@@ -38,16 +38,16 @@ func (s snapshotService) Delete(
 ) (*v1.DeleteSnapshotsResponse, error) {
 	err := s.withSnapshots(ctx, q, "delete", func(g *group, list []*recordpb.Volume, why cause) error {
 		defer g.reclaimSnapshots(ctx, g.Config())
-		state := s.look(ctx, g).state
-		apply := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
-			if err := g.keepsFallback(v, q); err != nil {
+		state := s.observe(ctx, g).state
+		apply := editEach(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+			if err := g.checkFallbackKept(v, q); err != nil {
 				return err
 			}
 			source := layout.SourceOf(next, v)
 			stuck := g.copyStuck(next, v, state)
-			if stuck != "" && layout.Restoring(next, v) && goesBack(source) {
+			if stuck != "" && layout.Restoring(next, v) && isReverting(source) {
 				return refused("%s goes back to its last usable state, and that can't go on: %s. %s",
-					source.Name, stuck, goingBackAdvice(next, source))
+					source.Name, stuck, revertAdvice(next, source))
 			}
 			if stuck != "" && layout.Restoring(next, v) && !q.Force {
 				return refused("%s is being restored from %s, and that can't go on: %s; --force gives it up, and "+
@@ -60,12 +60,12 @@ func (s snapshotService) Delete(
 			}
 			return deleteSnapshot(next, v)
 		})
-		return g.carryOut(ctx, snapshotPlan{why: why, apply: apply, evicted: list, force: q.Force})
+		return g.executePlan(ctx, snapshotPlan{why: why, apply: apply, evicted: list, force: q.Force})
 	})
 	return &v1.DeleteSnapshotsResponse{}, err
 }
 
-// copyStuck says why a copy between a snapshot and its source could not go on now; "": it could.
+// copyStuck says why a copy between a snapshot and its source could not go on now, or returns "".
 func (g *group) copyStuck(c *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) string {
 	source := layout.SourceOf(c, v)
 	layer := volumeState(state, source.Id).GetSnapshots()
@@ -85,7 +85,7 @@ func abortCopy(next *recordpb.Group, v *recordpb.Volume) error {
 	return nil
 }
 
-// keepAdvice is a clause that names the way to end a stuck copy without the loss of a snapshot; "": there is none.
+// keepAdvice is a clause that names the way to end a stuck copy without the loss of a snapshot, or returns "".
 func keepAdvice(c *recordpb.Group, v *recordpb.Volume) string {
 	if v.GetSnapshot() == nil || v.Snapshot.Kind == layout.SpaceOptimised {
 		return ""
@@ -96,7 +96,7 @@ func keepAdvice(c *recordpb.Group, v *recordpb.Volume) string {
 
 // deleteSnapshot from the records. One that has snapshots of its own only gives up its name and its users.
 func deleteSnapshot(next *recordpb.Group, v *recordpb.Volume) error {
-	if err := cmp.Or(offered(next, v), inNoSet(next, v)); err != nil {
+	if err := cmp.Or(checkUsable(next, v), checkNotInSet(next, v)); err != nil {
 		return err
 	}
 	if len(layout.SnapshotsOf(next, v)) == 0 {
@@ -125,11 +125,11 @@ func dropSnapshot(next *recordpb.Group, v *recordpb.Volume) error {
 	return nil
 }
 
-// childless refuses a snapshot whose content other snapshots still need.
-func childless(c *recordpb.Group, v *recordpb.Volume) error {
+// checkNoChildren refuses a snapshot whose content other snapshots still need.
+func checkNoChildren(c *recordpb.Group, v *recordpb.Volume) error {
 	if children := layout.SnapshotsOf(c, v); len(children) > 0 {
 		return refused("snapshot %s has snapshots of its own: delete them first (%s)",
-			v.Name, few(volumeNames(children)))
+			v.Name, shortList(volumeNames(children)))
 	}
 	return nil
 }
@@ -140,9 +140,9 @@ func (s snapshotService) Refresh(
 	m := &v1.RefreshSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "refresh", func(g *group, list []*recordpb.Volume, why cause) error {
 		g.replicas.awaitApplied(ctx, sourcesOfSnapshots(g.Config(), list))
-		state := s.look(ctx, g).state
-		equip := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
-			if err := g.worthRefreshing(v, state); err != nil {
+		state := s.observe(ctx, g).state
+		equip := editEach(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+			if err := g.checkRefresh(v, state); err != nil {
 				return err
 			}
 			if v.Snapshot.Kind == layout.BrokenOff {
@@ -152,11 +152,11 @@ func (s snapshotService) Refresh(
 			return g.chooseCache(next, layout.SourceOf(next, v), "")
 		})
 		var stuck thawFaults
-		p := snapshotPlan{why: why, equip: equip, apply: eachOf(list, g.refresh), evicted: list, stuck: &stuck}
+		p := snapshotPlan{why: why, prepare: equip, apply: editEach(list, g.refresh), evicted: list, stuck: &stuck}
 		if !q.NoFreeze {
 			p.frozen = sourcesOfSnapshots(g.Config(), list)
 		}
-		if err := g.carryOut(ctx, p); err != nil {
+		if err := g.executePlan(ctx, p); err != nil {
 			return err
 		}
 		m.Snapshots = g.snapshotInfos(ctx, list)
@@ -164,8 +164,8 @@ func (s snapshotService) Refresh(
 	})
 }
 
-// worthRefreshing refuses to give up a ready snapshot for content that is known to be bad.
-func (g *group) worthRefreshing(v *recordpb.Volume, state *iodpb.StateResponse) error {
+// checkRefresh refuses to give up a ready snapshot for content that is known to be bad.
+func (g *group) checkRefresh(v *recordpb.Volume, state *iodpb.StateResponse) error {
 	c := g.Config()
 	source := layout.SourceOf(c, v)
 	var flaw string
@@ -186,7 +186,7 @@ func (g *group) worthRefreshing(v *recordpb.Volume, state *iodpb.StateResponse) 
 func (g *group) refresh(next *recordpb.Group, v *recordpb.Volume) error {
 	source := layout.SourceOf(next, v)
 	since := divergence(v)
-	if err := cmp.Or(offered(next, v), childless(next, v), steady(next, source)); err != nil {
+	if err := cmp.Or(checkUsable(next, v), checkNoChildren(next, v), checkSteady(next, source)); err != nil {
 		return err
 	}
 	g.stamp(v.Snapshot)
@@ -201,7 +201,7 @@ func (g *group) refresh(next *recordpb.Group, v *recordpb.Volume) error {
 		since = nil // no map names what it lacks
 	}
 	if v.Length != source.Length {
-		grown, err := layout.Resize(g.without(next, v), v.Name, source.Length)
+		grown, err := layout.Resize(g.allocatable(next, v), v.Name, source.Length)
 		if err != nil {
 			return err
 		}
@@ -223,12 +223,14 @@ func (s snapshotService) Reattach(
 		for _, v := range list {
 			m.Sources = append(m.Sources, layout.SourceOf(g.Config(), v).Name)
 		}
-		apply := eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+		apply := editEach(list, func(next *recordpb.Group, v *recordpb.Volume) error {
 			if v.Snapshot.Kind != layout.BrokenOff {
 				return refused("snapshot %s never was a mirror: holdfast snapshot refresh updates it", v.Name)
 			}
 			source := layout.SourceOf(next, v)
-			if err := cmp.Or(offered(next, v), childless(next, v), inNoSet(next, v), steady(next, source)); err != nil {
+			err := cmp.Or(checkUsable(next, v), checkNoChildren(next, v), checkNotInSet(next, v),
+				checkSteady(next, source))
+			if err != nil {
 				return err
 			}
 			v.Snapshot.Phase = layout.Reattaching
@@ -240,7 +242,7 @@ func (s snapshotService) Reattach(
 			}
 			return nil
 		})
-		state := s.look(ctx, g).state
+		state := s.observe(ctx, g).state
 		for _, v := range list {
 			if why := g.unavailable(v, state); why != "" {
 				return refused("snapshot %s can't be reattached now: %s", v.Name, why)
@@ -251,7 +253,7 @@ func (s snapshotService) Reattach(
 					v.Name, why, g.Config().Name)
 			}
 		}
-		return g.carryOut(ctx, snapshotPlan{why: why, apply: apply, evicted: list})
+		return g.executePlan(ctx, snapshotPlan{why: why, apply: apply, evicted: list})
 	})
 }
 
@@ -259,8 +261,8 @@ func (s snapshotService) Dissociate(
 	ctx context.Context, q *v1.DissociateSnapshotsRequest,
 ) (*v1.DissociateSnapshotsResponse, error) {
 	err := s.withSnapshots(ctx, q, "dissociate", func(g *group, list []*recordpb.Volume, why cause) error {
-		state := s.look(ctx, g).state
-		return g.edit(ctx, why, false, eachOf(list, func(next *recordpb.Group, v *recordpb.Volume) error {
+		state := s.observe(ctx, g).state
+		return g.edit(ctx, why, false, editEach(list, func(next *recordpb.Group, v *recordpb.Volume) error {
 			if v.Snapshot.Kind == layout.SpaceOptimised {
 				return refused("snapshot %s has no disks of its own: take a snapshot of it with --kind full", v.Name)
 			}
@@ -272,7 +274,7 @@ func (s snapshotService) Dissociate(
 			if err := g.abandonIfLost(ctx, layout.SourceOf(next, v)); err != nil {
 				return err
 			}
-			if err := steady(next, v); err != nil || v.Snapshot.Kind == layout.FullSized {
+			if err := checkSteady(next, v); err != nil || v.Snapshot.Kind == layout.FullSized {
 				v.Snapshot = nil
 				return err
 			}
@@ -290,17 +292,17 @@ func (s snapshotService) Dissociate(
 // abandonIfLost has iod end a volume whose disks are missing. It takes no new table while requests wait for them.
 func (g *group) abandonIfLost(ctx context.Context, v *recordpb.Volume) error {
 	c := g.Config()
-	disk := g.onlyOn(c, volumeByID(c, v.Id))
+	disk := g.missingSoleDisk(c, volumeByID(c, v.Id))
 	if disk == "" {
 		return nil
 	}
-	g.idle[string(v.Id)] = missingDisk(disk)
+	g.unservable[string(v.Id)] = missingDisk(disk)
 	return g.abandon(ctx, []*recordpb.Volume{v})
 }
 
-// keepsFallback refuses to delete the state that a takeover goes back to, unless all of it goes by force: a part would
-// be restored as if it were whole.
-func (g *group) keepsFallback(v *recordpb.Volume, q *v1.DeleteSnapshotsRequest) error {
+// checkFallbackKept refuses to delete the state that a takeover goes back to, unless all of it goes by force: a part
+// would be restored as if it were whole.
+func (g *group) checkFallbackKept(v *recordpb.Volume, q *v1.DeleteSnapshotsRequest) error {
 	if !layout.Fallback(v) {
 		return nil
 	}

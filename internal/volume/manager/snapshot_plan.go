@@ -47,8 +47,10 @@ func (s snapshotService) exclusively(ctx context.Context, name string, f func(g 
 // A snapshotPlan is a change that iod can only make with logs and caches in force. So it takes two: V14.
 type snapshotPlan struct {
 	why cause
-	// equip gives volumes their logs and caches, and apply does the rest. Both change nothing but the records.
-	equip, apply edit
+	// prepare is the first change, which gives volumes their logs and caches. It may be nil.
+	prepare edit
+	// apply is the second change. Like prepare it must change nothing but the records, since a dry run calls both.
+	apply edit
 	// evicted volumes lose their users, who must not be there unless force.
 	evicted []*recordpb.Volume
 	force   bool
@@ -57,15 +59,15 @@ type snapshotPlan struct {
 	policy freezePolicy
 	// stuck gets what has failed to thaw, unless it is nil.
 	stuck *thawFaults
-	// settled: a replica waits for these snapshots at a message, and its log may have gone on since.
+	// settled is true if a replica waits for these snapshots at a message, and its log may have gone on since.
 	settled bool
 }
 
-// rehearse a plan on a copy of the records, so that a refusal of its second change leaves nothing of the first.
-func (g *group) rehearse(p snapshotPlan) (*draft, error) {
+// dryRun tries a plan on a copy of the records, so that a refusal of its second change leaves nothing of the first.
+func (g *group) dryRun(p snapshotPlan) (*draft, error) {
 	return g.draft(func(next *recordpb.Group) error {
-		if p.equip != nil {
-			if err := p.equip(next); err != nil {
+		if p.prepare != nil {
+			if err := p.prepare(next); err != nil {
 				return err
 			}
 		}
@@ -73,23 +75,23 @@ func (g *group) rehearse(p snapshotPlan) (*draft, error) {
 	})
 }
 
-// carryOut a plan. The caller has g.snapshots.busy.
-func (g *group) carryOut(ctx context.Context, p snapshotPlan) error {
-	rehearsed, err := g.rehearse(p)
+// executePlan makes the changes of a plan. The caller has g.snapshots.busy.
+func (g *group) executePlan(ctx context.Context, p snapshotPlan) error {
+	rehearsed, err := g.dryRun(p)
 	if rehearsed == nil {
 		return err
 	}
-	uses, cutOff := g.uses(ctx, p.evicted), false
+	uses, cutOff := g.openUses(ctx, p.evicted), false
 	if len(uses) > 0 && !p.force {
 		return refused("%s; unmount and detach first", strings.Join(uses, "; "))
 	}
-	if p.equip != nil {
-		if err := g.edit(ctx, cause{p.why.actor, progress}, false, p.equip); err != nil {
+	if p.prepare != nil {
+		if err := g.edit(ctx, cause{p.why.actor, progress}, false, p.prepare); err != nil {
 			return err
 		}
 		// This waits also for another node, and for a schedule: neither repeats the command.
-		own := context.WithValue(ctx, requestKey{}, request{until: g.m.Now() + iodPatience})
-		if err := g.m.patiently(own, func() error { return g.readyFor(ctx, rehearsed) }); err != nil {
+		own := context.WithValue(ctx, requestKey{}, request{until: g.m.Now() + iodTimeout})
+		if err := g.m.retryTransient(own, func() error { return g.checkMomentsReady(ctx, rehearsed) }); err != nil {
 			return err
 		}
 	}
@@ -115,7 +117,7 @@ func (g *group) carryOut(ctx context.Context, p snapshotPlan) error {
 		return nil
 	})
 	if err != nil {
-		g.misaligned++ // what was evicted is presented again
+		g.alignWakeups++ // what was evicted is presented again
 	}
 	if err != nil && cutOff {
 		return refused("%v; users were cut off before that, and have to mount again", forCaller(err))
@@ -123,8 +125,8 @@ func (g *group) carryOut(ctx context.Context, p snapshotPlan) error {
 	return err
 }
 
-// readyFor says why iod can't take the moments of a change yet.
-func (g *group) readyFor(ctx context.Context, change *draft) error {
+// checkMomentsReady says why iod can't take the moments of a change yet.
+func (g *group) checkMomentsReady(ctx context.Context, change *draft) error {
 	state, err := g.m.iod.state(ctx)
 	if err != nil {
 		return err
@@ -149,14 +151,14 @@ func (g *group) readyFor(ctx context.Context, change *draft) error {
 			why = "its copies are being compared after a crash"
 		}
 		if why != "" {
-			return passing{refused("no snapshot of %s can be taken now: %s", source.Name, why)}
+			return transient{refused("no snapshot of %s can be taken now: %s", source.Name, why)}
 		}
 	}
 	return nil
 }
 
 func namedSnapshots(c *recordpb.Group, names []string) ([]*recordpb.Volume, error) {
-	list, err := named(c, names)
+	list, err := volumesNamed(c, names)
 	for _, v := range list {
 		if v.Snapshot == nil {
 			return nil, invalid("volume %s is no snapshot; holdfast snapshot list %s has all", v.Name, c.Name)

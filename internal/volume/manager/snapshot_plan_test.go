@@ -79,7 +79,7 @@ func TestUnfitForSnapshots(t *testing.T) {
 		t.Errorf("a cache on the source's failing disk: %v", err)
 	}
 	source.Relayout = &recordpb.Relayout{}
-	if err := steady(c, source); err == nil || !strings.Contains(err.Error(), "being relaid") {
+	if err := checkSteady(c, source); err == nil || !strings.Contains(err.Error(), "being relaid") {
 		t.Errorf("a volume that is being relaid: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func (g *group) replayLogs(ctx context.Context, why cause) error {
 	g.snapshots.replaying = slices.DeleteFunc(g.snapshots.replaying, deleted)
 	var due []*recordpb.Volume
 	for _, v := range c.Volumes {
-		if holds(g.snapshots.replaying, v.Id) && offered(c, v) == nil {
+		if containsID(g.snapshots.replaying, v.Id) && checkUsable(c, v) == nil {
 			due = append(due, v)
 		}
 	}
@@ -57,14 +57,14 @@ func (g *group) replayLogs(ctx context.Context, why cause) error {
 			return slices.ContainsFunc(due, func(v *recordpb.Volume) bool { return string(v.Id) == string(id) })
 		})
 	}()
-	readOnly := eachOf(due, func(_ *recordpb.Group, v *recordpb.Volume) error {
+	readOnly := editEach(due, func(_ *recordpb.Group, v *recordpb.Volume) error {
 		v.ReadOnly = true
 		return g.evict(ctx, v.Id, true) // users who have come meanwhile were told that they may write
 	})
-	own := context.WithValue(ctx, requestKey{}, request{until: m.Now() + iodPatience})
-	err := m.patiently(own, func() error { return g.edit(ctx, cause{why.actor, progress}, false, readOnly) })
+	own := context.WithValue(ctx, requestKey{}, request{until: m.Now() + iodTimeout})
+	err := m.retryTransient(own, func() error { return g.edit(ctx, cause{why.actor, progress}, false, readOnly) })
 	if err != nil {
-		return refused("snapshots %s are taken, but still writable: %v", few(volumeNames(due)), forCaller(err))
+		return refused("snapshots %s are taken, but still writable: %v", shortList(volumeNames(due)), forCaller(err))
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (g *group) replayLog(ctx context.Context, v *recordpb.Volume) error {
 	if _, err := m.iod.exportDevice(ctx, v.Id, device, false); err != nil {
 		return err
 	}
-	limited, cancel := m.WithTimeout(ctx, iodPatience)
+	limited, cancel := m.WithTimeout(ctx, iodTimeout)
 	defer cancel()
 	err := m.FileSystems.Replay(limited, device.Link)
 	return errors.Join(err, g.withdraw(ctx, v, device.Link, err != nil))

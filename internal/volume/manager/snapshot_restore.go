@@ -19,20 +19,20 @@ func (s snapshotService) Restore(
 ) (*v1.RestoreSnapshotsResponse, error) {
 	m := &v1.RestoreSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "restore", func(g *group, list []*recordpb.Volume, why cause) error {
-		r := &restoration{g: g, snapshots: list, state: s.look(ctx, g).state}
+		r := &restorePlan{g: g, snapshots: list, state: s.observe(ctx, g).state}
 		if err := r.assess(m); err != nil {
 			return err
 		}
 		if name := g.replicas.lackingBlocks(r.sources, r.state); name != "" && !q.NoUndo {
 			return refused("replica %s lacks blocks, so no snapshot can keep the state before: use --no-undo", name)
 		}
-		if uses := g.uses(ctx, list); len(uses) > 0 {
-			return refused("%s, and must not change during the restore; unmount and detach first", few(uses))
+		if uses := g.openUses(ctx, list); len(uses) > 0 {
+			return refused("%s, and must not change during the restore; unmount and detach first", shortList(uses))
 		}
-		for _, use := range g.uses(ctx, r.sources) {
+		for _, use := range g.openUses(ctx, r.sources) {
 			m.Risks = append(m.Risks, use+", where all reads and writes would fail")
 		}
-		r.undo = &taking{
+		r.undo = &snapshotBatch{
 			CreateSnapshotsRequest: &v1.CreateSnapshotsRequest{ReadOnly: true, Comment: "the state before a restore"},
 			g:                      g, kind: layout.SpaceOptimised, suffix: "undo-" + s.timeLabel(),
 		}
@@ -40,38 +40,38 @@ func (s snapshotService) Restore(
 			r.undo.sources = r.sources
 		}
 		p := snapshotPlan{
-			why: why, equip: r.equip, apply: r.apply, evicted: slices.Concat(list, r.sources), force: q.Force,
+			why: why, prepare: r.prepare, apply: r.apply, evicted: slices.Concat(list, r.sources), force: q.Force,
 		}
-		if _, err := g.rehearse(p); err != nil || q.DryRun {
+		if _, err := g.dryRun(p); err != nil || q.DryRun {
 			return err
 		}
 		if len(m.Risks) > 0 && !q.Force {
 			return refused("%s. Change that first, or accept it with --force", strings.Join(m.Risks, "; "))
 		}
-		err := g.carryOut(ctx, p)
+		err := g.executePlan(ctx, p)
 		m.Undo = volumeNames(r.undo.taken)
 		return err
 	})
 }
 
-// A restoration gives sources the content of snapshots, all in one change.
-type restoration struct {
+// A restorePlan gives sources the content of snapshots, all in one change.
+type restorePlan struct {
 	g     *group
 	state *iodpb.StateResponse
 	// sources and differ, the bytes to copy, are in the order of the snapshots.
 	snapshots, sources []*recordpb.Volume
 	differ             []int64
-	undo               *taking
-	// reverting: a replica goes back to its own last usable state, which its log must not have.
+	undo               *snapshotBatch
+	// reverting is true if a replica goes back to its own last usable state, which its log must not have.
 	reverting bool
 }
 
-// logged: a source is restored through its replica's log.
-func (r *restoration) logged(source *recordpb.Volume) bool {
+// logged reports whether a source is restored through its replica's log.
+func (r *restorePlan) logged(source *recordpb.Volume) bool {
 	return source.Binding != nil && !r.reverting
 }
 
-func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
+func (r *restorePlan) assess(m *v1.RestoreSnapshotsResponse) error {
 	c := r.g.Config()
 	for _, v := range r.snapshots {
 		info := r.g.snapshotInfo(v, r.state)
@@ -118,9 +118,9 @@ func (r *restoration) assess(m *v1.RestoreSnapshotsResponse) error {
 	return nil
 }
 
-// equip makes room for all that the restore overwrites and other snapshots need.
-func (r *restoration) equip(next *recordpb.Group) error {
-	if err := r.undo.equip(next); err != nil {
+// prepare makes room for all that the restore overwrites and other snapshots need.
+func (r *restorePlan) prepare(next *recordpb.Group) error {
+	if err := r.undo.prepare(next); err != nil {
 		return err
 	}
 	needs := map[string]int64{}
@@ -149,13 +149,13 @@ func (r *restoration) equip(next *recordpb.Group) error {
 	return nil
 }
 
-func (r *restoration) apply(next *recordpb.Group) error {
+func (r *restorePlan) apply(next *recordpb.Group) error {
 	if err := r.undo.apply(next); err != nil {
 		return err
 	}
-	return eachOf(r.snapshots, func(next *recordpb.Group, v *recordpb.Volume) error {
+	return editEach(r.snapshots, func(next *recordpb.Group, v *recordpb.Volume) error {
 		source := layout.SourceOf(next, v)
-		if err := cmp.Or(steady(next, source), steady(next, v)); err != nil {
+		if err := cmp.Or(checkSteady(next, source), checkSteady(next, v)); err != nil {
 			return err
 		}
 		fill := &recordpb.Fill{Id: r.g.m.newMoment(), From: &recordpb.Point{Volume: v.Id}, Since: divergence(v)}
@@ -176,7 +176,7 @@ func (r *restoration) apply(next *recordpb.Group) error {
 	})(next)
 }
 
-// fillObstacle says why the copy into a volume can't go on, and the way out of a restore; "": it can, or there is none.
+// fillObstacle says why the copy into a volume can't go on, and the way out of a restore, or returns "".
 func fillObstacle(c *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) string {
 	fill := v.Tracking.GetFill()
 	state := live.GetSnapshots().GetFill()
@@ -186,8 +186,8 @@ func fillObstacle(c *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState
 	if fillKind(v) != "restore" {
 		return state.Error
 	}
-	if goesBack(v) {
-		return state.Error + ". " + goingBackAdvice(c, v)
+	if isReverting(v) {
+		return state.Error + ". " + revertAdvice(c, v)
 	}
 	original := volumeByID(c, layout.Original(fill))
 	command := fmt.Sprintf("delete %s/%s --force", c.Name, original.GetName())
@@ -217,14 +217,14 @@ func restoreEnded(c *recordpb.Group, volumes []*recordpb.Volume) error {
 	return nil
 }
 
-// goesBack: a replicated volume is being restored to its last usable state, below its replica.
-func goesBack(v *recordpb.Volume) bool {
+// isReverting reports whether a replicated volume is being restored to its last usable state, below its replica.
+func isReverting(v *recordpb.Volume) bool {
 	return v.GetBinding() != nil && v.Tracking.GetFill() != nil && fillKind(v) == "restore" && !layout.Rewriting(v)
 }
 
-// goingBackAdvice is for such a restore that can't end. It is never simply given up: the replica would go on with
-// blocks that its history does not have.
-func goingBackAdvice(c *recordpb.Group, v *recordpb.Volume) string {
+// revertAdvice is for a revert that can't end. A revert is never simply given up: the replica would go on with blocks
+// that its history does not have.
+func revertAdvice(c *recordpb.Group, v *recordpb.Volume) string {
 	r := c.Name + "/" + layout.LogOf(c, v).Replica.Config.Name
 	return fmt.Sprintf("If that is for good, holdfast replica repair %s %s fills the volume from another site. If no "+
 		"site has a usable copy, run holdfast replica delete %[1]s --force --abandon and holdfast snapshot delete "+

@@ -46,7 +46,7 @@ func (s snapshotService) SetSchedule(ctx context.Context, q *v1.SetScheduleReque
 	m := &v1.SetScheduleResponse{}
 	return m, s.exclusively(ctx, q.Group, func(g *group) error {
 		c := g.Config()
-		t, err := g.newTaking(&v1.CreateSnapshotsRequest{Sources: q.Sources, Cache: q.Cache, ReadOnly: true})
+		t, err := g.newSnapshotBatch(&v1.CreateSnapshotsRequest{Sources: q.Sources, Cache: q.Cache, ReadOnly: true})
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func dropSchedule(next *recordpb.Group, name string) {
 func scheduled(c *recordpb.Group, r *recordpb.Schedule) *v1.SnapshotSources {
 	sources := &v1.SnapshotSources{VolumeSet: r.VolumeSet, All: r.VolumeSet == "" && len(r.Volumes) == 0}
 	for _, v := range c.Volumes {
-		if holds(r.Volumes, v.Id) {
+		if containsID(r.Volumes, v.Id) {
 			sources.Volumes = append(sources.Volumes, v.Name)
 		}
 	}
@@ -113,10 +113,10 @@ func scheduled(c *recordpb.Group, r *recordpb.Schedule) *v1.SnapshotSources {
 }
 
 // onSchedule takes the snapshots and records their turn in one change, so that no master repeats or skips it.
-func (t *taking) onSchedule(ctx context.Context, why cause, r *recordpb.Schedule, turn time.Time) error {
+func (t *snapshotBatch) onSchedule(ctx context.Context, why cause, r *recordpb.Schedule, turn time.Time) error {
 	t.suffix, r = r.Name+"-"+t.suffix, proto.CloneOf(r)
 	r.Last = timestamppb.New(turn)
-	p := snapshotPlan{why: why, equip: t.equip, frozen: t.sources, policy: freezeIfPossible, stuck: &t.stuck}
+	p := snapshotPlan{why: why, prepare: t.prepare, frozen: t.sources, policy: freezeIfPossible, stuck: &t.stuck}
 	p.apply = func(next *recordpb.Group) error {
 		dropSchedule(next, r.Name)
 		next.Schedules = append(next.Schedules, r)
@@ -127,7 +127,7 @@ func (t *taking) onSchedule(ctx context.Context, why cause, r *recordpb.Schedule
 		}
 		return err
 	}
-	err := t.g.carryOut(ctx, p)
+	err := t.g.executePlan(ctx, p)
 	if err == nil {
 		delete(t.g.snapshots.failures, r.Name)
 	}
@@ -163,12 +163,12 @@ func (g *group) tendSchedules(ctx context.Context) error {
 				m.announce("snapshot.missed", "schedule %s/%s takes no snapshots: %v", g.Config().Name, r.Name, err)
 			}
 		}
-		state := m.look(ctx, g).state
+		state := m.observe(ctx, g).state
 		ready := func(v *recordpb.Volume) bool { return g.judgeSnapshot(v, state).State == snapshot.Ready }
 		for _, v := range expired(g.Config(), r, ready) { // one that is in use waits for a later turn
 			one := []*recordpb.Volume{v}
-			p := snapshotPlan{why: cause{"vold", progress}, apply: eachOf(one, deleteSnapshot), evicted: one}
-			faults = append(faults, g.carryOut(ctx, p))
+			p := snapshotPlan{why: cause{"vold", progress}, apply: editEach(one, deleteSnapshot), evicted: one}
+			faults = append(faults, g.executePlan(ctx, p))
 		}
 	}
 	return errors.Join(faults...)
@@ -180,7 +180,7 @@ func (g *group) takeTurn(ctx context.Context, r *recordpb.Schedule, turn time.Ti
 	if proto.Size(q.Sources) == 0 {
 		return errors.New("its volumes have left the group")
 	}
-	t, err := g.newTaking(q)
+	t, err := g.newSnapshotBatch(q)
 	if err != nil {
 		return err
 	}

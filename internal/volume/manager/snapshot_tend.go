@@ -15,7 +15,7 @@ import (
 // keepSnapshots starts the work on a group's snapshots. Caches grow in a fiber of their own, as snapshots break if
 // that waits for a command.
 func (g *group) keepSnapshots() {
-	news := func() [3]uint64 { return [3]uint64{g.snapshots.wakeups, g.Config().Generation, g.aligned} }
+	news := func() [3]uint64 { return [3]uint64{g.snapshots.wakeups, g.Config().Generation, g.alignedWith} }
 	involved := func(v *recordpb.Volume) bool { return roleOf(v) != "" }
 	run := func(every time.Duration, waits string, work func(context.Context) error) {
 		keep(g.life, g.m, every, news, func() error {
@@ -24,7 +24,7 @@ func (g *group) keepSnapshots() {
 			}
 			err := work(g.life)
 			if g.life.Err() == nil {
-				return g.m.report(err, waits, "group", g.Config().Name)
+				return g.m.warnOnce(err, waits, "group", g.Config().Name)
 			}
 			return nil
 		})
@@ -48,8 +48,8 @@ func (g *group) tidySnapshots(ctx context.Context) error {
 		before := g.Config()
 		var faults []error
 		for _, v := range before.Volumes {
-			if action, f := g.chore(v, state); f != nil {
-				faults = append(faults, g.upkeep(ctx, action, eachOf([]*recordpb.Volume{v}, f)))
+			if action, f := g.nextCleanup(v, state); f != nil {
+				faults = append(faults, g.upkeep(ctx, action, editEach([]*recordpb.Volume{v}, f)))
 			}
 		}
 		for _, v := range layout.Snapshots(before) {
@@ -68,9 +68,9 @@ func (g *group) tidySnapshots(ctx context.Context) error {
 	}
 }
 
-// chore is the next thing to do for a volume; nil: nothing. Each is a change of its own, so that a volume with a bad
-// disk holds up no other.
-func (g *group) chore(
+// nextCleanup returns the next thing to do for a volume, or nil. Each is a change of its own, so that a volume with a
+// bad disk holds up no other.
+func (g *group) nextCleanup(
 	was *recordpb.Volume, state *iodpb.StateResponse,
 ) (action string, _ func(*recordpb.Group, *recordpb.Volume) error) {
 	c := g.Config()
@@ -114,7 +114,7 @@ func (g *group) chore(
 	case own && len(layout.Served(c, v)) == 0:
 		return "nothing needs " + v.Name + " any more", func(next *recordpb.Group, v *recordpb.Volume) error {
 			dropVolume(next, v)
-			return g.behind // a former table may still name it
+			return g.staleTables // a former table may still name it
 		}
 	case own && weakerThan(c, v) != nil:
 		return v.Name + " needs another mirror", g.strengthen
@@ -128,7 +128,7 @@ func abortRestore(next *recordpb.Group, v *recordpb.Volume) error {
 	v.Tracking.Fill = nil
 	if v.Binding == nil { // a replica needs its volumes served, and has the mark in its log
 		v.Torn = true
-		v.Stopped = offered(next, v) == nil // nobody may use the mix unawares
+		v.Stopped = checkUsable(next, v) == nil // nobody may use the mix unawares
 	}
 	return nil
 }
@@ -150,16 +150,16 @@ func (g *group) endFill(next *recordpb.Group, v *recordpb.Volume) error {
 // rejoin ends a broken-off mirror. Its plexes return to the source, now or when their disks do.
 func (g *group) rejoin(next *recordpb.Group, v *recordpb.Volume) error {
 	for _, p := range layout.Borrowed(next, v) {
-		comesBack(p)
-		if g.away(next, p) != "" {
-			fail(p, plexStale, missingDisk(g.away(next, p)))
+		returnPlex(p)
+		if g.unopenedDiskOf(next, p) != "" {
+			detachPlex(p, plexStale, missingDisk(g.unopenedDiskOf(next, p)))
 		}
 	}
 	dropVolume(next, v)
 	return nil
 }
 
-// weakerThan returns a volume that would survive a failure which its log or cache would not; nil: none.
+// weakerThan returns a volume that would survive a failure which its log or cache would not, or nil.
 func weakerThan(c *recordpb.Group, serving *recordpb.Volume) *recordpb.Volume {
 	for _, v := range layout.Served(c, serving) {
 		if v.Relayout == nil && layout.Weaker(c, serving, v) {
@@ -172,7 +172,7 @@ func weakerThan(c *recordpb.Group, serving *recordpb.Volume) *recordpb.Volume {
 // strengthen a log or a cache. If the group has no room for that, the conditions of its volume say so.
 func (g *group) strengthen(next *recordpb.Group, serving *recordpb.Volume) error {
 	if v := weakerThan(next, serving); v != nil {
-		if stronger, err := layout.Strengthen(g.without(next, serving), serving, v); err == nil {
+		if stronger, err := layout.Strengthen(g.allocatable(next, serving), serving, v); err == nil {
 			overwrite(serving, stronger)
 		}
 	}

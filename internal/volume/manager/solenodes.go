@@ -17,7 +17,7 @@ func (g *group) soleNodes(v *recordpb.Volume, state *iodpb.StateResponse) (nodes
 	}
 	for _, part := range layout.Parts(v) {
 		complete := slices.DeleteFunc(slices.Clone(part.Plexes), func(p *recordpb.Plex) bool {
-			return p.State != plexActive || g.gone(c, p) != ""
+			return p.State != plexActive || g.missingDiskOf(c, p) != ""
 		})
 		if len(complete) == 0 {
 			continue

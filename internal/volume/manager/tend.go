@@ -20,17 +20,17 @@ const (
 // keepTending does the work of a group that may wait for disks, and that no I/O waits for.
 func (g *group) keepTending() {
 	for pause := tendFirst; g.life.Err() == nil; {
-		seen := g.stirred
+		seen := g.tendWakeups
 		err := g.tend(g.life)
 		if g.life.Err() == nil {
-			_ = g.m.report(err, "work on a disk group waits", "group", g.Config().Name)
+			_ = g.m.warnOnce(err, "work on a disk group waits", "group", g.Config().Name)
 		}
 		c, longer := g.Config(), min(2*pause, lookEvery)
-		if slices.ContainsFunc(c.Volumes, func(v *recordpb.Volume) bool { return g.onlyOn(c, v) != "" }) {
+		if slices.ContainsFunc(c.Volumes, func(v *recordpb.Volume) bool { return g.missingSoleDisk(c, v) != "" }) {
 			longer = min(pause+pause/8, tendUrgent)
 		}
 		g.m.Sleep(g.life, retryFirst) // a round may stir itself
-		if g.m.Within(g.life, pause, func() bool { return g.stirred != seen }) {
+		if g.m.Within(g.life, pause, func() bool { return g.tendWakeups != seen }) {
 			pause = tendFirst
 		} else {
 			pause = longer
@@ -39,16 +39,19 @@ func (g *group) keepTending() {
 }
 
 func (g *group) tend(ctx context.Context) error {
-	return errors.Join(g.recoverDisks(ctx), g.restoreMaps(ctx), g.settle(ctx), g.relieve(ctx),
+	return errors.Join(g.recoverDisks(ctx), g.restoreMaps(ctx), g.finishMoves(ctx), g.useSpares(ctx),
 		g.evacuateFailing(ctx), g.tendRelayouts(ctx), g.tendScrubs(ctx),
 		g.resumeTransfer(cause{"vold", "a transfer of disks was interrupted"}, false))
 }
 
-// troubled: a disk is missing or has failed, or a copy waits for one. A failure that waits in iod counts, too: iod
-// announces it once, although its cause may change.
+// troubled reports whether a disk is missing or has failed, or a copy waits for one. A failure that waits in iod
+// counts, too: iod announces it once, although its cause may change.
 func (g *group) troubled() bool {
-	bad := func(d *recordpb.Disk) bool { return !d.Removed && (!g.sound(d) || g.disk(d.Id).failed || g.wanted(d)) }
-	return len(g.idle) > 0 || len(g.Failed()) > 0 || len(g.unanswered) > 0 || slices.ContainsFunc(g.Config().Disks, bad)
+	bad := func(d *recordpb.Disk) bool {
+		return !d.Removed && (!g.isHealthy(d) || g.disk(d.Id).failed || g.awaitedByPlex(d))
+	}
+	return len(g.unservable) > 0 || len(g.Failed()) > 0 || len(g.unanswered) > 0 ||
+		slices.ContainsFunc(g.Config().Disks, bad)
 }
 
 // recoverDisks finds out what has become of the group's disks, and uses those again that work.
@@ -58,7 +61,7 @@ func (g *group) recoverDisks(ctx context.Context) error {
 	}
 	began := g.m.Now()
 	for _, r := range g.Config().Disks {
-		if g.disk(r.Id).hurtUsers {
+		if g.disk(r.Id).usersGotErrors {
 			g.Probe(ondisk.IDOf(r.Id))
 		}
 	}
@@ -66,30 +69,30 @@ func (g *group) recoverDisks(ctx context.Context) error {
 	g.Quiet(ctx)
 	for _, r := range g.Config().Disks {
 		if g.Standing(ondisk.IDOf(r.Id)).Err != nil {
-			g.disk(r.Id).excused = g.m.Now() + holdLimit
-			g.disk(r.Id).hurtUsers = false // the whole device has failed, and may only have been away
+			g.disk(r.Id).excusedUntil = g.m.Now() + holdLimit
+			g.disk(r.Id).usersGotErrors = false // the whole device has failed, and may only have been away
 		}
 	}
 	g.checkOutage()
 	config := g.Config()
 	g.refused = g.Rescan(ctx, scan)
-	g.see(ctx, scan, config)
+	g.applyScan(ctx, scan, config)
 	for _, d := range g.disks {
 		d.confirmed = d.path != "" && d.at <= began
 	}
 	unlock := g.m.Lock(&g.change)
 	if g.align(ctx) != nil {
-		g.misaligned++
+		g.alignWakeups++
 	}
 	unlock()
 	if err := g.blame(ctx); err != nil {
 		return err
 	}
-	proven := g.try(ctx)
-	g.awaitOpen(ctx, g.Config(), iodPatience)
+	proven := g.probeDisks(ctx)
+	g.awaitOpen(ctx, g.Config(), iodTimeout)
 	var err error
 	for more := len(proven) > 0; more; {
-		more, err = g.comeBack(ctx, proven)
+		more, err = g.returnPlexes(ctx, proven)
 	}
 	return err
 }

@@ -129,8 +129,8 @@ func acceptTorn(_ *recordpb.Group, v *recordpb.Volume) error {
 	return nil
 }
 
-// tornWords are about a torn volume that is in no replica.
-func tornWords(c *recordpb.Group, v *recordpb.Volume) string {
+// tornAdvice is for a torn volume that is in no replica.
+func tornAdvice(c *recordpb.Group, v *recordpb.Volume) string {
 	remedy := "restore it from a snapshot that is ready"
 	switch {
 	case v.Snapshot.GetKind() == layout.SpaceOptimised:
@@ -143,7 +143,7 @@ func tornWords(c *recordpb.Group, v *recordpb.Volume) string {
 		"run holdfast replica accept %s/%[1]s %[1]s", v.Name, remedy, c.Name)
 }
 
-// firstBad returns the first bad blocks of a volume that end beyond an offset; nil: there are none.
+// firstBad returns the first bad blocks of a volume that end beyond an offset, or nil.
 func firstBad(live *replicapb.State, v *replicapb.Volume, beyond int64) *replicapb.Range {
 	for _, x := range live.GetBad() {
 		if x.Volume == v.GetNumber() && x.Offset+x.Length > beyond {

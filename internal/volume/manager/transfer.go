@@ -43,7 +43,7 @@ func (g *group) resumeTransfer(why cause, force bool) error {
 			continue
 		}
 		if g.Shared() && g.life.Err() == nil && m.cluster.otherMaster(other) == nil && m.cluster.view.GetLease() {
-			if err := m.take(m.life, other.ID, other.Lock, why); err != nil {
+			if err := m.importShared(m.life, other.ID, other.Lock, why); err != nil {
 				return err
 			}
 		}
@@ -99,7 +99,7 @@ func (t transfer) deliver(source, target *group, given *recordpb.Transfer) error
 		return t.forget(source) // T5
 	case target != nil:
 		if other := target.Config().Transfer; other != nil && !bytes.Equal(other.Id, t.Id) {
-			return noTransfer(target.Config())
+			return checkNoTransfer(target.Config())
 		}
 		given.Released = true
 		return t.commit(target, func(next *recordpb.Group) { next.Transfer = given }) // T3
@@ -113,7 +113,7 @@ func (t transfer) deliver(source, target *group, given *recordpb.Transfer) error
 	return t.load(scan, source, given.Cargo)
 }
 
-// arrived: the target has taken the cargo. It may have passed disks on since, or freed them.
+// arrived reports whether the target has taken the cargo. It may have passed disks on since, or freed them.
 func (t transfer) arrived(scan *session.Scan, target *group, found *diskgroup.Finding) bool {
 	var decided *recordpb.Group
 	if target != nil {
@@ -136,10 +136,10 @@ func (t transfer) create(scan *session.Scan, found *diskgroup.Finding, given *re
 	var made *session.Group
 	var err error
 	if found != nil && found.Config != nil {
-		o := diskgroup.ImportOptions{Cause: m.record(t.why), Shared: shared, After: found.Lock}
+		o := diskgroup.ImportOptions{Cause: m.causeRecord(t.why), Shared: shared, After: found.Lock}
 		made, err = m.set.Import(m.life, scan, found.Group.String(), o)
-	} else if err = t.muster(scan, given.Cargo); err == nil {
-		made, err = m.set.Split(m.life, scan, given, shared, m.record(t.why))
+	} else if err = t.checkCargoDisks(scan, given.Cargo); err == nil {
+		made, err = m.set.Split(m.life, scan, given, shared, m.causeRecord(t.why))
 	}
 	if err == nil {
 		m.add(made, m.set.Scan(m.life)).start()
@@ -159,7 +159,7 @@ func (t transfer) receive(source, target *group, expected *recordpb.Transfer) er
 	}
 	if t.Join && source != nil {
 		defer m.Lock(&source.change)()
-		return source.release(m.life, false, session.DeportOptions{Cause: m.record(t.why), Destroy: true})
+		return source.release(m.life, false, session.DeportOptions{Cause: m.causeRecord(t.why), Destroy: true})
 	}
 	if !target.Shared() {
 		return t.load(scan, target, cargo)
@@ -174,14 +174,15 @@ func (t transfer) receive(source, target *group, expected *recordpb.Transfer) er
 		}
 	}
 	if target.Config().Epoch <= epoch {
-		return target.outrank(epoch, t.why)
+		return target.raiseEpoch(epoch, t.why)
 	}
 	return t.load(scan, target, cargo)
 }
 
-// outrank an epoch of another group, which the servers of its disks remember: they would keep this group's next master
-// out. The group is imported again as by a new vold, while iod serves on. The caller has m.admin.
-func (g *group) outrank(epoch uint64, why cause) error {
+// raiseEpoch raises the group's epoch above that of another group. The servers of the disks remember that one, and
+// would keep this group's next master out. The group is imported again as by a new vold, while iod serves on. The
+// caller has m.admin.
+func (g *group) raiseEpoch(epoch uint64, why cause) error {
 	m := g.m
 	defer m.Lock(&g.change)()
 	if err := context.Cause(g.life); err != nil {
@@ -194,7 +195,7 @@ func (g *group) outrank(epoch uint64, why cause) error {
 	delete(m.givenUp, g.ID())
 	m.awaited = append(m.awaited, &session.SharedGroup{ID: g.ID(), Lock: lock, Config: g.Config()})
 	scan := m.set.Scan(m.life)
-	o := diskgroup.ImportOptions{Cause: m.record(why), Shared: true, After: lock, Above: epoch}
+	o := diskgroup.ImportOptions{Cause: m.causeRecord(why), Shared: true, After: lock, Above: epoch}
 	again, err := m.set.Import(m.life, scan, g.ID().String(), o)
 	if err == nil {
 		m.add(again, scan).start()
@@ -204,7 +205,7 @@ func (g *group) outrank(epoch uint64, why cause) error {
 
 // load the cargo into a group, and serve its volumes: T4.
 func (t transfer) load(scan *session.Scan, g *group, cargo *recordpb.Group) error {
-	if err := t.muster(scan, cargo); err != nil {
+	if err := t.checkCargoDisks(scan, cargo); err != nil {
 		return err
 	}
 	defer t.m.Lock(&g.change)()
@@ -217,17 +218,17 @@ func (t transfer) load(scan *session.Scan, g *group, cargo *recordpb.Group) erro
 	for _, d := range cargo.Disks {
 		delete(g.disks, string(d.Id)) // it may have been here before
 	}
-	g.see(t.m.life, scan, next)
-	g.restore(t.m.life)
-	g.stirred++
+	g.applyScan(t.m.life, scan, next)
+	g.realign(t.m.life)
+	g.tendWakeups++
 	return nil
 }
 
-// muster the disks of a cargo. With force, those that are missing are marked as removed.
-func (t transfer) muster(scan *session.Scan, cargo *recordpb.Group) error {
+// checkCargoDisks refuses a cargo whose disks are missing. With force, it marks them as removed.
+func (t transfer) checkCargoDisks(scan *session.Scan, cargo *recordpb.Group) error {
 	for _, r := range cargo.Disks {
 		d := scan.Disk(ondisk.IDOf(r.Id))
-		r.Removed = d == nil || d.Clone() || !holds([][]byte{t.Source, t.Target}, d.GetGroup())
+		r.Removed = d == nil || d.Clone() || !containsID([][]byte{t.Source, t.Target}, d.GetGroup())
 		if r.Removed && !t.force {
 			return refused("%s: bring it back, or go on without it: holdfast dg recover --force", missingDisk(r.Name))
 		}
@@ -247,7 +248,7 @@ func (t transfer) forget(g *group) error {
 	return t.commit(g, func(next *recordpb.Group) { next.Transfer = nil })
 }
 
-// vanished: no disk that is here names the group.
+// vanished reports whether no disk that is here names the group.
 func (t transfer) vanished(group []byte) bool {
 	return !slices.ContainsFunc(t.m.set.Scan(t.m.life).Devices, func(d *session.Device) bool {
 		return d.Err == nil && !d.Own && !d.Cluster && bytes.Equal(d.GetGroup(), group)

@@ -34,7 +34,7 @@ func twoGroups(t *testing.T, shared bool) *rig {
 	if shared {
 		r.run(func() {
 			defer r.Lock(&r.m.admin)()
-			_ = r.m.lookup("from").outrank(9, cause{})
+			_ = r.m.lookup("from").raiseEpoch(9, cause{})
 		})
 	}
 	return r
@@ -60,7 +60,7 @@ func (r *rig) holdings() string {
 		var disks, volumes []string
 		c := g.Config()
 		for _, d := range c.Disks {
-			if g.sound(d) {
+			if g.isHealthy(d) {
 				disks = append(disks, d.Name)
 			}
 		}

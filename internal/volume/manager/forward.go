@@ -12,25 +12,25 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 )
 
-// shipPatience is how long another node may take for a command.
-const shipPatience = 2 * time.Minute
+// forwardTimeout is how long another node may take for a command.
+const forwardTimeout = 2 * time.Minute
 
 // route a command about a shared group to the node that has it.
 func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.Message, error) {
-	from, name := requestOf(ctx), aim(q)
+	from, name := requestOf(ctx), targetGroup(q)
 	if from.Peer {
 		if err := m.admit(ctx, q); err != nil {
 			return nil, err
 		}
 		return c.run(ctx, q)
 	}
-	limit := shipPatience
+	limit := forwardTimeout
 	if mayZero(q) {
-		limit = zeroPatience
+		limit = zeroTimeout
 	}
 	switch q.(type) {
 	case *v1.ResizeFileSystemRequest, *v1.ReclaimSpaceRequest:
-		limit = longPatience
+		limit = longTimeout
 	case *v1.ImportDiskGroupRequest, *v1.CreateDiskGroupRequest:
 		return c.run(ctx, q)
 	}
@@ -42,14 +42,14 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.
 	if to == nil {
 		return c.run(ctx, q)
 	}
-	q, err := m.cluster.bring(ctx, q)
+	q, err := m.cluster.shareNamedDisks(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	return m.cluster.ship(ctx, to, q, limit)
+	return m.cluster.forward(ctx, to, q, limit)
 }
 
-// aboutDevices: a group's master asks this of a node that has block devices of its volumes.
+// aboutDevices reports whether q is a request of a group's master to a node that has block devices of its volumes.
 func aboutDevices(q proto.Message) bool {
 	switch q.(type) {
 	case *v1.FitFileSystemRequest, *v1.FreezeFileSystemsRequest, *v1.ThawFileSystemsRequest, *v1.ProtectDevicesRequest:
@@ -69,7 +69,7 @@ func (m *Manager) admit(ctx context.Context, q proto.Message) error {
 	if q, ok := q.(interface{ GetInit() bool }); ok && q.GetInit() {
 		return refused("disks are prepared on their own node: holdfast disk init there")
 	}
-	name := aim(q)
+	name := targetGroup(q)
 	if g := m.lookup(name); g != nil && g.Shared() {
 		return nil
 	}
@@ -81,8 +81,8 @@ func (m *Manager) admit(ctx context.Context, q proto.Message) error {
 	return stale("this node does not have shared disk group %q now: try again", name)
 }
 
-// ship a request to the manager of another node.
-func (c *cluster) ship(
+// forward sends a request to the manager of another node, and returns the answer.
+func (c *cluster) forward(
 	ctx context.Context, to *v1.ClusterMember, q proto.Message, limit time.Duration,
 ) (proto.Message, error) {
 	ctx, cancel := c.whileMember(ctx, to.Node, limit)
@@ -95,7 +95,7 @@ func (c *cluster) volumesElsewhere(ctx context.Context) (list []*v1.VolumeInfo) 
 	groups, _ := c.sharedGroups(ctx)
 	for _, g := range groups {
 		if to := c.otherMaster(g); to != nil {
-			if r, err := c.ship(ctx, to, &v1.ListVolumesRequest{Group: g.Config.Name}, peerPatience); err == nil {
+			if r, err := c.forward(ctx, to, &v1.ListVolumesRequest{Group: g.Config.Name}, peerTimeout); err == nil {
 				list = append(list, r.(*v1.ListVolumesResponse).Volumes...)
 			}
 		}
@@ -103,8 +103,8 @@ func (c *cluster) volumesElsewhere(ctx context.Context) (list []*v1.VolumeInfo) 
 	return list
 }
 
-// aim is the name or identity of the disk group that a request is about; "": it names none.
-func aim(m proto.Message) string {
+// targetGroup returns the name or identity of the disk group that a request is about, or "" if it names none.
+func targetGroup(m proto.Message) string {
 	r := m.ProtoReflect()
 	for _, field := range []protoreflect.Name{"group", "volume", "set", "name", "id"} {
 		f := r.Descriptor().Fields().ByName(field)
@@ -121,8 +121,9 @@ func aim(m proto.Message) string {
 	return ""
 }
 
-// bring the disks of this node that a command names: the master knows them as NODE:PATH.
-func (c *cluster) bring(ctx context.Context, m proto.Message) (proto.Message, error) {
+// shareNamedDisks shares the disks of this node that a command names. It returns the command with their names as the
+// master knows them: NODE:PATH.
+func (c *cluster) shareNamedDisks(ctx context.Context, m proto.Message) (proto.Message, error) {
 	m = proto.Clone(m)
 	rename := func(arg string, init bool) (string, error) {
 		name, path, named := strings.Cut(arg, "=")
@@ -133,9 +134,9 @@ func (c *cluster) bring(ctx context.Context, m proto.Message) (proto.Message, er
 			return arg, nil
 		}
 		defer c.m.Lock(&c.m.admin)()
-		members, err := c.m.members(ctx, "disk", nil, []string{path}, init)
+		members, err := c.m.newDiskRecords(ctx, "disk", nil, []string{path}, init)
 		if err == nil {
-			err = c.contribute(ctx, members)
+			err = c.shareOwnDisks(ctx, members)
 		}
 		if err != nil {
 			return "", err
