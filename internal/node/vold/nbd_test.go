@@ -61,7 +61,7 @@ func TestNBDDisks(t *testing.T) {
 	s.args = []string{"--persistent", "--shared=0", "--format=raw", "--socket=" + s.socket, "--export-name=disk", file}
 	s.start()
 	uri := "nbd+unix:///disk?socket=" + s.socket
-	refuses(h, "begins with /, the address", h.disks.Init, &v1.InitDiskRequest{Paths: []string{"http://host/disk"}})
+	refuses(h, "begin with /, and the address", h.disks.Init, &v1.InitDiskRequest{Paths: []string{"http://host/disk"}})
 	do(h, h.disks.Init, &v1.InitDiskRequest{Paths: []string{uri}})
 	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "g", Disks: []string{"net=" + uri, "own=" + h.files("a")[0]}})
 	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "g", Name: "plain", Size: 32 << 20, Rules: &v1.VolumeRules{Disks: []string{"net"}}})

@@ -94,7 +94,7 @@ func TestRelayout(t *testing.T) {
 	refuses(h, "under way", h.volumes.Resize, &v1.ResizeVolumeRequest{Volume: "g/v", Size: 16 << 20})
 	refuses(h, "under way", h.volumes.AddMirror, &v1.AddMirrorRequest{Volume: "g/v"})
 	refuses(h, "under way", h.volumes.Scrub, &v1.ScrubVolumeRequest{Volume: "g/v"})
-	refuses(h, "volumes lie on", h.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "g", Disk: "d"})
+	refuses(h, "volumes use", h.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "g", Disk: "d"})
 	do(h, h.tasks.Set, &v1.SetTaskRequest{Id: "relayout:g/v", Abort: true})
 	h.restsOn("g/v", "a")
 

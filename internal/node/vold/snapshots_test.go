@@ -438,10 +438,10 @@ func TestSnapshotRefusals(t *testing.T) {
 	refuses(h, "no disks", h.volumes.AddMirror, &v1.AddMirrorRequest{Volume: "v.a"})
 	refuses(h, "it is a log", h.volumes.Stop, &v1.StopVolumeRequest{Volume: "v.snaplog"})
 	refuses(h, "it is a cache", h.volumes.Attach, &v1.AttachVolumeRequest{Volume: "g.cache"})
-	refuses(h, "is no snapshot", s.Delete, deletion("v"))
+	refuses(h, "is not a snapshot", s.Delete, deletion("v"))
 	refuses(h, "is in use", s.Refresh, &v1.RefreshSnapshotsRequest{Group: "g", Snapshots: []string{"v.a"}})
 	refuses(h, "never was a mirror", s.Reattach, &v1.ReattachSnapshotsRequest{Group: "g", Snapshots: []string{"v.a"}})
-	refuses(h, "lies between", s.SetCache, &v1.SetCacheRequest{Group: "g", Name: "g.cache", Limit: 1})
+	refuses(h, "must be between", s.SetCache, &v1.SetCacheRequest{Group: "g", Name: "g.cache", Limit: 1})
 	refuses(h, "whole seconds", s.SetSchedule, &v1.SetScheduleRequest{Group: "g", Name: "x", Keep: 1})
 	if now := s.group().Generation; now != before {
 		t.Errorf("refusals have made %d changes", now-before)

@@ -172,7 +172,7 @@ func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, pla
 	}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("the place of volume %s can't be cleared: %w", name, err)
+			err = fmt.Errorf("the space of volume %s can't be zeroed: %w", name, err)
 		}
 	}()
 	iod, id := g.m.iod, g.scratchVolume()

@@ -129,7 +129,7 @@ func (m *Manager) prepare(
 	})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, refused("%s does not exist; holdfast disk init --create SIZE %[1]s makes a file of it", path)
+		return nil, refused("%s does not exist; holdfast disk init --create SIZE %[1]s creates it as a file", path)
 	case err != nil:
 		return nil, cmp.Or(KindOf(err), Refused).Errorf("%v", err)
 	}
@@ -145,7 +145,7 @@ func (m *Manager) rememberDisks(ctx context.Context, paths []string) error {
 		}
 		found := m.set.LookAt(ctx, []string{path})
 		if len(found) == 0 {
-			return refused("%s is no disk of Holdfast", path)
+			return refused("%s is not a Holdfast disk", path)
 		}
 		if found[0].Err != nil {
 			return refused("%s can't be used: %v", path, found[0].Err)
@@ -158,7 +158,7 @@ func (m *Manager) rememberDisks(ctx context.Context, paths []string) error {
 }
 
 func badPath(path string) error {
-	return invalid("%s: a path begins with /, the address of an NBD server with nbd:// or nbd+unix://", path)
+	return invalid("%s: a path must begin with /, and the address of an NBD server with nbd:// or nbd+unix://", path)
 }
 
 // canForget reports whether a remembered path is gone, and no imported group waits for it. An NBD server may only be
@@ -223,7 +223,7 @@ func (s diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.Sh
 		}
 		d := scan.Devices[i]
 		if g, err := s.group(d.GroupID().String()); err == nil && !g.Shared() && !q.Stop {
-			return nil, refused("%s belongs to disk group %s, which this machine has for itself", path, g.Config().Name)
+			return nil, refused("%s belongs to disk group %s, which is private to this machine", path, g.Config().Name)
 		}
 		if q.Stop {
 			if err := s.cluster.checkUnused(ctx, path); err != nil {

@@ -144,7 +144,7 @@ func (s groupService) importFound(
 			v.Stopped = checkUsable(next, v) == nil && !replicaNeeds
 		}
 		if err := g.commit(ctx, next, byCaller(ctx, "dg import --no-start")); err != nil {
-			return nil, refused("disk group %s is imported, and its volumes are not stopped for good: %v",
+			return nil, refused("disk group %s is imported, and its volumes are not recorded as stopped: %v",
 				next.Name, err)
 		}
 	}
@@ -246,7 +246,7 @@ func (s groupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v
 	case !g.Shared():
 		return nil, refused("disk group %s belongs to this machine alone", name)
 	case to == nil:
-		return nil, transient{refused("node %q is no member of the cluster: holdfast volume cluster show", q.Node)}
+		return nil, transient{refused("node %q is not a member of the cluster: holdfast volume cluster show", q.Node)}
 	case to.Node == s.cluster.Node():
 		return &v1.SetMasterResponse{}, nil
 	}
@@ -303,8 +303,8 @@ func sideOf(f *diskgroup.Finding, disk string) (id ondisk.ID, err error) {
 	}
 	if id.IsZero() {
 		if id, err = ondisk.ParseID(disk); err != nil {
-			return id, invalid("--side %s: no disk of group %s that is here has that name, or it is no identity",
-				disk, f.Name)
+			return id, invalid("--side %s: no disk of group %s that is here has that name, and it is not a disk "+
+				"identity", disk, f.Name)
 		}
 	}
 	return id, nil

@@ -154,7 +154,7 @@ func (s groupService) SetDisk(ctx context.Context, q *v1.SetDiskRequest) (*v1.Se
 		}
 		if q.Failing != nil {
 			if *q.Failing {
-				return invalid("that a disk is failing is found by itself")
+				return invalid("a disk can't be marked as failing by hand; Holdfast detects that itself")
 			}
 			d.Failing, g.disk(d.Id).suspicion = false, suspicion{}
 		}
@@ -210,8 +210,8 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 			}
 		}
 		if len(users) > 0 && !q.KeepName {
-			return refused("volumes lie on disk %s: %s. With --evacuate they are copied to other disks first; with "+
-				"--keep-name it goes all the same, and another device takes its place", d.Name,
+			return refused("volumes use disk %s: %s. With --evacuate they are copied to other disks first; with "+
+				"--keep-name the disk is removed anyway, and another device can take its place", d.Name,
 				strings.Join(users, ", "))
 		}
 		if len(users) > 0 {
@@ -274,8 +274,8 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 			return err
 		}
 		if len(gone) > 0 && !q.Force {
-			return refused("no other complete copy is there of: %s. Bring the old disk back, or give them up with "+
-				"--force%s", strings.Join(gone, ", "), g.replicas.repairAdvice(old))
+			return refused("these volumes have no other complete copy: %s. Bring the old disk back, or give them up "+
+				"with --force%s", strings.Join(gone, ", "), g.replicas.repairAdvice(old))
 		}
 		lost = gone
 		next.Disks = changed.Disks

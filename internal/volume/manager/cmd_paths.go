@@ -34,7 +34,7 @@ func (s pathService) disk(ctx context.Context, name, retry string) (*v1.Multipat
 	})
 	switch len(all) {
 	case 0:
-		return nil, notFound("%q names no disk with several paths on this machine; holdfast path list has all", name)
+		return nil, notFound("%q names no disk with several paths on this machine; holdfast path list shows them", name)
 	case 1:
 		return all[0], nil
 	}

@@ -67,13 +67,14 @@ func (s volumeService) ChangeSet(
 				return err
 			}
 			if len(q.Add) == 0 {
-				return notFound("group %s has no volume set %s; holdfast volset list has all", next.Name, name)
+				return notFound("group %s has no volume set %s; holdfast volset list shows them", next.Name, name)
 			}
 			set = s.addSet(next, name)
 		}
 		for _, v := range q.Add {
 			if layout.Find(next, v) == nil {
-				return notFound("group %s has no volume %s; holdfast volume list %s has all", next.Name, v, next.Name)
+				return notFound("group %s has no volume %s; holdfast volume list %s shows them", next.Name, v,
+					next.Name)
 			}
 			for _, other := range next.VolumeSets {
 				if slices.Contains(other.Volumes, v) {
@@ -110,7 +111,7 @@ func (s volumeService) RunSet(ctx context.Context, q *v1.RunVolumeSetRequest) (*
 	err = g.edit(ctx, byCaller(ctx, action+name), q.Force, func(next *recordpb.Group) error {
 		set := findSet(next, name)
 		if set == nil {
-			return notFound("group %s has no volume set %s; holdfast volset list has all", next.Name, name)
+			return notFound("group %s has no volume set %s; holdfast volset list shows them", next.Name, name)
 		}
 		for _, v := range set.Volumes {
 			x := layout.Find(next, v)

@@ -110,7 +110,7 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 	}
 	i := slices.IndexFunc(m.Tasks, func(t *v1.TaskInfo) bool { return t.Id == q.Id })
 	if i < 0 {
-		return nil, notFound("there is no task %s now; holdfast task list has all", q.Id)
+		return nil, notFound("there is no task %s now; holdfast task list shows them", q.Id)
 	}
 	t := m.Tasks[i]
 	if t.Kind == "zero" {
@@ -134,10 +134,10 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 				return v, setDirection(v, true)
 			}
 			if t.Kind == fillKind(v) {
-				return nil, refused("half a %s would leave a mix of two states: it can only be paused", t.Kind)
+				return nil, refused("an aborted %s would leave a mix of two states: you can only pause it", t.Kind)
 			}
 			if t.Kind != "copy" {
-				return nil, refused("copies of %s differ since a crash: that is mended to the end", t.Volume)
+				return nil, refused("copies of %s differ since a crash, and their recovery can't be aborted", t.Volume)
 			}
 			part := t.Id[strings.IndexByte(t.Id, '/')+1:]
 			part = strings.TrimSuffix(part, ":"+strconv.Itoa(int(t.Plex)))

@@ -71,7 +71,7 @@ func (s moveService) planTransfer(
 		Split: q.Kind == v1.TransferKind_TRANSFER_KIND_SPLIT, Join: q.Kind == v1.TransferKind_TRANSFER_KIND_JOIN,
 	}
 	if transferVerbs[q.Kind] == "" || t.Join && len(q.Objects) > 0 {
-		return nil, nil, invalid("a transfer is a move or a split of some objects, or a join of all")
+		return nil, nil, invalid("a transfer must be a move, a split or a join, and a join takes no list of objects")
 	}
 	if t.Cargo, err = source.unload(proto.CloneOf(c), q); err != nil {
 		return nil, nil, err

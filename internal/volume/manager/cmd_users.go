@@ -27,7 +27,7 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 		return nil, err
 	}
 	if !g.Shared() || memberOf(s.cluster.view, u.Node) == nil && !q.Remove {
-		return nil, transient{refused("volume %s is no volume of the cluster, or node %q is no member: holdfast "+
+		return nil, transient{refused("volume %s is not a shared volume, or node %q is not a member: holdfast "+
 			"volume cluster show", q.Volume, u.Node)}
 	}
 	_, err = s.change(ctx, q.Volume, "user "+u.Node, false,
@@ -119,7 +119,7 @@ func (s volumeService) attachHere(ctx context.Context, q *v1.AttachVolumeRequest
 	if e := exportAt(state, proxyID(v.Id), s.linkOf(g.Config, v)); e != nil {
 		return &v1.AttachVolumeResponse{Device: e.Address, Kind: e.Kind}, nil
 	}
-	return nil, transient{refused("volume %s/%s is this node's to use, and has no block device yet: %v",
+	return nil, transient{refused("volume %s/%s is assigned to this node, but has no block device yet: %v",
 		g.Config.Name, v.Name, cmp.Or(late, err, errors.New("this node has not read the master's record")))}
 }
 
@@ -217,7 +217,7 @@ func (c *cluster) findShared(ctx context.Context, name string) (*session.SharedG
 		}
 	}
 	if in == nil {
-		err := notFound("the cluster has no volume %s; holdfast volume cluster show has all", name)
+		err := notFound("the cluster has no volume %s; holdfast volume cluster show lists them", name)
 		if c.m.Now() < c.replayEnds {
 			err = transient{err}
 		}

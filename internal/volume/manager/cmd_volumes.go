@@ -195,9 +195,9 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 			return refused("the disks of volume %s are missing: %s; holdfast disk list shows where they were",
 				v.Name, g.unopenedDiskOf(next, part.Plexes[0]))
 		case !force:
-			return refused("volume %s has no complete copy here: what there is may lack writes that were confirmed. "+
-				"Bring back the disks that are missing (holdfast disk list), or take what there is with --force",
-				v.Name)
+			return refused("volume %s has no complete copy here: the remaining copies may lack acknowledged writes. "+
+				"Bring back the disks that are missing (holdfast disk list), or start from an incomplete copy "+
+				"with --force", v.Name)
 		default:
 			halfCopied := takeNewest(part, away) == plexReturning
 			v.Torn = v.Torn || halfCopied && checkUsable(next, v) == nil
@@ -275,8 +275,8 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 			}
 			changed, err := layout.Resize(g.allocatable(next, v), v.Name, q.Size)
 			if err == nil && changed.Length < v.Length && !q.Force {
-				return nil, refused("volume %s would shrink from %s to %s, and what lies behind is lost: shrink the "+
-					"file system first, then repeat this with --force", v.Name, layout.Bytes(v.Length),
+				return nil, refused("volume %s would shrink from %s to %s, and the data beyond that would be lost: "+
+					"shrink the file system first, then repeat this with --force", v.Name, layout.Bytes(v.Length),
 					layout.Bytes(changed.Length))
 			}
 			if err != nil {
@@ -379,7 +379,7 @@ const maxAnnotation = 500
 func checkAnnotations(comment string, tags map[string]string) error {
 	check := func(what, text string) error {
 		if len(text) > maxAnnotation || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return invalid("%s: one line of printable characters, of %d bytes at most", what, maxAnnotation)
+			return invalid("%s must be one line of printable characters, of at most %d bytes", what, maxAnnotation)
 		}
 		return nil
 	}
@@ -413,7 +413,7 @@ func setLimits(v *recordpb.Volume, q *v1.SetVolumeRequest) error {
 		l.Burst = q.Burst.AsDuration().Milliseconds()
 	}
 	if l.Iops < 0 || l.Bandwidth < 0 || l.Burst < 0 || l.Burst > time.Hour.Milliseconds() {
-		return refused("limits are 0 (none) or more, and a burst lasts an hour at most")
+		return refused("limits must be 0 (none) or more, and a burst must be at most one hour")
 	}
 	v.Limits = l
 	if l.Iops == 0 && l.Bandwidth == 0 {

@@ -105,7 +105,7 @@ func (m *Manager) Do(ctx context.Context, from Caller, q proto.Message) (answer 
 	all := slices.Concat(m.commands(), snapshotCommands(m), replicaCommands(m))
 	i := slices.IndexFunc(all, func(c command) bool { return c.takes(q) })
 	if i < 0 {
-		return nil, invalid("%s is no command of the volume manager", proto.MessageName(q))
+		return nil, invalid("%s is not a command of the volume manager", proto.MessageName(q))
 	}
 	wait := defaultTimeout
 	switch {

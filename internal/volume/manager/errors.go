@@ -71,9 +71,9 @@ func invalid(format string, args ...any) error  { return Invalid.Errorf(format, 
 
 var (
 	errStopping  = errors.New("this node's lease is over")
-	errNoCluster = refused("this machine is no node of a cluster, or its clusterd does not run: holdfast status")
+	errNoCluster = refused("this machine is not a node of a cluster, or its clusterd does not run: holdfast status")
 	errNoLease   = transient{refused("this node has no lease from its cluster now: holdfast status")}
-	errAwaited   = transient{refused("vold was started anew and has not heard of its cluster yet: its disk groups " +
+	errAwaited   = transient{refused("vold has restarted and has not heard of its cluster yet: its disk groups " +
 		"are served meanwhile, and can't be changed before that: holdfast status")}
 )
 

@@ -98,7 +98,7 @@ func (s moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*
 		return nil, err
 	}
 	if err := checkAnnotations(q.Reason, nil); err != nil || q.Reason == "" {
-		return nil, invalid("a reason is one line of printable characters, of 1 to %d bytes", maxAnnotation)
+		return nil, invalid("the reason must be one line of printable characters, of 1 to %d bytes", maxAnnotation)
 	}
 	c := g.Config()
 	i := slices.IndexFunc(c.Disks, func(d *recordpb.Disk) bool { return ondisk.IDOf(d.Id).String() == q.Disk })

@@ -67,7 +67,7 @@ func (m *Manager) admit(ctx context.Context, q proto.Message) error {
 		return nil // it checks that the volumes are the cluster's
 	}
 	if q, ok := q.(interface{ GetInit() bool }); ok && q.GetInit() {
-		return refused("disks are prepared on their own node: holdfast disk init there")
+		return refused("a disk must be prepared on its own node: run holdfast disk init there")
 	}
 	name := targetGroup(q)
 	if g := m.lookup(name); g != nil && g.Shared() {

@@ -246,7 +246,7 @@ func lastResort(c *recordpb.Group, v *recordpb.Volume) string {
 	case v.Log && len(served) > 0:
 		owner = served[0]
 	}
-	return fmt.Sprintf("take what there is: holdfast volume start %s/%s --force", c.Name, owner.Name)
+	return fmt.Sprintf("start from an incomplete copy: holdfast volume start %s/%s --force", c.Name, owner.Name)
 }
 
 // missingSoleDisk names a missing disk without which a part of the volume has no complete copy, or returns "".

@@ -188,7 +188,7 @@ func loadVolumes(c *recordpb.Group, names []string) (all []*recordpb.Volume, _ e
 	for _, name := range names {
 		v := layout.Find(c, name)
 		if v == nil {
-			return nil, notFound("there is no volume %s/%s; holdfast volume list has all", c.Name, name)
+			return nil, notFound("there is no volume %s/%s; holdfast volume list shows them", c.Name, name)
 		}
 		if !slices.Contains(all, v) {
 			all = append(all, v)
@@ -262,7 +262,7 @@ func (s loadService) Advise(_ context.Context, q *v1.AdviseRequest) (*v1.AdviseR
 			return q.Replica != "" && log.Replica.Config.Name != q.Replica
 		})
 		if len(logs) != 1 {
-			return nil, notFound("name one replica of disk group %s; holdfast replica list has all", c.Name)
+			return nil, notFound("name one replica of disk group %s; holdfast replica list shows them", c.Name)
 		}
 		volumes = layout.Bound(c, logs[0])
 		own = s.loadOf(g, logs[0].Id).record

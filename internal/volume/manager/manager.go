@@ -195,7 +195,7 @@ func (m *Manager) find(name string) (*group, *recordpb.Volume, error) {
 	case m.awaits(groupName) != nil:
 		return nil, nil, errAwaited
 	}
-	return nil, nil, notFound("there is no volume %s on this machine; holdfast volume list has all", name)
+	return nil, nil, notFound("there is no volume %s on this machine; holdfast volume list shows them", name)
 }
 
 func (m *Manager) newID() []byte {

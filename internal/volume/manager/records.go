@@ -174,7 +174,7 @@ func volumesNamed(c *recordpb.Group, names []string) (list []*recordpb.Volume, _
 	for _, name := range names {
 		switch v := layout.Find(c, name); {
 		case v == nil:
-			return nil, notFound("group %s has no volume %q; holdfast volume list %[1]s has all", c.Name, name)
+			return nil, notFound("group %s has no volume %q; holdfast volume list %[1]s shows them", c.Name, name)
 		case slices.Contains(list, v):
 			return nil, invalid("volume %s is named twice", name)
 		default:

@@ -23,7 +23,7 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 	case err != nil:
 		return nil, err
 	case q.GetRate() < 0:
-		return nil, invalid("a rate is 0 (no limit) or more")
+		return nil, invalid("the rate must be 0 (no limit) or more")
 	case q.Reverse && (proto.Size(q.Rules) > 0 || q.Step != 0):
 		return nil, invalid("--reverse returns to the layout that the volume had, and takes no other")
 	}

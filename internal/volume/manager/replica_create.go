@@ -72,7 +72,7 @@ func (c *enrollment) admit(q *v1.NewSecondary) {
 	}
 	switch point := checkpointNamed(c.config, q.GetCheckpoint()); {
 	case q.GetEqual() && q.GetCheckpoint() != "":
-		c.addMismatch(errors.New("volumes are either equal, or restored after a checkpoint"))
+		c.addMismatch(errors.New("choose either equal volumes or a checkpoint, not both"))
 	case q.GetEqual():
 		m.Seed = &replicapb.Position{}
 		c.notes = append(c.notes, fmt.Sprintf("Nothing has checked that the volumes at site %s are equal: "+

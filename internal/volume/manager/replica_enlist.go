@@ -362,7 +362,7 @@ func (v siteCall) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitRes
 		return nil, err
 	}
 	if live.Role != roleSecondary || live.Primary != "" && live.Primary != caller {
-		return nil, refused("it does not take the caller for the Primary, but site %s", live.Primary)
+		return nil, refused("its Primary is site %s, not the caller", live.Primary)
 	}
 	m := &sitepb.FitResponse{}
 	if q.Existing {

@@ -120,7 +120,7 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 	switch {
 	case m.Synchronous:
 	case !leads && !follows:
-		m.WhyNotSynchronous = "only links with the Primary are"
+		m.WhyNotSynchronous = "only links with the Primary can be synchronous"
 	case secondary.Settings.GetSynchronous() == 0:
 		m.WhyNotSynchronous = fmt.Sprintf("it is set to be asynchronous; at the Primary, holdfast replica set %s "+
 			"--synchronous override changes that", r)
@@ -159,7 +159,7 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 	case record.Sponsor != "":
 		info.State = "creating"
 		info.Summary = "Site " + record.Sponsor + " has not confirmed the replica yet."
-		j.say("it begins, or goes, when site %s answers; holdfast replica delete %s --force does not wait",
+		j.say("it starts or is removed when site %s answers; holdfast replica delete %s --force does not wait",
 			record.Sponsor, r)
 		return
 	case record.Leaving:

@@ -103,7 +103,7 @@ func (m *Manager) replicaFor(q replicaRequest) (replica, error) {
 		if q.GetGroup() != "" {
 			where = "group " + q.GetGroup()
 		}
-		return replica{}, notFound("%s has no %s; holdfast replica status has all",
+		return replica{}, notFound("%s has no %s; holdfast replica status lists them",
 			where, strings.TrimSpace("replica "+q.GetReplica()))
 	}
 	return replica{}, invalid("%s and %s are both replicas: name one as GROUP/REPLICA", found[0], found[1])

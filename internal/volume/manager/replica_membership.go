@@ -136,7 +136,7 @@ func (r replica) leave(ctx context.Context, why cause, live *replicapb.State, ab
 	}
 	if !r.g.m.Within(ctx, iodTimeout, func() bool { return r.log() == nil }) {
 		notes = append(notes,
-			fmt.Sprintf("The log goes when the volumes have all of it: see holdfast replica show %s.", r))
+			fmt.Sprintf("The log is deleted when the volumes have all its writes: see holdfast replica show %s.", r))
 	}
 	return notes, nil
 }

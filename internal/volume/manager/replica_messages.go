@@ -39,7 +39,7 @@ func messageTimeout(d *durationpb.Duration) (int64, error) {
 	case d == nil:
 		return usualMessageTimeout.Milliseconds(), nil
 	case d.AsDuration() < 0 || d.AsDuration() > 0 && d.AsDuration() < time.Millisecond:
-		return 0, invalid("EIBC_RANGE: a timeout is 0 (none), or a millisecond or more")
+		return 0, invalid("EIBC_RANGE: the timeout must be 0 (none), or at least a millisecond")
 	}
 	return d.AsDuration().Milliseconds(), nil
 }
@@ -105,7 +105,7 @@ func (s messageService) Receive(ctx context.Context, q *v1.ReceiveMessageRequest
 		return nil, err
 	}
 	if wait := q.Wait.AsDuration(); wait < 0 || wait > longestReceive {
-		return nil, invalid("EIBC_RANGE: one call waits for %v at most", longestReceive)
+		return nil, invalid("EIBC_RANGE: the wait must be between 0 and %v", longestReceive)
 	}
 	// iod does not wait: it would not notice that the receiver has gone, and would give the next message to nobody.
 	receive := &replicapb.Order{Kind: &replicapb.Order_Receive{Receive: &replicapb.Receive{Application: q.Application}}}

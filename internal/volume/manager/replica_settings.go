@@ -45,7 +45,7 @@ func setWord[N ~int32](to *N, what string, names []string, word *string) error {
 	}
 	i := slices.Index(names, *word)
 	if i < 0 {
-		return invalid("%s %q: there are %s", what, *word, strings.Join(names, ", "))
+		return invalid("%s %q: choose one of %s", what, *word, strings.Join(names, ", "))
 	}
 	*to = N(i)
 	return nil
@@ -79,7 +79,7 @@ func withSettings(old *replicapb.Settings, q *v1.ReplicaSettings) (*replicapb.Se
 	if q.Timeout != nil {
 		d := q.Timeout.AsDuration()
 		if d < shortestTimeout || d > longestTimeout {
-			return nil, invalid("the timeout of a link lies between %v and %v", shortestTimeout, longestTimeout)
+			return nil, invalid("the timeout of a link must be between %v and %v", shortestTimeout, longestTimeout)
 		}
 		s.Timeout = uint32(d.Milliseconds())
 	}
@@ -96,13 +96,13 @@ func withSettings(old *replicapb.Settings, q *v1.ReplicaSettings) (*replicapb.Se
 	case err != nil:
 		return nil, err
 	case min(s.HighWrites, s.LowWrites, s.HighBytes, s.HighMilliseconds) < 0:
-		return nil, invalid("a mark of the latency protection is 0 (none) or more")
+		return nil, invalid("a mark of the latency protection must be 0 (none) or more")
 	case s.LowWrites > 0 && s.LowWrites >= s.HighWrites:
 		return nil, invalid("the low mark, %d writes, must lie below the high one, %d", s.LowWrites, s.HighWrites)
 	case s.LatencyProtection != 0 && max(s.HighWrites, s.HighBytes, s.HighMilliseconds) == 0:
 		return nil, invalid("latency protection needs a high mark, in writes, bytes or time")
 	case q.Connections != nil && (s.Connections < 1 || s.Connections > maxConnections):
-		return nil, invalid("a link has 1 to %d connections", maxConnections)
+		return nil, invalid("a link must have 1 to %d connections", maxConnections)
 	case q.GetEveryWrite() && s.Synchronous == 0:
 		return nil, invalid("writes wait only on a synchronous link: set synchronous to override or fail, too")
 	}
@@ -119,7 +119,8 @@ func logFailureOf(s *replicapb.Settings) int32 {
 
 func checkBandwidth(n int64) error {
 	if n != 0 && n < minBandwidth {
-		return invalid("a bandwidth is 0 (no limit), or at least 8 KiB a second; holdfast replica pause stops a link")
+		return invalid("the bandwidth must be 0 (no limit), or at least 8 KiB a second; " +
+			"holdfast replica pause stops a link")
 	}
 	return nil
 }
@@ -146,7 +147,7 @@ func setWindows(s *replicapb.Settings, q *v1.ReplicaSettings) error {
 func minuteOf(text string) (uint32, error) {
 	t, err := time.Parse("15:04", text)
 	if err != nil && text != "24:00" {
-		return 0, invalid("%q is no time of day: write HH:MM", text)
+		return 0, invalid("%q is not a time of day: write HH:MM", text)
 	}
 	return uint32(t.Hour()*60 + t.Minute()), nil
 }

@@ -30,7 +30,7 @@ const (
 
 func (m *Manager) newMark(label string) (string, error) {
 	if len(label) > longestLabel {
-		return "", invalid("label %q: a label has at most %d characters", label, longestLabel)
+		return "", invalid("label %q: a label may have at most %d characters", label, longestLabel)
 	}
 	return fmt.Sprintf("%s%s%x", label, markBreak, m.newMoment()), layout.CheckName("label", label)
 }
@@ -61,8 +61,8 @@ func (s replicaService) Snapshot(
 	case q.Everywhere:
 		return r.snapshotEverywhere(ctx, live, q)
 	case !live.Usable:
-		return nil, refused("the volumes of replica %s are no state that the Primary had yet: see holdfast replica "+
-			"show %[1]s", r)
+		return nil, refused("the volumes of replica %s do not yet match any state of the Primary: see holdfast "+
+			"replica show %[1]s", r)
 	}
 	taken, err := snapshotService(s).Create(ctx, &v1.CreateSnapshotsRequest{
 		Group: r.g.Config().Name, Sources: &v1.SnapshotSources{Volumes: volumeNames(r.bound())}, Label: q.Label,

@@ -118,7 +118,7 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 		say("A resynchronisation was under way, so the volumes go back to %s. They lack all that the Primary has "+
 			"written since. Other snapshots here break if their cache has no room for that.", when)
 	case !before.Usable:
-		say("The volumes are no state that the Primary ever had.")
+		say("The volumes do not match any state that the Primary ever had.")
 	case loss == replicapb.Fitness_LOSS_UNFLUSHED:
 		say("The link was synchronous when it ended, so this site has every flush that site %s had answered. Its last "+
 			"write is of %s. If somebody there has stopped the link or changed its setting since, the later writes "+

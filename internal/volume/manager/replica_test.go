@@ -328,8 +328,8 @@ func TestPausesAndSettings(t *testing.T) {
 
 	for words, s := range map[string]*v1.ReplicaSettings{
 		"needs a high mark": {LatencyProtection: new("fail")}, "1 to 16": {Connections: new(uint32(17))},
-		"no time of day": {Windows: []*v1.BandwidthWindow{{From: "25:00", To: "1:00"}}},
-		"at least 8 KiB": {Bandwidth: new(int64(-1))}, "timeout": {Timeout: durationpb.New(0)},
+		"not a time of day": {Windows: []*v1.BandwidthWindow{{From: "25:00", To: "1:00"}}},
+		"at least 8 KiB":    {Bandwidth: new(int64(-1))}, "timeout": {Timeout: durationpb.New(0)},
 		"must lie below": {HighWrites: new(int64(5)), LowWrites: new(int64(5))},
 	} {
 		east.refuses(&v1.SetReplicaRequest{Settings: s}, words)
@@ -485,7 +485,7 @@ func TestTakeoverDuringResynchronisation(t *testing.T) {
 	kept := west.marked(layout.ForResync)
 	west.refuses(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: []string{kept}}, "last usable state")
 	west.refuses(&v1.SetVolumeRequest{Volume: "data/" + kept, ReadOnly: new(false)}, "stays as")
-	west.refuses(&v1.SnapshotReplicaRequest{}, "no state that the Primary had")
+	west.refuses(&v1.SnapshotReplicaRequest{}, "do not yet match any state of the Primary")
 	west.reboot()
 	west.says("Snapshots keep its last usable state")
 	if m := west.do(&v1.TakeoverReplicaRequest{}).(*v1.TakeoverReplicaResponse); !m.Reverted {

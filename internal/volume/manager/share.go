@@ -167,8 +167,8 @@ func (c *cluster) shareOwnDisks(ctx context.Context, members []*recordpb.Disk) e
 func (c *cluster) notShared(disk string) error {
 	node, path, _ := strings.Cut(disk, ":")
 	if memberOf(c.view, node) == nil {
-		return refused("node %q is no member of the cluster: holdfast volume cluster show", node)
+		return refused("node %q is not a member of the cluster: holdfast volume cluster show", node)
 	}
-	return refused("node %s does not share %s: on %[1]s say holdfast disk init %[2]s, unless it is prepared, and "+
+	return refused("node %s does not share %s: on %[1]s run holdfast disk init %[2]s, unless it is prepared, and "+
 		"holdfast disk share %[2]s. If that is a link, write the path that holdfast disk list shows there", node, path)
 }

@@ -140,7 +140,7 @@ func (s siteService) Invite(ctx context.Context, q *v1.InviteSiteRequest) (*v1.I
 		valid = q.Valid.AsDuration()
 	}
 	if valid <= 0 || valid > longestInvitation {
-		return nil, invalid("a token is valid for some time, and for a week at most")
+		return nil, invalid("a token must be valid for more than 0 seconds and at most a week")
 	}
 	m := &v1.InviteSiteResponse{Expires: timestamppb.New(s.Date().Add(valid))}
 	secret := s.newSecret()
@@ -181,7 +181,7 @@ func (s siteService) Pair(ctx context.Context, q *v1.PairSiteRequest) (*v1.PairS
 	peer := s.newPeer(token.Site, token.Key)
 	return m, s.withSite(q.Group, q.Site, func(g *group, site *recordpb.Site, become func(*recordpb.Group)) error {
 		if bytes.Equal(publicKey(site), peer.Key) {
-			return invalid("this group has made the token: use it at the other site")
+			return invalid("this group created the token: use it at the other site")
 		}
 		pair := func(next *recordpb.Group) error {
 			become(next)
@@ -297,7 +297,7 @@ func (s siteService) Set(ctx context.Context, q *v1.SetSiteRequest) (*v1.SetSite
 		} else if peer, err = peerNamed(next, q.Site); err != nil {
 			return err
 		} else if addresses = &peer.Addresses; q.Listen != nil {
-			return invalid("site %s decides itself where it listens", peer.Name)
+			return invalid("only site %s itself can set where it listens", peer.Name)
 		}
 		if len(q.Addresses) > 0 {
 			*addresses = withPorts(q.Addresses)

@@ -56,7 +56,7 @@ func decodeToken(text string) (*sitepb.Token, error) {
 	t, end := &sitepb.Token{}, len(b)-tokenSum
 	if !ours || err != nil || end < 0 || !bytes.Equal(digest(b[:end])[:tokenSum], b[end:]) ||
 		proto.Unmarshal(b[:end], t) != nil || t.Site == nil {
-		return nil, invalid("that is no pairing token, or not all of one: copy all that holdfast replica pair has " +
+		return nil, invalid("that is not a complete pairing token: copy all that holdfast replica pair has " +
 			"printed at the other site")
 	}
 	return t, nil

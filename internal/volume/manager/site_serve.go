@@ -51,7 +51,7 @@ func (m *Manager) DoForSite(
 			return answer, nil
 		}
 	}
-	return nil, invalid("%s is no command between sites", proto.MessageName(q))
+	return nil, invalid("%s is not a command between sites", proto.MessageName(q))
 }
 
 var errUnpaired = refused("it is not paired with the caller: holdfast replica pair does that")

@@ -47,7 +47,7 @@ func TestPairing(t *testing.T) {
 		west.refuses(&v1.InviteSiteRequest{Group: "data", Site: &v1.SiteIdentity{Addresses: []string{address}}},
 			"no address of a site")
 	}
-	west.refuses(&v1.InviteSiteRequest{Group: "data", Valid: durationpb.New(0)}, "a week at most")
+	west.refuses(&v1.InviteSiteRequest{Group: "data", Valid: durationpb.New(0)}, "at most a week")
 
 	brief := &v1.InviteSiteRequest{Group: "data", Site: west.identity(), Valid: durationpb.New(time.Minute)}
 	expired := west.do(brief).(*v1.InviteSiteResponse).Token
@@ -57,7 +57,7 @@ func TestPairing(t *testing.T) {
 	east.refuses(east.pairing(expired), "may have expired")
 	token := west.invite()
 	east.refuses(east.pairing(expired), "has expired")
-	east.refuses(east.pairing(token[:len(token)-3]), "no pairing token")
+	east.refuses(east.pairing(token[:len(token)-3]), "not a complete pairing token")
 	west.refuses(west.pairing(token), "use it at the other site")
 	east.refuses(&v1.PairSiteRequest{Group: "data", Site: &v1.SiteIdentity{Name: "west"}, Token: token}, "two sites")
 	east.do(east.pairing(token[:20] + "\n " + token[20:]))

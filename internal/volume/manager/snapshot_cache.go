@@ -49,7 +49,7 @@ func (s snapshotService) SetCache(ctx context.Context, q *v1.SetCacheRequest) (*
 
 func setCacheLimit(v *recordpb.Volume, limit int64) error {
 	if limit != 0 && limit < v.Length || limit > layout.MaxCache {
-		return invalid("the limit of cache %s lies between its size, %s, and %s; holdfast volume resize shrinks it",
+		return invalid("the limit of cache %s must be between its size, %s, and %s; holdfast volume resize shrinks it",
 			v.Name, layout.Bytes(v.Length), layout.Bytes(layout.MaxCache))
 	}
 	v.Cache.Limit = limit
@@ -60,7 +60,7 @@ func namedCache(c *recordpb.Group, name string) (*recordpb.Volume, error) {
 	if v := layout.Find(c, name); v.GetCache() != nil {
 		return v, nil
 	}
-	return nil, notFound("group %s has no cache %q; holdfast snapshot cache list has all", c.Name, name)
+	return nil, notFound("group %s has no cache %q; holdfast snapshot cache list shows them", c.Name, name)
 }
 
 func (g *group) addCache(next *recordpb.Group, spec layout.Spec) (*recordpb.Volume, error) {

@@ -70,7 +70,7 @@ func (g *group) newSnapshotBatch(q *v1.CreateSnapshotsRequest) (*snapshotBatch, 
 	kind := recordpb.SnapshotKind(slices.Index(kindNames, cmp.Or(q.Kind, kindNames[layout.SpaceOptimised])))
 	switch {
 	case kind < 0:
-		return nil, invalid("kind %q: there are space-optimised, full and mirror", q.Kind)
+		return nil, invalid("kind %q: choose space-optimised, full or mirror", q.Kind)
 	case kind != layout.FullSized && proto.Size(q.Rules) > 0:
 		return nil, invalid("only a snapshot of --kind full has a layout and disks of its own")
 	case kind != layout.BrokenOff && q.Plex != nil:
@@ -84,7 +84,7 @@ func (g *group) newSnapshotBatch(q *v1.CreateSnapshotsRequest) (*snapshotBatch, 
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Names)) {
 		if !slices.Contains(volumeNames(sources), name) {
-			return nil, invalid("a name is given for the snapshot of %q, which is none of the sources", name)
+			return nil, invalid("a name is given for the snapshot of %q, which is not one of the sources", name)
 		}
 	}
 	t := &snapshotBatch{CreateSnapshotsRequest: q, g: g, kind: kind, sources: sources, suffix: g.m.timeLabel()}
@@ -98,7 +98,7 @@ func sourcesOf(c *recordpb.Group, q *v1.SnapshotSources) ([]*recordpb.Volume, er
 	case some:
 		return volumesNamed(c, q.Volumes)
 	case set && findSet(c, q.VolumeSet) == nil:
-		return nil, notFound("group %s has no volume set %q; holdfast volset list has all", c.Name, q.VolumeSet)
+		return nil, notFound("group %s has no volume set %q; holdfast volset list shows them", c.Name, q.VolumeSet)
 	case set:
 		return volumesNamed(c, findSet(c, q.VolumeSet).Volumes)
 	}
@@ -226,7 +226,7 @@ func (t *snapshotBatch) place(next *recordpb.Group, source *recordpb.Volume, nam
 	case err != nil:
 		return nil, fmt.Errorf("a full-sized snapshot of %s: %w", source.Name, err)
 	case v.Length != source.Length:
-		return nil, invalid("the %s of %s can't be dealt evenly to these columns: choose others",
+		return nil, invalid("the %s of %s can't be divided evenly among these columns: choose others",
 			layout.Bytes(source.Length), source.Name)
 	case v.BlockSize > layout.BlockSize(next, source):
 		return nil, refused("the free disks have larger blocks than %s: name others with --disk", source.Name)
@@ -258,8 +258,8 @@ func (t *snapshotBatch) breakOff(next *recordpb.Group, source *recordpb.Volume) 
 		}
 	}
 	if best == nil {
-		return 0, refused("volume %s has no such plex that is complete: holdfast volume show %s/%[1]s lists them",
-			source.Name, next.Name)
+		return 0, refused("volume %s has no complete plex that fits the request: "+
+			"holdfast volume show %s/%[1]s lists them", source.Name, next.Name)
 	}
 	for _, p := range best {
 		p.State = plexOffline

@@ -202,7 +202,7 @@ func (g *group) judgeSnapshots(j *verdict, v *recordpb.Volume, state *iodpb.Stat
 	if v.Tracking != nil {
 		log := volumeByID(c, v.Tracking.Log)
 		if why := cmp.Or(g.unavailable(log, state), live.GetError()); why != "" {
-			return fmt.Sprintf("its log can't be used: %s; if that is for good, holdfast volume start %s/%s --force "+
+			return fmt.Sprintf("its log can't be used: %s; if that is permanent, holdfast volume start %s/%s --force "+
 				"gives up its last writes and its snapshots", why, c.Name, v.Name)
 		}
 		if layout.Copies(c, log) < layout.Copies(c, v) {

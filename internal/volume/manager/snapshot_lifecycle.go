@@ -248,8 +248,8 @@ func (s snapshotService) Reattach(
 				return refused("snapshot %s can't be reattached now: %s", v.Name, why)
 			}
 			if why := g.unavailable(layout.SourceOf(g.Config(), v), state); why != "" {
-				return refused("snapshot %s may be the last copy, and is not given back now: %s. If that is for good, "+
-					"holdfast snapshot dissociate %s/%[1]s makes a volume of the snapshot",
+				return refused("snapshot %s may be the last copy, and is not given back now: %s. If that is "+
+					"permanent, holdfast snapshot dissociate %s/%[1]s makes a volume of the snapshot",
 					v.Name, why, g.Config().Name)
 			}
 		}

@@ -161,7 +161,7 @@ func namedSnapshots(c *recordpb.Group, names []string) ([]*recordpb.Volume, erro
 	list, err := volumesNamed(c, names)
 	for _, v := range list {
 		if v.Snapshot == nil {
-			return nil, invalid("volume %s is no snapshot; holdfast snapshot list %s has all", v.Name, c.Name)
+			return nil, invalid("volume %s is not a snapshot; holdfast snapshot list %s shows them", v.Name, c.Name)
 		}
 	}
 	return list, err

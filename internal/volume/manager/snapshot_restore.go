@@ -194,7 +194,7 @@ func fillObstacle(c *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState
 	if original.GetSnapshot().GetKind() != layout.SpaceOptimised { // it may be the only good copy
 		command = fmt.Sprintf("dissociate %s/%s", c.Name, original.GetName())
 	}
-	text := fmt.Sprintf("%s. If that is for good, give the restore up, which leaves %s half restored: "+
+	text := fmt.Sprintf("%s. If that is permanent, give the restore up, which leaves %s half restored: "+
 		"holdfast snapshot %s", state.Error, v.Name, command)
 	if v.Binding == nil {
 		text += fmt.Sprintf("; then holdfast volume start %s/%s", c.Name, v.Name)
@@ -226,7 +226,7 @@ func isReverting(v *recordpb.Volume) bool {
 // that its history does not have.
 func revertAdvice(c *recordpb.Group, v *recordpb.Volume) string {
 	r := c.Name + "/" + layout.LogOf(c, v).Replica.Config.Name
-	return fmt.Sprintf("If that is for good, holdfast replica repair %s %s fills the volume from another site. If no "+
+	return fmt.Sprintf("If that is permanent, holdfast replica repair %s %s fills the volume from another site. If no "+
 		"site has a usable copy, run holdfast replica delete %[1]s --force --abandon and holdfast snapshot delete "+
 		"%[3]s/%[4]s --force, which leaves %[2]s torn", r, v.Name, c.Name,
 		volumeByID(c, layout.Original(v.Tracking.Fill)).GetName())

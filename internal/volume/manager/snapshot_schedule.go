@@ -35,13 +35,13 @@ func (s snapshotService) SetSchedule(ctx context.Context, q *v1.SetScheduleReque
 	every := q.Every.AsDuration()
 	switch err := layout.CheckName("schedule", q.Name); {
 	case every < shortestSchedule || every > longestSchedule || every%time.Second != 0:
-		return nil, invalid("a schedule repeats after whole seconds, from one second to a year")
+		return nil, invalid("a schedule's interval must be whole seconds, from one second to a year")
 	case q.Keep < 1 || q.Keep > maxKeep:
-		return nil, invalid("a schedule keeps 1 to %d snapshots of each volume", maxKeep)
+		return nil, invalid("a schedule must keep 1 to %d snapshots of each volume", maxKeep)
 	case err != nil:
 		return nil, err
 	case len(q.Name) > maxScheduleName:
-		return nil, invalid("the name of a schedule has at most %d characters", maxScheduleName)
+		return nil, invalid("the name of a schedule may have at most %d characters", maxScheduleName)
 	}
 	m := &v1.SetScheduleResponse{}
 	return m, s.exclusively(ctx, q.Group, func(g *group) error {
@@ -74,7 +74,7 @@ func (s snapshotService) DeleteSchedule(
 	return &v1.DeleteScheduleResponse{}, s.exclusively(ctx, q.Group, func(g *group) error {
 		return g.edit(ctx, byCaller(ctx, "snapshot schedule delete "+q.Name), false, func(next *recordpb.Group) error {
 			if scheduleNamed(next, q.Name) == nil {
-				return notFound("group %s has no schedule %q; holdfast snapshot schedule list has all",
+				return notFound("group %s has no schedule %q; holdfast snapshot schedule list shows them",
 					next.Name, q.Name)
 			}
 			dropSchedule(next, q.Name)
