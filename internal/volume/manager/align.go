@@ -42,7 +42,8 @@ func (g *group) align(ctx context.Context) error {
 	}
 	g.starting = true
 	faults = append(faults, g.serve(ctx, state), g.present(ctx))
-	g.starting, g.alignedWith = false, life
+	g.starting = false
+	g.alignedWith = life
 	if err := g.endDiscard(ctx, state); err != nil {
 		g.staleTables = errDiscarding
 		faults = append(faults, err)

@@ -109,7 +109,8 @@ func (m *Manager) await(groups []*session.SharedGroup, state *iodpb.StateRespons
 			awaited = append(awaited, g)
 		}
 	}
-	m.awaited, m.surveyed = awaited, true
+	m.awaited = awaited
+	m.surveyed = true
 }
 
 // holdsLock reports whether this host holds the lock.

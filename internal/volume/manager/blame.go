@@ -156,7 +156,8 @@ func (g *group) probeDisks(ctx context.Context) (proven map[string]bool) {
 		switch d, s := g.disk(r.Id), g.Standing(ondisk.IDOf(r.Id)); {
 		case s.Late:
 		case s.Err != nil:
-			d.failed, d.ambiguous = false, false
+			d.failed = false
+			d.ambiguous = false
 			g.suspect(r.Id, s.Err.Error(), true)
 		default:
 			d.failed, proven[string(r.Id)] = false, true
@@ -195,7 +196,8 @@ func (g *group) blame(ctx context.Context) error {
 			for _, part := range partsOf(next) {
 				for _, p := range part.Plexes {
 					if out && p.State == plexStale && layout.PlexUses(p, r.Id) {
-						p.State, p.Reason = plexIOFail, d.why
+						p.State = plexIOFail
+						p.Reason = d.why
 					}
 				}
 			}

@@ -48,7 +48,8 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 			if err != nil {
 				return nil, err
 			}
-			v.Attached, v.AttachedReadOnly = true, q.ReadOnly
+			v.Attached = true
+			v.AttachedReadOnly = q.ReadOnly
 			return v, nil
 		})
 	s.afterAttach(ctx, g.Config())
@@ -66,7 +67,8 @@ func (s volumeService) Detach(ctx context.Context, q *v1.DetachVolumeRequest) (*
 	_ = g.replicas.protectHere(ctx) // a Secondary refuses the flush of a device that the kernel takes for writable
 	_, err = s.change(ctx, q.Volume, "detach", false,
 		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			v.Attached, v.AttachedReadOnly = false, false
+			v.Attached = false
+			v.AttachedReadOnly = false
 			return v, g.withdraw(ctx, v, s.linkOf(g.Config(), v), q.Force)
 		})
 	s.afterAttach(ctx, g.Config())

@@ -92,7 +92,8 @@ func (m *Manager) deviceInfo(d *session.Device, double bool) *v1.DiskInfo {
 				"identity of its own"
 		}
 	case d.GroupID().IsZero(), lock.GetState() == recordpb.LockState_LOCK_STATE_DESTROYED:
-		x.Name, x.Group = "", ""
+		x.Name = ""
+		x.Group = ""
 	default:
 		x.State = v1.DiskState_DISK_STATE_FOREIGN
 		if _, err := m.group(d.GroupID().String()); err == nil {

@@ -28,7 +28,8 @@ func (m *Manager) newDiskRecords(
 	for _, arg := range args {
 		name, path, named := strings.Cut(arg, "=")
 		if !named || strings.Contains(name, "/") {
-			name, path = "", arg
+			name = ""
+			path = arg
 		}
 		path = m.Machine.Resolve(path)
 		i := slices.IndexFunc(scan.Devices, func(d *session.Device) bool { return d.Path == path })

@@ -60,7 +60,8 @@ func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []
 		}
 		if !s.ended {
 			info := add("scrub", v.Name, max(s.done, t.Checkpoint*int64(len(layout.Parts(v)))), v.Length, s.rate)
-			info.Started, info.Paused = t.Started, t.Paused
+			info.Started = t.Started
+			info.Paused = t.Paused
 		}
 	}
 	return list

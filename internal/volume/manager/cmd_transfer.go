@@ -96,7 +96,8 @@ func (s moveService) planTransfer(
 		return nil, nil, refused("only one of the groups is shared: deport the other, and import it with --shared")
 	}
 	to := target.Config()
-	t.Target, t.TargetName = to.Id, to.Name
+	t.Target = to.Id
+	t.TargetName = to.Name
 	return t, target, cmp.Or(checkNoTransfer(to), needLevel(to, c.Level, transferVerbs[q.Kind]),
 		layout.Fits(to, t.Cargo))
 }

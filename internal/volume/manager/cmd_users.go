@@ -213,7 +213,8 @@ func (c *cluster) findShared(ctx context.Context, name string) (*session.SharedG
 			if in != nil {
 				return nil, nil, refused("several groups have a volume %s: write GROUP/%s", name, name)
 			}
-			in, found = g, v
+			in = g
+			found = v
 		}
 	}
 	if in == nil {

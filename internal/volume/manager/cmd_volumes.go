@@ -283,7 +283,8 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 				return nil, err
 			}
 			if changed.Cache != nil { // it keeps the size that somebody has chosen
-				changed.Cache.Grown, changed.Cache.Goal = 0, 0
+				changed.Cache.Grown = 0
+				changed.Cache.Goal = 0
 			}
 			if q.NoZero {
 				return changed, g.blankQuickly(ctx, next, v, changed)

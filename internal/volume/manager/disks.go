@@ -59,7 +59,8 @@ func (g *group) applyScan(ctx context.Context, scan *session.Scan, config *recor
 		found := scan.Disk(ondisk.IDOf(r.Id))
 		if found != nil && !r.Removed && !found.Clone() && g.refused[found.Path] == nil &&
 			!g.m.cluster.left(found.Path) {
-			d.path, d.hangsAt = found.Path, ""
+			d.path = found.Path
+			d.hangsAt = ""
 			continue
 		}
 		was := cmp.Or(d.path, d.hangsAt)

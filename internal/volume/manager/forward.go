@@ -128,7 +128,8 @@ func (c *cluster) shareNamedDisks(ctx context.Context, m proto.Message) (proto.M
 	rename := func(arg string, init bool) (string, error) {
 		name, path, named := strings.Cut(arg, "=")
 		if !named || strings.Contains(name, "/") {
-			name, path = "", arg
+			name = ""
+			path = arg
 		}
 		if session.Remote(path) {
 			return arg, nil

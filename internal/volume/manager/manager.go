@@ -178,7 +178,8 @@ func (m *Manager) noGroup(name string) error {
 func (m *Manager) find(name string) (*group, *recordpb.Volume, error) {
 	groupName, volume, full := strings.Cut(name, "/")
 	if !full {
-		groupName, volume = "", name
+		groupName = ""
+		volume = name
 	}
 	var groups []*group
 	var found *recordpb.Volume

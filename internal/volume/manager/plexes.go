@@ -153,7 +153,8 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 			// has acknowledged nothing without that one.
 			for _, x := range live.GetPlexes() {
 				if _, q := findPlex(next, k.Mirror, x.Number); q != nil && q != p && whole(x) {
-					q.State, q.Reason = plexActive, ""
+					q.State = plexActive
+					q.Reason = ""
 				}
 			}
 		}
@@ -189,7 +190,8 @@ func (g *group) mapFailed(k *iodpb.MapFailed, strike bool) reply {
 func plexReady(k *iodpb.PlexReady, volume string) reply {
 	return reply{k.Mirror, fmt.Sprintf("plex %d of %s is complete", k.Plex, volume), func(next *recordpb.Group) {
 		if _, p := findPlex(next, k.Mirror, k.Plex); filling(p.GetState()) {
-			p.State, p.Reason = plexActive, ""
+			p.State = plexActive
+			p.Reason = ""
 		}
 	}}
 }
@@ -299,7 +301,8 @@ func otherActive(part *recordpb.Volume, p *recordpb.Plex) bool {
 // detachPlex takes a plex out of service that was in service, or was returning.
 func detachPlex(p *recordpb.Plex, state recordpb.PlexState, reason string) {
 	if inUse(p.State) {
-		p.State, p.Reason = state, reason
+		p.State = state
+		p.Reason = reason
 	}
 }
 
@@ -309,6 +312,7 @@ func returnPlex(p *recordpb.Plex) {
 	p.Reason = ""
 	p.MapFailed = false
 	if p.BeginAgain {
-		p.State, p.BeginAgain = plexTemp, false
+		p.State = plexTemp
+		p.BeginAgain = false
 	}
 }

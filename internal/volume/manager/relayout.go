@@ -81,7 +81,8 @@ func setDirection(v *recordpb.Volume, reverse bool) error {
 	if v.Relayout == nil || layout.Goal(v) == v.Relayout.Border {
 		return refused("no relayout of volume %s is under way: start one to the layout that you want", v.Name)
 	}
-	v.Relayout.Reverse, v.CopyPaused = reverse, false
+	v.Relayout.Reverse = reverse
+	v.CopyPaused = false
 	return nil
 }
 

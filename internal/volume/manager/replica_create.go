@@ -425,7 +425,8 @@ func (s replicaService) AddSecondary(ctx context.Context, q *v1.AddSecondaryRequ
 		if err := c.run(ctx, q.DryRun, func() error { return r.reconfigure(ctx, why, add) }); err != nil {
 			return err
 		}
-		m.Actions, m.Notes = c.actions, c.notes
+		m.Actions = c.actions
+		m.Notes = c.notes
 		if !q.DryRun {
 			m.Replica = r.info(ctx)
 		}

@@ -86,7 +86,8 @@ func (r replica) applyMembership(
 	case record.Sponsor != "" && m.Standing == standingMember:
 		return nil, r.edit(ctx, cause{by, "replica " + r.name + " begins"},
 			func(_ *recordpb.Group, log *recordpb.Volume) error {
-				log.Replica.Sponsor, log.Replica.Created = "", nil
+				log.Replica.Sponsor = ""
+				log.Replica.Created = nil
 				return nil
 			})
 	case record.Sponsor != "":

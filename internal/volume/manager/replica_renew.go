@@ -115,7 +115,8 @@ func (n *renewal) moveVolume(next *recordpb.Group, v *recordpb.Volume) error {
 		return err
 	}
 	next.Volumes = append(next.Volumes, log)
-	v.Tracking.Log, v.Tracking.Fill = log.Id, nil
+	v.Tracking.Log = log.Id
+	v.Tracking.Fill = nil
 	return nil
 }
 

@@ -178,7 +178,8 @@ func (r replica) keepState(ctx context.Context, mark string, purpose replicapb.P
 	apply := func(next *recordpb.Group) error {
 		err := t.apply(next)
 		for _, s := range t.taken {
-			s.Snapshot.Mark, s.Snapshot.Use = mark, use
+			s.Snapshot.Mark = mark
+			s.Snapshot.Use = use
 		}
 		return err
 	}

@@ -110,7 +110,8 @@ func (c *cluster) share(ctx context.Context, paths []string, shared bool) error 
 	if err := c.m.Machine.KeepShared(next); err != nil {
 		return err
 	}
-	c.m.Shared, c.offered = next, nil
+	c.m.Shared = next
+	c.offered = nil
 	return c.serve(ctx)
 }
 

@@ -211,7 +211,8 @@ func (t *snapshotBatch) take(next *recordpb.Group, source *recordpb.Volume) (err
 	if err := g.track(next, v); err != nil {
 		return err
 	}
-	s.Own, v.Tracking.Fill = fill.Id, fill
+	s.Own = fill.Id
+	v.Tracking.Fill = fill
 	return nil
 }
 

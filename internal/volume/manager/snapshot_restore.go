@@ -160,7 +160,8 @@ func (r *restorePlan) apply(next *recordpb.Group) error {
 		}
 		fill := &recordpb.Fill{Id: r.g.m.newMoment(), From: &recordpb.Point{Volume: v.Id}, Since: divergence(v)}
 		if r.logged(source) {
-			fill.From, fill.Logged = &recordpb.Point{}, v.Id
+			fill.From = &recordpb.Point{}
+			fill.Logged = v.Id
 		}
 		for _, undo := range r.undo.taken {
 			if layout.SourceOf(next, undo) == source {
