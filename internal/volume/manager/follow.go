@@ -86,7 +86,7 @@ func (c *cluster) follow(ctx context.Context) error {
 			if !stopping && predate(groups, name, volumeState(state, d.Id).GetTable().GetGeneration()) {
 				continue // V6
 			}
-			m.Log.Warn("a volume is no longer assigned to this node: its requests fail", "volume", name)
+			m.Log.Warn("a volume is no longer this node's to use: its requests fail", "volume", name)
 			dropped = append(dropped, d.Id)
 		}
 	}

@@ -74,7 +74,7 @@ func (s snapshotService) DeleteSchedule(
 	return &v1.DeleteScheduleResponse{}, s.exclusively(ctx, q.Group, func(g *group) error {
 		return g.edit(ctx, byCaller(ctx, "snapshot schedule delete "+q.Name), false, func(next *recordpb.Group) error {
 			if scheduleNamed(next, q.Name) == nil {
-				return notFound("group %s has no schedule %q; holdfast snapshot schedule list shows them",
+				return notFound("group %s has no schedule %q; holdfast snapshot schedule list has all",
 					next.Name, q.Name)
 			}
 			dropSchedule(next, q.Name)
