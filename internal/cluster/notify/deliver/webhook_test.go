@@ -107,12 +107,8 @@ func TestWebhookThatFails(t *testing.T) {
 		t.Errorf("%d requests", len(h.requests))
 	}
 	block := make(chan struct{})
-	h.answer = func(_ http.ResponseWriter, r *http.Request) {
-		select {
-		case <-r.Context().Done():
-		case <-block:
-		}
-	}
+	// A handler that returned when the client hangs up would answer 200, and the client might still read that.
+	h.answer = func(http.ResponseWriter, *http.Request) { <-block }
 	n.GetWebhook().Timeout = durationpb.New(100 * time.Millisecond)
 	fails(t, send(t, context.Background(), n, message()), "did not answer within 100ms", "!s3cret")
 	close(block)
