@@ -584,7 +584,8 @@ func TestOrdersOfPeers(t *testing.T) {
 	refuses(n1, "does not have shared disk group", disks.Init, &v1.InitDiskRequest{Paths: []string{filepath.Join(n1.dir, "new")}, CreateSize: 1 << 30})
 	refuses(n1, "does not have shared disk group", groups.Show, &v1.ShowDiskGroupRequest{Name: "own"})
 	refuses(n1, "does not have shared disk group", groups.Destroy, &v1.DestroyDiskGroupRequest{Name: "own"})
-	refuses(n1, "prepared on its own node", groups.AddDisk, &v1.AddDiskRequest{Group: "data", Init: true, Disks: []string{filepath.Join(n1.dir, "new")}})
+	refuses(n1, "prepared on its own node", groups.AddDisk,
+		&v1.AddDiskRequest{Group: "data", Init: true, Disks: []string{filepath.Join(n1.dir, "new")}})
 	do(n1, n1.groups.Deport, &v1.DeportDiskGroupRequest{Name: "own"})
 	refuses(n1, "own", groups.Import, &v1.ImportDiskGroupRequest{Group: "own"})
 	refuses(n1, "not the cluster's", groups.Import, &v1.ImportDiskGroupRequest{Group: "own", Shared: true})

@@ -221,7 +221,8 @@ func TestLife(t *testing.T) {
 	refuses(h, "there is no volume web", h.volumes.Show, &v1.ShowVolumeRequest{Volume: "web"})
 	other := newHost(t)
 	refuses(other, "no disk that is here", other.groups.Import, &v1.ImportDiskGroupRequest{Group: "data"})
-	refuses(other, "is not a Holdfast disk", other.groups.Import, &v1.ImportDiskGroupRequest{Group: "data", Paths: []string{paths[0], "/proc/self/exe"}})
+	refuses(other, "is not a Holdfast disk", other.groups.Import,
+		&v1.ImportDiskGroupRequest{Group: "data", Paths: []string{paths[0], "/proc/self/exe"}})
 	do(other, other.groups.Import, &v1.ImportDiskGroupRequest{Group: "data", Paths: []string{paths[0], paths[2]}})
 	other.stopVold()
 	other.startVold() // it knows them from now on
@@ -251,7 +252,8 @@ func TestRefusals(t *testing.T) {
 	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "g", Name: "v"})
 	refuses(h, "has no plex 7", h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", ReadPolicy: proto.String("prefer:7")})
 	refuses(h, "one line of printable", h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", Comment: proto.String("\x1b[2J")})
-	refuses(h, "at most 500 bytes", h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", Tags: map[string]string{"a": strings.Repeat("x", 501)}})
+	refuses(h, "at most 500 bytes", h.volumes.Set,
+		&v1.SetVolumeRequest{Volume: "v", Tags: map[string]string{"a": strings.Repeat("x", 501)}})
 	refuses(h, `tag "a b"`, h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", Tags: map[string]string{"a b": "c"}})
 	refuses(h, "is disk g01 of group g already", h.groups.AddDisk, &v1.AddDiskRequest{Group: "g", Disks: paths[:1]})
 	refuses(h, "write KIND=NAME", h.groups.SetDisk, &v1.SetDiskRequest{Group: "g", Disk: "g01", Domains: []string{"rack"}})
