@@ -18,7 +18,7 @@ const (
 )
 
 var from = flag.String("from", firstRelease,
-	`commits to upgrade from; "releases": each release; "all": also each change of a format since the last one`)
+	`commits to upgrade from; "releases": each release; "all": also each change of a format since the first`)
 
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
@@ -29,7 +29,7 @@ func TestUpgrade(t *testing.T) {
 	if *from == "all" {
 		// Every format has a page, which changes with it.
 		const changes = `git log --reverse --format=%h --invert-grep --grep ^docs: "$1..HEAD" -- docs/formats`
-		commits += " " + onHost(t, changes, secondRelease)
+		commits += " " + onHost(t, changes, firstRelease)
 	}
 	t.Logf("upgrades from %v", strings.Fields(commits))
 	for _, commit := range strings.Fields(commits) {
