@@ -8,21 +8,19 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
-	"github.com/holdfast-ha/holdfast/internal/group/attr"
 )
 
 // Findings of a drill.
 type Findings struct {
-	Host      *Host
-	Key       Key
-	good, Bad []string
+	Host                 *Host
+	Key                  Key
+	good, unchecked, Bad []string
 	// Pending are the resources that would come online first, and nodes those that the group may run on.
 	Pending []agent.Pending
 	Nodes   []string
@@ -33,7 +31,7 @@ type Findings struct {
 }
 
 func (d *Findings) OK(format string, args ...any) {
-	d.good = append(d.good, fmt.Sprintf(format, args...))
+	d.good = appendNew(d.good, fmt.Sprintf(format, args...))
 }
 
 // Missing notes a lack, unless it names a path that comes only with a pending resource.
@@ -41,26 +39,45 @@ func (d *Findings) Missing(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	for _, word := range strings.Fields(text) {
 		path := strings.TrimRight(word, ":;,")
-		if by := d.provider(path); by != "" {
-			d.OK("%s comes with %s", path, by)
+		if by := d.Provider(path); by != "" {
+			d.Unchecked("%s, which may come with %s", path, by)
 			return
 		}
 	}
-	d.Bad = append(d.Bad, text)
+	d.Fails("%s", text)
+}
+
+// Fails notes a lack that no pending resource can make up for.
+func (d *Findings) Fails(format string, args ...any) {
+	d.Bad = appendNew(d.Bad, fmt.Sprintf(format, args...))
+}
+
+// Unchecked notes what can't be known before a start, so that a drill that passes claims no more than it knows.
+func (d *Findings) Unchecked(format string, args ...any) {
+	d.unchecked = appendNew(d.unchecked, "not checked: "+fmt.Sprintf(format, args...))
+}
+
+func appendNew(list []string, text string) []string {
+	if slices.Contains(list, text) {
+		return list
+	}
+	return append(list, text)
 }
 
 // deviceTypes make block devices appear.
 var deviceTypes = []string{"DiskGroup", "Volume", "CVMVolDg", "Replica", "ReplicaPrimary", "LVMVolumeGroup",
 	"MDArray", "ISCSISession"}
 
-// provider names the pending resource that brings a path; empty: none does.
-func (d *Findings) provider(path string) string {
+// Provider names the pending resource that brings a path; empty: none does.
+func (d *Findings) Provider(path string) string {
 	for _, p := range d.Pending {
 		point := filepath.Clean(p.Attributes["MountPoint"])
 		switch {
 		case p.Type == "Mount" && (path == point || strings.HasPrefix(path, point+"/")):
 			return p.Name
 		case slices.Contains(deviceTypes, p.Type) && strings.HasPrefix(path, "/dev/"):
+			return p.Name
+		case (p.Type == "FileOnOff" || p.Type == "FileOnOnly") && path == p.Attributes["PathName"]:
 			return p.Name
 		}
 	}
@@ -81,7 +98,7 @@ func (k *Kind) runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result
 		k.Drill(ctx, c.Attributes, d)
 	}
 	return agent.Result{
-		Err: strings.Join(d.Bad, "; "), Output: strings.Join(append(d.Bad, d.good...), "\n"),
+		Err: strings.Join(d.Bad, "; "), Output: strings.Join(append(d.good, d.unchecked...), "\n"),
 		Unready: d.Unready, Account: d.Account,
 	}
 }
@@ -94,60 +111,7 @@ func (d *Findings) inside(container string, a map[string]string) {
 			return
 		}
 	}
-	d.OK("not checked: its programs in container %s", container)
-}
-
-// Program that a command line begins with; empty: there is none.
-func (d *Findings) Program(what, line string) {
-	if line == "" {
-		return
-	}
-	argv, err := attr.SplitCommand(line)
-	if err != nil {
-		d.Missing("%s: %v", what, err)
-		return
-	}
-	d.Executable(what, argv[0])
-}
-
-func (d *Findings) Executable(what, name string) {
-	st, err := os.Stat(name)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		d.Missing("%s: there is no %s", what, name)
-	case err != nil:
-		d.Missing("%s: %v", what, err)
-	case st.IsDir():
-		d.Missing("%s: %s is a directory", what, name)
-	case st.Mode()&0o111 == 0:
-		d.Missing("%s: %s is not executable", what, name)
-	case interpreterOf(name) != "" && Missing(interpreterOf(name)):
-		d.Missing("%s: its first line names the interpreter %s, which is not there", what, interpreterOf(name))
-	default:
-		d.OK("%s is there and executable", name)
-		mode := uint32(unix.X_OK)
-		if interpreterOf(name) != "" {
-			mode |= unix.R_OK
-		}
-		d.Found = append(d.Found, UsedPath{name, mode})
-	}
-}
-
-var firstLine = regexp.MustCompile(`^#![ \t]*([^ \t\n]+)`)
-
-// interpreterOf a script; empty: the program is none.
-func interpreterOf(program string) string {
-	f, err := os.Open(program)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	head := make([]byte, 256) // as much as the kernel reads
-	n, _ := f.Read(head)
-	if m := firstLine.FindSubmatch(head[:n]); m != nil {
-		return string(m[1])
-	}
-	return ""
+	d.Unchecked("its programs in container %s", container)
 }
 
 func (d *Findings) Directory(what, name string) {

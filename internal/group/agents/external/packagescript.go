@@ -214,5 +214,5 @@ func (s packageScript) action(ctx context.Context, name string) agent.Result {
 }
 
 func drillPackageScript(_ context.Context, a map[string]string, d *host.Findings) {
-	d.Executable("Script", a["Script"])
+	d.Runs("Script", host.InvocationOf([]string{a["Script"]}, a))
 }

@@ -146,7 +146,7 @@ func (s service) find() (main []host.Process, ran bool, err error) {
 }
 
 func drillPackageService(_ context.Context, a map[string]string, d *host.Findings) {
-	d.Program("Command", a["Command"])
+	d.Program("Command", a["Command"], a)
 	d.User(a["User"])
 	d.ReachableBy(a["User"])
 }

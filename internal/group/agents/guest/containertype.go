@@ -180,7 +180,7 @@ func drillContainer(ctx context.Context, a map[string]string, d *host.Findings) 
 func drillInside(container agent.Pending, a map[string]string, d *host.Findings) {
 	box := container.Attributes
 	if box["RootFS"] == "" {
-		d.OK("not checked: its programs in container %s", container.Name)
+		d.Unchecked("its programs in container %s", container.Name)
 		return
 	}
 	config, _ := containerConfig(box) // the cluster has checked the attributes

@@ -362,7 +362,7 @@ func (a application) clean(ctx context.Context, reason agent.CleanReason) error 
 
 func drillApplication(_ context.Context, a map[string]string, d *host.Findings) {
 	for _, what := range []string{"StartProgram", "StopProgram", "MonitorProgram", "CleanProgram"} {
-		d.Program(what, a[what])
+		d.Program(what, a[what], a)
 	}
 	d.User(a["User"])
 	d.Directory("WorkDir", a["WorkDir"])

@@ -96,7 +96,8 @@ func runProcess(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 }
 
 func drillProcess(_ context.Context, a map[string]string, d *host.Findings) {
-	d.Executable("PathName", a["PathName"])
+	args, _ := shellwords.Split(a["Arguments"]) // the cluster has checked the attributes
+	d.Runs("PathName", host.InvocationOf(append([]string{a["PathName"]}, args...), a))
 	d.User(a["User"])
 	d.Directory("WorkDir", a["WorkDir"])
 	d.ReachableBy(a["User"])

@@ -100,10 +100,14 @@ func (s Server) program(a map[string]string) (string, error) {
 // drill looks at no file: configuration and data may be on a disk that comes with the group.
 func (s Server) drill(_ context.Context, a map[string]string, d *host.Findings) {
 	program, err := s.program(a)
-	d.Installed(program, err)
+	if err != nil {
+		d.Missing("%v", err)
+	} else {
+		d.Executable("Program", program)
+	}
 	d.User(a["User"])
-	if s.AsUser && err == nil {
-		d.Found = append(d.Found, host.UsedPath{Path: program, Mode: unix.X_OK})
+	d.Unchecked("its configuration and data")
+	if s.AsUser {
 		d.ReachableBy(a["User"])
 	}
 }
