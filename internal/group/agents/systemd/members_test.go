@@ -50,6 +50,16 @@ func TestWrapperIncludesItsMembers(t *testing.T) {
 	r.WantErr(agent.Call{Type: "SystemdUnit", Entry: agent.Online, Attributes: a}, "db@main.service has Restart=always")
 }
 
+func TestFailedTargetNamesItsMember(t *testing.T) {
+	r := newSystemdRig(t, newFakeSystemd(t, map[string]*fakeUnit{
+		"app.target":  {start: "dependency", related: map[string][]string{"Requires": {"web.service"}}},
+		"web.service": {related: map[string][]string{"Requires": {"db.service"}}},
+		"db.service":  {active: "failed", result: "exit-code"},
+	}))
+	call := agent.Call{Type: "SystemdUnit", Entry: agent.Online, Attributes: map[string]string{"Unit": "app.target"}}
+	r.WantErr(call, "since db.service has failed: exit-code")
+}
+
 func TestMountUnitName(t *testing.T) {
 	for point, want := range map[string]string{
 		"/srv/db/":        "srv-db.mount",

@@ -266,7 +266,7 @@ func (u unit) online(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if a := s.active(); a == "active" || a == "reloading" || a == "refreshing" {
+	if s.runs() {
 		return nil
 	}
 	if err := u.fit(ctx, s); err != nil {
@@ -286,19 +286,29 @@ func (u unit) online(ctx context.Context) error {
 	if s, lerr := u.lookUp(ctx); lerr == nil && s.active() == "failed" {
 		return errors.New(u.failure(s))
 	}
+	if result == "dependency" {
+		if why := u.failedRequirements(ctx); why != "" {
+			return fmt.Errorf("systemd did not start %s, since %s", u.name, why)
+		}
+	}
 	return fmt.Errorf("systemd did not start %s: %s", u.name, result)
 }
 
-// fit says why a unit can't be left to the cluster.
-func (u unit) fit(ctx context.Context, s unitState) error {
-	switch load := word(s.unit, "LoadState"); load {
-	case "loaded":
+// notLoaded says what a LoadState other than "loaded" means.
+func (u unit) notLoaded(load string) error {
+	switch load {
 	case "not-found":
 		return fmt.Errorf("there is no unit %s on this node", u.name)
 	case "masked":
 		return fmt.Errorf("%s is masked: systemctl unmask %s", u.name, u.name)
-	default:
-		return fmt.Errorf("systemd could not load %s: %s", u.name, load)
+	}
+	return fmt.Errorf("systemd could not load %s: %s", u.name, load)
+}
+
+// fit says why a unit can't be left to the cluster.
+func (u unit) fit(ctx context.Context, s unitState) error {
+	if load := word(s.unit, "LoadState"); load != "loaded" {
+		return u.notLoaded(load)
 	}
 	if why, err := u.unguarded(ctx, s, true); err != nil {
 		return err

@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -44,6 +45,8 @@ type fakeUnit struct {
 	// related units, by property.
 	related map[string][]string
 	program string // of ExecStart
+	// more properties of the unit, and own ones of its kind.
+	more, own map[string]any
 }
 
 func newFakeSystemd(t *testing.T, units map[string]*fakeUnit) *fakeSystemd {
@@ -312,6 +315,7 @@ func (p fakeProperties) GetAll(of string) (map[string]dbus.Variant, *dbus.Error)
 		for property, names := range u.related {
 			all[property] = names
 		}
+		maps.Copy(all, u.more)
 	case systemdName + ".Service":
 		all = map[string]any{
 			"Type": u.kind, "RemainAfterExit": u.remain, "Restart": u.restart, "Result": u.result, "Slice": u.slice,
@@ -319,11 +323,11 @@ func (p fakeProperties) GetAll(of string) (map[string]dbus.Variant, *dbus.Error)
 			"ExecMainCode": u.code, "ExecMainStatus": u.status,
 		}
 		if u.program != "" {
-			all["ExecStart"] = []struct {
-				Path string
-				Argv []string
-			}{{u.program, []string{u.program}}}
+			all["ExecStartEx"] = execs(u.program)
 		}
+		maps.Copy(all, u.own)
+	case systemdName + ".Target", systemdName + ".Mount":
+		maps.Copy(all, u.own)
 	case systemdName + ".Timer", systemdName + ".Socket", systemdName + ".Path":
 		all["Result"] = u.result
 	case systemdName + ".Job":
