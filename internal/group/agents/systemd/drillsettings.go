@@ -208,7 +208,8 @@ func (x *drilled) sandboxPaths() {
 	x.earlier = slices.DeleteFunc(x.earlier, func(c command) bool {
 		return c.setting == "ExecStart" || c.setting == "ExecStartPost"
 	})
-	for _, setting := range []string{"ReadWritePaths", "ReadOnlyPaths", "InaccessiblePaths", "ExecPaths", "NoExecPaths"} {
+	settings := []string{"ReadWritePaths", "ReadOnlyPaths", "InaccessiblePaths", "ExecPaths", "NoExecPaths"}
+	for _, setting := range settings {
 		for _, path := range words(x.state.own, setting) {
 			// A leading "-" says that it may be missing.
 			if filepath.IsAbs(path) && !x.madeBySystemd(path) && x.boundBy(path) == "" {
