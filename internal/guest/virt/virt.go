@@ -159,6 +159,26 @@ func (d *Domain) Migrate(uri string, bandwidth uint64) error {
 	return err
 }
 
+// pauseMark is the namespace of an element in the metadata of a running domain, which migrates with it.
+const pauseMark = "urn:holdfast:paused"
+
+// MarkPaused notes in the domain whether it is to stay paused after a migration. The note ends with its QEMU.
+func (d *Domain) MarkPaused(paused bool) error {
+	var element, prefix libvirt.OptString // without them it is removed
+	if paused {
+		element, prefix = libvirt.OptString{"<paused/>"}, libvirt.OptString{"holdfast"}
+	}
+	return d.l.DomainSetMetadata(d.id, int32(libvirt.DomainMetadataElement), element, prefix,
+		libvirt.OptString{pauseMark}, libvirt.DomainAffectLive)
+}
+
+// MarkedPaused says what MarkPaused has noted.
+func (d *Domain) MarkedPaused() bool {
+	_, err := d.l.DomainGetMetadata(d.id, int32(libvirt.DomainMetadataElement), libvirt.OptString{pauseMark},
+		libvirt.DomainAffectLive)
+	return err == nil
+}
+
 // Abort a migration. That its caller has hung up does not end it.
 func (d *Domain) Abort() error { return d.l.DomainAbortJob(d.id) }
 

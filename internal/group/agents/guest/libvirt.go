@@ -206,6 +206,9 @@ func (d domain) letRun(ctx context.Context) error {
 		if state, err := c.State(); err != nil || state == "running" {
 			return err
 		}
+		if c.MarkedPaused() {
+			return c.MarkPaused(false)
+		}
 		return c.Resume()
 	})
 	if err != nil {
@@ -228,7 +231,19 @@ func (d domain) migrate(ctx context.Context, call agent.Call) error {
 			host.Rest(patience, 100*time.Millisecond)
 		}
 	})()
-	return d.with(answer, func(c *virt.Domain) error { return c.Migrate(migrateURI(d.a, call.Peer), call.Bandwidth) })
+	return d.with(answer, func(c *virt.Domain) error {
+		// Every domain arrives paused, so the target has to be told of one that a person has paused.
+		state, err := c.State()
+		if err != nil {
+			return err
+		}
+		if paused := state == "paused"; paused != c.MarkedPaused() {
+			if err := c.MarkPaused(paused); err != nil {
+				return err
+			}
+		}
+		return c.Migrate(migrateURI(d.a, call.Peer), call.Bandwidth)
+	})
 }
 
 func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {

@@ -222,6 +222,25 @@ func TestLibvirt(t *testing.T) {
 	}
 	a.isHealthy()
 
+	t.Log("a guest that a person has paused stays so, and no longer than that")
+	moves := func(from, to *libvirtNode, want string) {
+		t.Helper()
+		if r := from.ask(agent.Call{Entry: agent.Migrate, Peer: filepath.Base(to.dir)}); r.Err != "" {
+			t.Fatal(r.Err)
+		}
+		from.becomes(agent.Call{}, agenttest.Offline, 0, "moved")
+		to.succeed(agent.Receive)
+		if state, err := (domain{a: to.a}).state(t.Context()); state != want {
+			t.Errorf("it has arrived %s, not %s: %v", state, want, err)
+		}
+	}
+	a.virsh("suspend", "web")
+	moves(a, b, "paused")
+	b.becomes(agent.Call{}, agenttest.Online, 20, "paused")
+	b.virsh("resume", "web")
+	moves(b, a, "running")
+	a.isHealthy()
+
 	t.Log("what guard would kill is the domain, and not libvirt")
 	a.check(unix.Kill(-int(a.protected()[0]), unix.SIGKILL))
 	if r := a.becomes(agent.Call{}, agenttest.Offline, 0, "crashed"); r.Intentional {
