@@ -201,6 +201,10 @@ func (w *work) stay(why string) {
 		w.dismiss(to, why)
 	}
 	b.MigratesTo, b.Stayed, b.Waiting = "", why, ""
+	w.migrationFailed(why)
+}
+
+func (w *work) migrationFailed(why string) {
 	w.event(v1.Severity_SEVERITY_WARNING, "group.migration-failed", "",
 		fmt.Sprintf("the migration of %s has failed: %s", w.g.GetName(), why))
 }

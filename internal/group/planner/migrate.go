@@ -197,6 +197,8 @@ func (w *work) migrating(h *spot) bool {
 		}
 		if b.GetMigratesTo() != "" {
 			w.stay(w.stayed)
+		} else if there && to.member {
+			w.migrationFailed(w.stayed) // once, since the target is dismissed now
 		}
 		if there && to.member {
 			w.land(to, w.stayed)

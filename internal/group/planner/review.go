@@ -268,7 +268,9 @@ func (w *work) yield() {
 func (w *work) arrived(h *spot) {
 	b := w.book
 	if !b.Online {
-		if m := h.migration(); m.GetHandOver() && b.GetStayed() == "" {
+		// A source that takes its guest back receives it too, but only where types are handed over.
+		m := h.migration()
+		if m.GetHandOver() && b.GetStayed() == "" || !m.GetHandOver() && h.takes(receive) {
 			w.event(v1.Severity_SEVERITY_INFORMATION, "group.migrated", h.node,
 				fmt.Sprintf("%s has moved from %s to %s while it ran", w.g.GetName(), m.GetPeer(), h.node))
 		}
