@@ -225,6 +225,27 @@ func TestDrill(t *testing.T) {
 	r.golden("drill")
 }
 
+func TestDryRunsKnowTheDrills(t *testing.T) {
+	for _, c := range []struct{ node, unready, want string }{
+		{"n2", "there is no /bin/shop", "; but n2 is not ready for shop: shop-server: there is no /bin/shop"},
+		{"n1", "it can't migrate to n2: no key", "; but n1 is not ready to send shop: shop-server: it can't"},
+		{"n1", "it can't migrate to n3: no key", ""},
+		{"n2", "it can't migrate to n1: no key", ""},
+	} {
+		for _, command := range []string{"node evacuate n1", "node stop n1 --evacuate", "group switch shop --to n2"} {
+			r := &transcript{t: t, s: newWide(t)}
+			r.change("a drill has failed", func(st *statepb.State) {
+				st.GroupStatus["shop"].Nodes[c.node].Resources["shop-server"].Unready = c.unready
+			})
+			r.do(command + " --dry-run")
+			got := r.b.String()
+			if !strings.Contains(got, c.want) || c.want == "" && strings.Contains(got, "is not ready") {
+				t.Errorf("want %q in\n%s", c.want, got)
+			}
+		}
+	}
+}
+
 func TestExplanations(t *testing.T) {
 	r := &transcript{t: t, s: newWide(t)}
 	r.do("explain group shop", "explain resource shop-server", "explain node n1", "explain node n3")

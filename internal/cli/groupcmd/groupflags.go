@@ -333,7 +333,9 @@ func drillCommand(a *kit.App) *cobra.Command {
 		Args: kit.Args(1, 1), ValidArgsFunction: a.Complete(kit.GroupNames),
 		Long: `Find out whether a group would come online on a node, without starting it: ask the
 planner, then have the agents there look whether each resource would find what it
-needs (its mount point, device, program, a free address …).`,
+needs (its mount point, device, program, a free address …). A drill runs none of the
+group's programs, so it can't tell whether they work, with their libraries,
+configuration and data. It marks what else it can't know as "not checked".`,
 		Example: "  holdfast group drill web --node n2",
 	})
 	c.RunE = a.WithClient(func(ctx context.Context, cl *kit.Client, args []string) error {
@@ -370,5 +372,10 @@ func writeDrill(w io.Writer, m *v1.DrillGroupResponse) {
 			strings.ReplaceAll(strings.TrimSpace(c.GetMessage()), "\n", "; ")})
 	}
 	kit.Table(w, rows...)
-	fmt.Fprintf(w, "\n%s\n", m.GetVerdict())
+	// Another verdict is the command's error.
+	if m.GetWould() {
+		fmt.Fprintf(w, "\n%s\n", m.GetVerdict())
+		fmt.Fprintln(w, "Not checked: whether programs work, with their libraries, configuration and data. "+
+			"Only a start shows that.")
+	}
 }

@@ -3,6 +3,7 @@ package groupcmd
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -54,8 +55,9 @@ func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, group, nod
 	drill, _ := kit.CallUnlimited(ctx, c, c.Groups.Drill, &v1.DrillGroupRequest{Group: group, Node: node})
 	for _, check := range drill.GetChecks() {
 		if check.GetResource() != "" && check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED {
+			reason, _, _ := strings.Cut(check.GetMessage(), "\n") // what has passed follows
 			return &kit.Failure{Code: errcode.Failed, Next: "repair that, or name another node with --to",
-				Message: fmt.Sprintf("the migration of %s would fail on %s: %s", group, node, check.GetMessage())}
+				Message: fmt.Sprintf("the migration of %s would fail on %s: %s", group, node, reason)}
 		}
 	}
 	target := &v1.GroupOnNodeName{Group: group, Node: node}

@@ -261,7 +261,8 @@ func (d *drill) report() *v1.DrillGroupResponse {
 	for _, c := range d.checks {
 		by[c.GetResult()]++
 		if c.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED && first == "" {
-			first = strings.TrimPrefix(c.GetResource()+": "+c.GetMessage(), ": ")
+			reason, _, _ := strings.Cut(c.GetMessage(), "\n") // what has passed follows
+			first = strings.TrimPrefix(c.GetResource()+": "+reason, ": ")
 		}
 	}
 	failed, passed := by[v1.DrillResult_DRILL_RESULT_FAILED], by[v1.DrillResult_DRILL_RESULT_PASSED]

@@ -47,7 +47,8 @@ func (s *groupServer) checkGuests(ctx context.Context, m *v1.SwitchGroupRequest)
 	var lacks []string
 	for _, c := range d.checks {
 		if c.Result == v1.DrillResult_DRILL_RESULT_FAILED {
-			lacks = append(lacks, c.Message)
+			reason, _, _ := strings.Cut(c.Message, "\n") // what has passed follows
+			lacks = append(lacks, reason)
 		}
 	}
 	if len(lacks) == 0 {

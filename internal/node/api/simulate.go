@@ -71,7 +71,12 @@ func simulate(ctx context.Context, l *look, env planner.Env, req *v1.SimulateReq
 		}
 		return cfg, err
 	}
-	return planner.SimulateWith(ctx, l.State, env, req, merge), ctx.Err()
+	resp := planner.SimulateWith(ctx, l.State, env, req, merge)
+	sourcesLive := !slices.ContainsFunc(steps, func(st *v1.SimulateStep) bool { return st.GetFailNodes() != nil })
+	for _, why := range l.doubts(resp.GetGroups(), sourcesLive) {
+		resp.Verdict += "; but " + why
+	}
+	return resp, ctx.Err()
 }
 
 // merged is the configuration that comes of applying documents, if it has no faults.

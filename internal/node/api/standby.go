@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -62,6 +63,32 @@ func (l *look) judgeStandbys() (found []finding) {
 	}
 	return found
 }
+
+// doubts are what the last drills say against the moves of a simulation, in which every start succeeds.
+func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []string) {
+	for _, m := range moves {
+		g := l.GetGroups()[m.GetGroup()]
+		before := strings.Split(m.GetBefore(), ", ")
+		for _, node := range strings.Split(m.GetAfter(), ", ") {
+			if node == "" || slices.Contains(before, node) {
+				continue
+			}
+			// That the target could not send it on does not keep it from arriving.
+			if why := l.unready(g, node); why != "" && !strings.Contains(why, cannotSend) {
+				all = append(all, fmt.Sprintf("%s is not ready for %s: %s", node, g.GetName(), why))
+			}
+			why := l.unready(g, m.GetBefore())
+			toThere := strings.Contains(why, cannotSend+" to "+node+":") || strings.Contains(why, cannotSend+":")
+			if sourcesLive && toThere {
+				all = append(all, fmt.Sprintf("%s is not ready to send %s: %s", m.GetBefore(), g.GetName(), why))
+			}
+		}
+	}
+	return all
+}
+
+// cannotSend begins what a node lacks as the source of a migration.
+const cannotSend = "it can't migrate"
 
 // resourceWarnings are those of the monitors.
 func (l *look) resourceWarnings() (out []*v1.Condition) {
