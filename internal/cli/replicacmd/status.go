@@ -255,6 +255,8 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 		return "a takeover loses nothing that was flushed" + heard
 	case r.GetRole() != "primary":
 		return "a takeover loses what was written after " + cmp.Or(TimeOf(r.GetLastWrite()), "the first copy")
+	case m.GetState() == "resynchronising":
+		return "a takeover loses all that the resynchronisation has yet to copy"
 	case m.GetBehindBytes() == 0:
 		return "a takeover loses what is on its way, which is nothing now"
 	}

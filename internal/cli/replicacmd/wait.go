@@ -118,6 +118,9 @@ func awaitReplica(
 		if r.GetState() != "ok" && r.GetState() != "degraded" || r.GetRole() != "primary" && len(links) == 0 {
 			open, goal = append(open, r.GetSummary()), -1
 		}
+		if r.GetRole() == "primary" && !r.GetUsable() {
+			open = append(open, "this copy is not usable: "+whyUnfit(r.GetFitness()))
+		}
 		steady := len(open) == 0
 		for _, m := range links {
 			if slices.Contains([]string{"paused", "stopped", "stale", "conflict"}, m.GetState()) &&

@@ -118,8 +118,8 @@ func Withheld(g *recordpb.Group, v *recordpb.Volume) string {
 	case Rewriting(v):
 		return "it is being restored; holdfast task watch shows how far that is"
 	case Restoring(g, v) && v.Snapshot.Kind != SpaceOptimised:
-		return "its source is being restored from it; holdfast task watch shows how far that is. If that can't go " +
-			"on, holdfast snapshot dissociate frees it"
+		return "its source is being restored from it; holdfast task watch shows how far that is. Only if it " +
+			"shows that the restore is stuck, holdfast snapshot dissociate gives the restore up"
 	case Restoring(g, v):
 		return "its source is being restored from it; holdfast task watch shows how far that is"
 	}

@@ -21,6 +21,8 @@ const lostAfter = 10 * time.Second
 
 // A disk is what the manager knows of one in an imported group, beside its record.
 type disk struct {
+	// unwritable is true from a test write that has failed until one succeeds. A scan only reads, and proves nothing.
+	unwritable bool
 	// path is where the last scan has found the disk. It is empty while the disk is missing.
 	path         string
 	missingSince time.Duration

@@ -250,18 +250,26 @@ func lastResort(c *recordpb.Group, v *recordpb.Volume) string {
 }
 
 // missingSoleDisk names a missing disk without which a part of the volume has no complete copy, or returns "".
-func (g *group) missingSoleDisk(c *recordpb.Group, v *recordpb.Volume) (name string) {
+func (g *group) missingSoleDisk(c *recordpb.Group, v *recordpb.Volume) string {
+	return soleDisk(c, v, func(d *recordpb.Disk) bool { return g.missing(d.Id) })
+}
+
+// soleDisk names a bad disk without which a part of the volume has no complete copy, or returns "".
+func soleDisk(c *recordpb.Group, v *recordpb.Volume, bad func(*recordpb.Disk) bool) string {
 	for _, p := range layout.Borrowed(c, v) {
-		if gone := g.missingDiskOf(c, p); gone != "" {
-			return gone
+		if d := diskOf(c, p, bad); d != nil {
+			return d.Name
 		}
 	}
 	for _, part := range layout.Parts(v) {
-		if !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
-			gone := g.missingDiskOf(c, p)
-			name = cmp.Or(name, gone)
-			return p.State == plexActive && gone == ""
-		}) {
+		name := ""
+		hasCopy := false
+		for _, p := range part.Plexes {
+			d := diskOf(c, p, bad)
+			name = cmp.Or(name, d.GetName())
+			hasCopy = hasCopy || p.State == plexActive && d == nil
+		}
+		if !hasCopy {
 			return name
 		}
 	}

@@ -168,3 +168,100 @@ func TestDamagedKeptStateNeedsForce(t *testing.T) {
 	c.runFor(10*time.Second, nil)
 	west.refuses(&v1.TakeoverReplicaRequest{}, "of its last usable state is damaged")
 }
+
+// outgrown has a Secondary whose disk group lacks room for the growth of db that its log has.
+func outgrown(t *testing.T) (c *country, east, west *rigSite) {
+	c, east, west = twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	east.cut = true // so that the growth is not refused at once
+	west.create("other", layout.Free(west.config())["d0"]/mib)
+	c.runFor(time.Second, nil)
+	east.do(&v1.ResizeVolumeRequest{Volume: "data/db", Size: 9 * mib})
+	east.cut = false
+	west.says("it applies nothing")
+	return c, east, west
+}
+
+// isNotHealthy checks that a volume's state names a trouble.
+func (s *rigSite) isNotHealthy(volume, words string) {
+	s.t.Helper()
+	v := s.do(&v1.ShowVolumeRequest{Volume: volume}).(*v1.ShowVolumeResponse).Volume
+	if v.State == v1.VolumeState_VOLUME_STATE_HEALTHY || !strings.Contains(strings.Join(v.Conditions, "\n"), words) {
+		s.t.Errorf("volume %s is %v: %q", volume, v.State, v.Conditions)
+	}
+}
+
+func TestLeavingWithoutRoomHoldsNoRequest(t *testing.T) {
+	_, east, west := outgrown(t)
+	east.do(&v1.DeleteReplicaRequest{})
+	west.isNotHealthy("db", "not enough space")
+	west.has("db", "aa..b...")
+	if err := west.fill("db", 0, 1, 'x'); err == nil || !strings.Contains(err.Error(), "not enough space") {
+		t.Errorf("a write that the rest of the log would overwrite: %v", err)
+	}
+	west.do(&v1.DeleteVolumeRequest{Volume: "data/other"})
+	west.comesTo("db")
+	west.put("db", 0, 1, 'x')
+}
+
+func TestPrimaryWithoutRoomHoldsNoRequest(t *testing.T) {
+	c, east, west := outgrown(t)
+	east.cut = true
+	c.runFor(10*time.Second, nil)
+	notes := west.do(&v1.TakeoverReplicaRequest{Force: true}).(*v1.TakeoverReplicaResponse).Notes
+	if !strings.Contains(strings.Join(notes, "\n"), "fail when it is full") {
+		t.Errorf("the takeover says %q", notes)
+	}
+	west.isNotHealthy("db", "not enough space")
+	var err error
+	for range 2000 {
+		if err = west.fill("db", 0, 8, 'x'); err != nil {
+			break
+		}
+	}
+	if err == nil || !strings.Contains(err.Error(), "not enough space") {
+		t.Errorf("a write to a full log: %v", err)
+	}
+	west.do(&v1.DeleteVolumeRequest{Volume: "data/other"})
+	c.eventually("west is usable again", func() bool { return west.show().Usable })
+	west.put("db", 0, 8, 'y')
+}
+
+func TestRemovedSiteDoesNotTakeOverFromALivingPrimary(t *testing.T) {
+	for _, unpaired := range []bool{false, true} {
+		c, east, west := twoSites(t)
+		east.replicate(&v1.NewSecondary{})
+		west.cut = true
+		c.runFor(time.Second, nil)
+		east.do(&v1.RemoveSecondaryRequest{Site: "west", Force: true})
+		if unpaired {
+			east.do(&v1.UnpairSiteRequest{Group: "data", Site: "west", Force: true})
+		}
+		west.cut = false
+		west.refuses(&v1.TakeoverReplicaRequest{DryRun: true}, "site east answers")
+		west.refuses(&v1.TakeoverReplicaRequest{}, "site east answers")
+		west.do(&v1.TakeoverReplicaRequest{Force: true})
+	}
+}
+
+func TestSecondaryWhoseDiskRefusesWritesGetsNoRole(t *testing.T) {
+	c := newCountry(t)
+	east, west := c.site("east", false, 1), c.site("west", false, 3)
+	east.pair(west)
+	east.furnish()
+	on := func(disk int) *v1.VolumeRules {
+		return &v1.VolumeRules{Disks: []string{west.config().Disks[disk].Name}}
+	}
+	east.replicate(&v1.NewSecondary{Rules: on(1), LogRules: on(0)})
+	west.media["/d1"].readOnly = true
+	east.refuses(&v1.MigrateReplicaRequest{}, "takes no writes")
+	c.runFor(time.Minute, func() bool { // although scans find the disk again and again
+		if west.state().Fitness.Verdict == verdictFit {
+			t.Fatal("west is called usable")
+		}
+		return false
+	})
+	west.media["/d1"].readOnly = false
+	c.eventually("west is usable again", func() bool { return east.show().Members[0].Usable })
+	east.do(&v1.MigrateReplicaRequest{})
+}

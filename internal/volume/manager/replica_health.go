@@ -343,6 +343,13 @@ func awaitedVolumesText(names []string) string {
 		"volumes have the earlier writes", shortList(names))
 }
 
+// isBlocked reports whether the volumes get nothing more, because the disk group can't follow the log's configuration.
+func (r replica) isBlocked(live *replicapb.State) bool {
+	return live.GetNeed().GetConfig() != nil && r.work().obstacle != ""
+}
+
+const blockedPrimaryText = "writes go only to the replica's log, and fail when it is full"
+
 // awaitedSiteText describes a Primary that has started without a member which it must not go on without.
 func (r replica) awaitedSiteText(live *replicapb.State) string {
 	return fmt.Sprintf("reads and writes fail until site %s is back, because its setting is synchronous fail. If that "+
@@ -423,6 +430,12 @@ func (g *group) judgeReplicated(j *verdict, v *recordpb.Volume, state *iodpb.Sta
 	case live.Awaits != "":
 		j.degraded = true
 		j.say("%s", r.awaitedSiteText(live))
+	case r.isBlocked(live) && log.Replica.Leaving:
+		j.degraded = true
+		j.say("writes fail until it has the rest of the log of replica %s: %s", r, r.work().obstacle)
+	case r.isBlocked(live) && live.Role == rolePrimary:
+		j.degraded = true
+		j.say("%s: %s", blockedPrimaryText, r.work().obstacle)
 	case live.Role == rolePrimary && v.Length < logged.GetLength():
 		j.degraded = true
 		j.say("%s", awaitedVolumesText([]string{v.Name}))

@@ -100,7 +100,7 @@ func (r replica) applyMembership(
 			})
 	case m.Standing == standingMember:
 		return nil, r.learnOfPrimary(ctx, by, m)
-	case versionOf(m).compare(joinedVersion(record)) <= 0:
+	case !isRemoval(m, record):
 		return nil, nil // a Primary that has deleted only its own part leaves this one the choice to take over
 	}
 	live := r.peek(ctx)
@@ -109,6 +109,11 @@ func (r replica) applyMembership(
 			from, r)
 	}
 	return r.leave(ctx, cause{by, "replica " + r.name + " goes on without this site"}, live, false)
+}
+
+// isRemoval reports whether an answer says that the replica has gone on without this site since it joined.
+func isRemoval(m *sitepb.MembershipResponse, record *recordpb.Replica) bool {
+	return m.GetStanding() == standingStranger && versionOf(m).compare(joinedVersion(record)) > 0
 }
 
 // leave the replica, and wait until its log is gone.

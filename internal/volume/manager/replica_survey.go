@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
@@ -25,6 +27,9 @@ const (
 	verdictGoesBack = replicapb.Fitness_VERDICT_GOES_BACK
 )
 
+// testWriteTimeout leaves time for the survey within the two seconds that the replica waits for it.
+const testWriteTimeout = time.Second
+
 var (
 	verdictNames = []string{"unknown", "fit", "goes back", "unfit", "impossible"}
 	lossNames    = []string{"unknown", "nothing", "unflushed", "if alone", "unsent", "since kept", "data"}
@@ -36,6 +41,13 @@ func (r replica) survey(ctx context.Context, state *iodpb.StateResponse) (news b
 	if live.GetRole() == 0 || live.Fitness == nil || r.log() == nil {
 		return false, nil // its log is not read, or iod is of a release that takes no survey
 	}
+	examined := live.SurveyWanted != live.Survey.GetNumber() // the member is about to take the role
+	if disks := r.disks(); examined || slices.ContainsFunc(disks, r.g.isUnwritable) {
+		r.g.testWrites(ctx, disks)
+	}
+	if r.log() == nil {
+		return false, nil
+	}
 	survey := &replicapb.Survey{Flaws: r.flaws(state), Number: live.SurveyWanted}
 	if proto.Equal(survey, live.Survey) {
 		return false, nil
@@ -45,6 +57,40 @@ func (r replica) survey(ctx context.Context, state *iodpb.StateResponse) (news b
 	}
 	return true, nil
 }
+
+// disks that the replica's volumes lie on.
+func (r replica) disks() []*recordpb.Disk {
+	var plexes []*recordpb.Plex
+	for _, v := range r.bound() {
+		for _, part := range layout.Parts(v) {
+			plexes = append(plexes, part.Plexes...)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(r.g.Config().Disks), func(d *recordpb.Disk) bool {
+		return !slices.ContainsFunc(plexes, func(p *recordpb.Plex) bool { return layout.PlexUses(p, d.Id) })
+	})
+}
+
+// testWrites finds out whether some disks take writes, by their headers. The replica can't do that: a write to a volume
+// would fill thin space, snapshots and dirty bitmaps.
+func (g *group) testWrites(ctx context.Context, disks []*recordpb.Disk) {
+	for _, d := range disks {
+		g.Probe(ondisk.IDOf(d.Id))
+	}
+	ctx, cancel := g.m.WithTimeout(ctx, testWriteTimeout)
+	defer cancel()
+	g.Quiet(ctx)
+	for _, d := range disks {
+		switch s := g.Standing(ondisk.IDOf(d.Id)); {
+		case s.Err != nil:
+			g.disk(d.Id).unwritable = mediumError(s.Err.Error())
+		case ctx.Err() == nil && !s.Late:
+			g.disk(d.Id).unwritable = false
+		}
+	}
+}
+
+func (g *group) isUnwritable(d *recordpb.Disk) bool { return g.disk(d.Id).unwritable }
 
 // surveyedState returns iod's state once the replicas of some groups know what the manager knows now.
 func (m *Manager) surveyedState(ctx context.Context, groups ...*group) *iodpb.StateResponse {
@@ -102,6 +148,8 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 		} else if why := r.g.revertFault(v); why != "" {
 			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s still reads from a snapshot that has failed: %s",
 				v.Name, why)
+		} else if disk := soleDisk(r.g.Config(), v, r.g.isUnwritable); disk != "" {
+			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s has failed: disk %s takes no writes", v.Name, disk)
 		} else if n := lostBlocks(v, state); n > knownBlocks(v, state, live) {
 			add(replicapb.Flaw_KIND_BAD_BLOCKS, "volume %s has blocks that can't be read (%d)", v.Name, n)
 		}
@@ -150,16 +198,20 @@ func (r replica) keptStateLost(state *iodpb.StateResponse) bool {
 
 // couldFollow says why the disk group can't get the volumes of the log's newest configuration, or returns nil.
 func (r replica) couldFollow(live *replicapb.State) error {
-	if live.Config == nil || r.record().Leaving || versionOf(live.Config) == versionOf(r.config()) {
+	want := live.Config
+	if r.record().Leaving { // it follows only what its last writes need
+		want = live.GetNeed().GetConfig()
+	}
+	if want == nil || versionOf(want) == versionOf(r.config()) {
 		return nil
 	}
 	if live.Role == rolePrimary && !r.recordsLag(live) { // the records are ahead of the log
 		return nil
 	}
-	if err := layout.CheckReplica(live.Config); err != nil {
+	if err := layout.CheckReplica(want); err != nil {
 		return err
 	}
-	return refuseAll(r.provisionFor(proto.CloneOf(r.g.Config()), live.Config, true).withAdvice())
+	return refuseAll(r.provisionFor(proto.CloneOf(r.g.Config()), want, true).withAdvice())
 }
 
 // diskFault says why no disk has a complete copy of a volume, or returns "".

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
 // revertTimeout is how long a takeover waits for its volumes to go back to their kept state.
@@ -29,6 +30,11 @@ func (s replicaService) Takeover(
 	}
 	if before.Role == rolePrimary && !q.Force {
 		return nil, refused("site %s is the Primary of replica %s already", r.site(), r)
+	}
+	if !q.Force {
+		if err := r.checkNotDisowned(ctx, before); err != nil {
+			return nil, err
+		}
 	}
 	warnings := r.mountWarnings(ctx, before, q.Force)
 	s.surveyedState(ctx, r.g) // the replica judges by what the manager knows now
@@ -64,6 +70,28 @@ func (s replicaService) Takeover(
 	}
 	m.Replica = r.info(ctx)
 	return m, nil
+}
+
+// checkNotDisowned refuses a takeover while a site answers that has removed this one from the replica. The replica
+// itself sees only a link that is down, and would take that site for lost.
+func (r replica) checkNotDisowned(ctx context.Context, live *replicapb.State) error {
+	ctx, cancel := r.g.m.WithTimeout(ctx, defaultTimeout)
+	defer cancel()
+	for _, m := range r.others() {
+		// A site that is silent must not delay the takeover.
+		if l := linkTo(live, m.Name); l.GetConnected() || !l.GetTraffic().GetRefused() {
+			continue
+		}
+		answer, err := askMember[*sitepb.MembershipResponse](ctx, r, m,
+			&sitepb.MembershipRequest{Replica: r.config().GetId()})
+		unpaired := err != nil && mentions(err.Error(), errUnpaired)
+		if unpaired || answer.GetLeads() || isRemoval(answer, r.record()) {
+			return refused("site %s answers, but refuses the link: it may have removed this site from replica %s, "+
+				"and a Primary may still take writes. Run holdfast replica status there. If you want a Primary "+
+				"here all the same, use --force", m.Name, r)
+		}
+	}
+	return nil
 }
 
 // takeOver gives the order, or its dry run. One order fetches only for some seconds from another Secondary, so it is
@@ -110,6 +138,9 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 	loss := a.GetFitness().GetLoss()
 	if loss == replicapb.Fitness_LOSS_DATA {
 		say("This copy is not usable: %s. Check the volumes before you use them.", shortList(a.Fitness.Reasons))
+	}
+	if r.couldFollow(before) != nil {
+		say("Until this site can take that change, %s.", blockedPrimaryText)
 	}
 	switch {
 	case before.Primary == r.site() && before.Usable:

@@ -15,6 +15,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -48,6 +49,8 @@ type medium struct {
 	r     *rig
 	size  int64
 	pages map[int64][]byte
+	// readOnly makes all writes fail.
+	readOnly bool
 }
 
 func (m *medium) Size() int64  { return m.size }
@@ -64,6 +67,9 @@ func (m *medium) ReadAt(b []byte, at int64) (int, error) {
 
 func (m *medium) WriteAt(b []byte, at int64) (int, error) {
 	m.r.write()
+	if m.readOnly {
+		return 0, block.ErrReadOnly
+	}
 	m.put(b, at)
 	return len(b), nil
 }
@@ -100,7 +106,7 @@ func (r *rig) format(path string, plan ondisk.Layout, h *recordpb.DiskHeader) {
 	if err != nil {
 		r.t.Error(err)
 	}
-	r.media[path] = &medium{r, h.Size, map[int64][]byte{}}
+	r.media[path] = &medium{r: r, size: h.Size, pages: map[int64][]byte{}}
 	for _, w := range writes {
 		r.media[path].put(w.Data, w.Address)
 	}

@@ -541,5 +541,25 @@ func (c *country) connect() {
 }
 
 func (s *rigSite) iodState() *iodpb.StateResponse {
-	return s.path.State(func(v *datapath.Volume) []*iodpb.ExportState { return s.exports[v] })
+	state := s.path.State(func(v *datapath.Volume) []*iodpb.ExportState { return s.exports[v] })
+	for _, v := range state.Volumes {
+		for _, l := range v.GetReplica().GetLinks() {
+			if !l.Connected && s.isRefusedBy(l.Member) {
+				l.Traffic = &replicapb.Traffic{Refused: true}
+			}
+		}
+	}
+	return state
+}
+
+// isRefusedBy reports whether a site can be reached, and has a replica without this one.
+func (s *rigSite) isRefusedBy(name string) bool {
+	for _, other := range s.c.sites {
+		for _, table := range other.members {
+			if other.name == name && !other.cut && !s.cut && layout.MemberNamed(table.Config, s.name) == nil {
+				return true
+			}
+		}
+	}
+	return false
 }

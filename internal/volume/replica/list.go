@@ -135,8 +135,8 @@ func (r *replica) unsynchronised() error {
 
 // unstartable returns why a Primary's start does not end by itself, or nil if it will.
 func (r *replica) unstartable() error {
-	if !r.leading && r.applyError != "" && len(r.notes) > 0 { // its epoch finds no room
-		return throttle{byVolume, r.applyError, true}.err()
+	if fault := r.applyFault(); fault != "" && !r.leading && len(r.notes) > 0 { // its epoch finds no room
+		return throttle{byVolume, fault, true}.err()
 	}
 	return r.unsynchronised()
 }

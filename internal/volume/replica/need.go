@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
@@ -80,6 +81,20 @@ func (r *replica) applyBlocker() string {
 	}
 	return ""
 }
+
+// configObstacle says why the volume manager can't follow the configuration that the volumes have reached. They get
+// nothing more until a person helps. The result is empty if the manager can, or has nothing to follow.
+func (r *replica) configObstacle() string {
+	for _, f := range r.survey.GetFlaws() {
+		if f.Kind == replicapb.Flaw_KIND_NO_ROOM && r.wantedConfig() != nil {
+			return f.Text
+		}
+	}
+	return ""
+}
+
+// applyFault says why the log does not drain by itself, or returns "" if it does. No request may wait for that.
+func (r *replica) applyFault() string { return cmp.Or(r.applyError, r.configObstacle()) }
 
 // absent says which volume of a configuration the replica can't use. The result is empty if the replica can use all.
 func (r *replica) absent(c *replicapb.Config) string {

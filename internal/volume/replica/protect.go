@@ -54,8 +54,8 @@ func (t throttle) err() error { return fmt.Errorf("%w: %v", block.ErrIO, t) }
 
 // strictestThrottle for the next write. Failing goes before waiting.
 func (r *replica) strictestThrottle() (strictest throttle) {
-	if r.applyError != "" && !r.hasRoom() && r.appendHolds == 0 {
-		return throttle{byVolume, r.applyError, true}
+	if fault := r.applyFault(); fault != "" && !r.hasRoom() && r.appendHolds == 0 {
+		return throttle{byVolume, fault, true}
 	}
 	for _, l := range r.links {
 		for _, t := range [...]throttle{l.bySynchronous(), l.byLatency(), l.byLog()} {

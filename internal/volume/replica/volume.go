@@ -248,8 +248,10 @@ func (v *Volume) admits(q *block.Request) bool {
 	switch {
 	case v.closed != nil || v.table.Binding == nil || v.isReleased():
 		return true
-	case r == nil || !r.open || r.closing() || !v.ready || v.stopped || r.table.Leaving:
+	case r == nil || !r.open || r.closing() || !v.ready || v.stopped:
 		return false
+	case r.table.Leaving: // the volume is about to be released, unless it can't get the rest of the log
+		return r.applyFault() != ""
 	case !r.primary():
 		return true
 	case r.starting:
@@ -264,6 +266,9 @@ func (v *Volume) take(q *block.Request) {
 	switch reads := q.Op == block.Read || q.Op == block.Status; {
 	case v.closed != nil || v.table.Binding == nil || v.released:
 		v.below(q)
+	case r.table.Leaving && (!reads || r.starting):
+		loop.Complete(q, fmt.Errorf("%w: the volume lacks the rest of its replica's log: %s",
+			block.ErrIO, r.applyFault()))
 	case r.primary() && r.starting:
 		loop.Complete(q, r.unstartable())
 	case reads && (!r.usable() || r.lacksContent(v.number())):

@@ -1543,7 +1543,9 @@ type Traffic struct {
 	Bandwidth   int64       `protobuf:"varint,10,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
 	Connects    int64       `protobuf:"varint,11,opt,name=connects,proto3" json:"connects,omitempty"`
 	// Why the last attempt to connect has failed.
-	Error         string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`
+	// The other machine has answered that attempt, and refused the link.
+	Refused       bool `protobuf:"varint,13,opt,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1660,6 +1662,13 @@ func (x *Traffic) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *Traffic) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
 }
 
 type Application struct {
@@ -1917,7 +1926,7 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\atraffic\x18\x12 \x01(\v2\x1c.holdfast.replica.v1.TrafficR\atraffic\x126\n" +
 	"\afitness\x18\x13 \x01(\v2\x1c.holdfast.replica.v1.FitnessR\afitness\x12\x18\n" +
 	"\aprimary\x18\x14 \x01(\tR\aprimary\x12\x1c\n" +
-	"\tunreached\x18\x15 \x03(\tR\tunreached\"\x82\x03\n" +
+	"\tunreached\x18\x15 \x03(\tR\tunreached\"\x9c\x03\n" +
 	"\aTraffic\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12 \n" +
 	"\vconnections\x18\x02 \x01(\rR\vconnections\x12\x12\n" +
@@ -1932,7 +1941,8 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\tbandwidth\x18\n" +
 	" \x01(\x03R\tbandwidth\x12\x1a\n" +
 	"\bconnects\x18\v \x01(\x03R\bconnects\x12\x14\n" +
-	"\x05error\x18\f \x01(\tR\x05error\"u\n" +
+	"\x05error\x18\f \x01(\tR\x05error\x12\x18\n" +
+	"\arefused\x18\r \x01(\bR\arefused\"u\n" +
 	"\vApplication\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +

@@ -137,6 +137,7 @@ func (d *Driver) Traffic(log ID, other string) *replicapb.Traffic {
 		t.Bandwidth = bandwidthAt(l.settings(), d.Date())
 	} else {
 		t.Compression, t.RoundTrip, t.Error = 0, 0, p.trouble()
+		t.Refused = p.isRefused()
 	}
 	return t
 }

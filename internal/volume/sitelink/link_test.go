@@ -80,6 +80,9 @@ func TestSharedListener(t *testing.T) {
 	near[0].carry(far[0], random(9, 100))
 	there.do(func() { there.Set(far[0].log, nil); there.Set(far[1].log, nil) })
 	near[0].troubled("connection refused")
+	if near[0].figures().Refused {
+		t.Error("a closed port counts as an answer")
+	}
 }
 
 func TestBindings(t *testing.T) {
@@ -107,6 +110,9 @@ func TestWrongKey(t *testing.T) {
 	c.Members[0].Key = keyOf("x")
 	b := newMachine(t).start("b", secondary, at, c)
 	a.troubled("b does not know a, with this key, as a member of the replica")
+	if !a.figures().Refused {
+		t.Error("a takes b for silent")
+	}
 	if n := b.figures().Connects; n != 0 {
 		t.Errorf("UNSAFE: b has had %d links", n)
 	}

@@ -32,6 +32,8 @@ type peer struct {
 	traffic replicapb.Traffic
 	// faults of the last attempts by address. The empty address has that of the other side's last call.
 	faults map[string]string
+	// refusing has the addresses at which the other machine has answered the last attempt with a refusal.
+	refusing map[string]bool
 	// pause before dialling. It grows while links end as soon as they begin.
 	pause   time.Duration
 	hangUp  context.CancelFunc
@@ -39,7 +41,9 @@ type peer struct {
 }
 
 func newPeer(m *member) *peer {
-	return &peer{member: m, round: rand.Uint64(), faults: map[string]string{}, hangUp: func() {}}
+	return &peer{
+		member: m, round: rand.Uint64(), faults: map[string]string{}, refusing: map[string]bool{}, hangUp: func() {},
+	}
 }
 
 func (p *peer) follow(other *replicapb.Member) {
@@ -77,6 +81,15 @@ func (p *peer) trouble() string {
 		all = append(all, fmt.Sprintf("this machine can't listen on %s: %v", p.table.Listen, Plain(l.fault)))
 	}
 	return strings.Join(all, "; ")
+}
+
+// A refusal is why the other machine takes no link. It proves that the machine lives, and has the member's key.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+func (p *peer) isRefused() bool {
+	return slices.ContainsFunc(p.other.Addresses, func(address string) bool { return p.refusing[address] })
 }
 
 // A meeting is a connection until the loop has it. It has all that its goroutine needs to know of the peer.
@@ -122,6 +135,7 @@ func (p *peer) dial() {
 				_ = p.Loop.Do(func() {
 					if ctx.Err() == nil {
 						p.faults[address] = Plain(err).Error()
+						_, p.refusing[address] = errors.AsType[refusal](err)
 					}
 				})
 				pause = longer(pause)
@@ -149,7 +163,7 @@ func (m meeting) call(ctx context.Context) error {
 		return err
 	}
 	if m.theirs.Refused != "" {
-		return errors.New(Printable(m.theirs.Refused))
+		return refusal(Printable(m.theirs.Refused))
 	}
 	if err := mismatch(m.own.From, m.theirs, m.own.To); err != nil {
 		return err
@@ -203,6 +217,7 @@ func (p *peer) adopt(m meeting, fd int) error {
 	}
 	p.hangUp()
 	clear(p.faults)
+	clear(p.refusing)
 	p.traffic.Connects++
 	l = newLink(p, m)
 	p.link = l
