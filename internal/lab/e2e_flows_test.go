@@ -184,7 +184,7 @@ func TestFlows(t *testing.T) {
 	}
 }
 
-// Spec 11.1: tolerated once, restarted once in place, then the group moves; cleared, it may come back.
+// Tolerated once, restarted once in place, then the group moves; cleared, it may come back.
 func flowFault(t *testing.T, f *flows) {
 	x := f.group(t, "fault", auto, ", toleranceLimit: 1, restartLimit: 1")
 	x.online("n1")
@@ -204,7 +204,7 @@ func flowFault(t *testing.T, f *flows) {
 	x.online("n1")
 }
 
-// Spec 6.6: online hangs, is killed and cleaned up after, and the group moves.
+// Online hangs, is killed and cleaned up after, and the group moves.
 func flowOnlineHangs(t *testing.T, f *flows) {
 	x := f.group(t, "ohang", "", "")
 	x.behave("r.start.hang.n1")
@@ -214,7 +214,7 @@ func flowOnlineHangs(t *testing.T, f *flows) {
 	x.event("resource.faulted", "n1")
 }
 
-// Spec 6.6: online says that it worked, but nothing is there; it is tried again in place, then elsewhere.
+// Online says that it worked, but nothing is there; it is tried again in place, then elsewhere.
 func flowOnlineIneffective(t *testing.T, f *flows) {
 	x := f.group(t, "oline", "", ", onlineRetryLimit: 1, onlineWaitLimit: 1")
 	x.behave("r.start.lie.n1")
@@ -223,7 +223,7 @@ func flowOnlineIneffective(t *testing.T, f *flows) {
 	x.event("resource.faulted", "n1")
 }
 
-// Spec 6.4, 6.7: what can't be taken down blocks everything else until it is gone.
+// What can't be taken down blocks everything else until it is gone.
 func flowCleanFails(t *testing.T, f *flows) {
 	x := f.group(t, "cfail", auto, "")
 	x.online("n1")
@@ -238,7 +238,7 @@ func flowCleanFails(t *testing.T, f *flows) {
 	x.is("free again", func(g *v1.GroupInfo) bool { return !strings.Contains(g.GetMessage(), "can't be taken offline") })
 }
 
-// Spec 6.9: so many monitors in a row that hang are a fault.
+// So many monitors in a row that hang are a fault.
 func flowMonitorHangs(t *testing.T, f *flows) {
 	x := f.group(t, "mhang", auto, ", faultOnMonitorTimeouts: 2")
 	x.online("n1")
@@ -254,7 +254,7 @@ func (x *flow) heal2(t *testing.T, how string, wait func()) {
 	wait()
 }
 
-// Spec 6.11: nobody cleans or restarts; the resource waits for a person.
+// Nobody cleans or restarts; the resource waits for a person.
 func flowAdminWait(t *testing.T, f *flows) {
 	x := f.group(t, "await", auto+"\nmanageFaults: none", "")
 	x.online("n1")
@@ -267,7 +267,7 @@ func flowAdminWait(t *testing.T, f *flows) {
 	x.started("r", "n1")
 }
 
-// Spec 7.3, OnlineRetryLimit: the group is tried on the same node once more before it moves.
+// OnlineRetryLimit: the group is tried on the same node once more before it moves.
 func flowGroupRetries(t *testing.T, f *flows) {
 	x := f.group(t, "retry", auto+"\nonlineRetryLimit: 1", "")
 	x.online("n1")
@@ -281,7 +281,7 @@ func flowGroupRetries(t *testing.T, f *flows) {
 	x.started("r", "n1 n1 n2")
 }
 
-// Spec 8.3: the fault of a leaf that is not critical costs the leaf only.
+// The fault of a leaf that is not critical costs the leaf only.
 func flowUncritical(t *testing.T, f *flows) {
 	x := f.group(t, "leaf", auto, "", "r", "l critical: false")
 	x.online("n1")
@@ -291,7 +291,7 @@ func flowUncritical(t *testing.T, f *flows) {
 	x.started("r", "n1")
 }
 
-// Spec 8.3: a fault below takes down what requires it, and with it the group.
+// A fault below takes down what requires it, and with it the group.
 func flowPropagation(t *testing.T, f *flows) {
 	x := f.group(t, "tree", auto, "", "a critical: false", "b requires: [tree-a]")
 	x.online("n1")
@@ -300,7 +300,7 @@ func flowPropagation(t *testing.T, f *flows) {
 	x.started("b", "n1 n2")
 }
 
-// Spec 8.9, scenario 18: what is started by hand on a second node is taken down there within a second.
+// What is started by hand on a second node is taken down there within a second.
 func flowViolation(t *testing.T, f *flows) {
 	x := f.group(t, "twice", auto, "")
 	x.online("n1")
@@ -322,7 +322,7 @@ func (x *flow) exists(node, r string) bool {
 	return err == nil
 }
 
-// Spec 8.4, scenario 17: nothing is done about a frozen group; after that it is.
+// Nothing is done about a frozen group; after that it is.
 func flowFrozen(t *testing.T, f *flows) {
 	x := f.group(t, "ice", auto, "")
 	x.online("n1")
@@ -334,7 +334,7 @@ func flowFrozen(t *testing.T, f *flows) {
 	x.is("online again", func(g *v1.GroupInfo) bool { return g.GetState() == online })
 }
 
-// Spec 8.5: a group that hangs on its way is let go of.
+// A group that hangs on its way is let go of.
 func flowFlush(t *testing.T, f *flows) {
 	x := f.group(t, "flush", "", ", onlineTimeout: 1m")
 	x.behave("r.start.hang")
@@ -364,7 +364,7 @@ func flowEngineDies(t *testing.T, f *flows) {
 	x.started("r", "n1")
 }
 
-// Spec 12.3: triggers run where and when they should; one that hangs is not waited for for ever (scenario 19).
+// Triggers run where and when they should; one that hangs is not waited for for ever.
 func flowTriggers(t *testing.T, f *flows) {
 	dir := filepath.Join(f.dir, "triggers")
 	f.must(os.Mkdir(dir, 0o755))
@@ -396,7 +396,7 @@ func (x *flow) said(trigger, node string) {
 	x.t.Fatalf("trigger %s has not run on %s", trigger, node)
 }
 
-// Spec 8.7: a group that is disabled on a node does not go there.
+// A group that is disabled on a node does not go there.
 func flowDisabled(t *testing.T, f *flows) {
 	x := f.group(t, "able", auto, "")
 	x.online("n1")
@@ -407,7 +407,7 @@ func flowDisabled(t *testing.T, f *flows) {
 	x.online("n2")
 }
 
-// Spec 7.3, AutoClearLimit: the fault is cleared by itself, once.
+// AutoClearLimit: the fault is cleared by itself, once.
 func flowAutoClear(t *testing.T, f *flows) {
 	x := f.group(t, "clear", auto+"\nautoClearLimit: 1\nautoClearInterval: 500ms\nautoFailOver: 0", "")
 	x.online("n1")
@@ -421,7 +421,7 @@ func flowAutoClear(t *testing.T, f *flows) {
 	}
 }
 
-// Spec 5.9: a persistent resource that goes down moves the group, and keeps it from coming back.
+// A persistent resource that goes down moves the group, and keeps it from coming back.
 func flowPersistent(t *testing.T, f *flows) {
 	path := "/run/flow-persist"
 	f2 := &flow{f, t, "persist"}
@@ -443,7 +443,7 @@ func flowPersistent(t *testing.T, f *flows) {
 	f2.online("n1")
 }
 
-// Spec 7.3, AutoRestart 2: what a persistent resource had taken down starts where that is back, whatever else had faulted there.
+// AutoRestart 2: what a persistent resource had taken down starts where that is back, whatever else had faulted there.
 func flowAutoRestart(t *testing.T, f *flows) {
 	x := &flow{f, t, "again"}
 	path, own := "/run/flow-again", "/run/flow-again-f"
@@ -466,7 +466,7 @@ func flowAutoRestart(t *testing.T, f *flows) {
 	x.online("n1")
 }
 
-// Spec 14.3: an OCF agent moves what runs to the other node, and back.
+// An OCF agent moves what runs to the other node, and back.
 func flowMigrate(t *testing.T, f *flows) {
 	x := &flow{f, t, "guest"}
 	yaml := x.do("type", "import-ocf", "heartbeat:Dummy") +
@@ -484,7 +484,7 @@ func flowMigrate(t *testing.T, f *flows) {
 	}
 }
 
-// Spec 12.3: a preswitch that says no keeps the group where it is.
+// A preswitch that says no keeps the group where it is.
 func flowSwitchRefused(t *testing.T, f *flows) {
 	dir := filepath.Join(f.dir, "refuses")
 	f.must(os.Mkdir(dir, 0o755))
@@ -502,7 +502,7 @@ func flowSwitchRefused(t *testing.T, f *flows) {
 	x.started("r", "n1")
 }
 
-// Spec 10.3: of a firm pair the parent goes down first, the child moves, and the parent follows.
+// Of a firm pair the parent goes down first, the child moves, and the parent follows.
 func flowDependent(t *testing.T, f *flows) {
 	c := f.group(t, "child", auto, "")
 	p := f.group(t, "parent", auto+"\ndependsOn:\n- {group: child, location: local, rigidity: firm}", "")

@@ -98,7 +98,7 @@ func TestMoreFlows(t *testing.T) {
 	}
 }
 
-// Spec 6.7: offline hangs, is killed and cleaned up after.
+// Offline hangs, is killed and cleaned up after.
 func flowOfflineHangs(t *testing.T, f *flows) {
 	x := f.group(t, "offh", auto, "")
 	x.online("n1")
@@ -110,7 +110,7 @@ func flowOfflineHangs(t *testing.T, f *flows) {
 	}
 }
 
-// Spec 6.10: a resource that was well for a while has all its restarts again.
+// A resource that was well for a while has all its restarts again.
 func flowConfInterval(t *testing.T, f *flows) {
 	x := f.group(t, "conf", auto, ", restartLimit: 1, confInterval: 200ms")
 	x.online("n1")
@@ -125,7 +125,7 @@ func flowConfInterval(t *testing.T, f *flows) {
 	}
 }
 
-// Spec 7.3, AutoRestart 0: the group stays down when what had failed everywhere is back.
+// AutoRestart 0: the group stays down when what had failed everywhere is back.
 func flowAutoRestartOff(t *testing.T, f *flows) {
 	path := "/run/flow-norestart"
 	x := &flow{f, t, "norestart"}
@@ -157,7 +157,7 @@ func (f *flows) hooks(t *testing.T, names ...string) string {
 	return "\ntriggersEnabled: [" + strings.Join(names, ", ") + "]\ntriggerPath: " + dir
 }
 
-// Spec 12.3: what happens to a node is told once, by the first member that is left.
+// What happens to a node is told once, by the first member that is left.
 func TestNodeTriggers(t *testing.T) {
 	f := newFlows(t)
 	file := filepath.Join(f.dir, "cluster.yaml")
@@ -178,7 +178,7 @@ func TestNodeTriggers(t *testing.T) {
 	f.settle()
 }
 
-// Spec 12.3: what happens to a resource is told on its node.
+// What happens to a resource is told on its node.
 func flowResourceTriggers(t *testing.T, f *flows) {
 	x := f.group(t, "told", auto+f.hooks(t, "resrestart", "resnotoff", "violation"), ", restartLimit: 1")
 	x.online("n1")
@@ -196,7 +196,7 @@ func flowResourceTriggers(t *testing.T, f *flows) {
 	x.heal("r.stop.lie.n1")
 }
 
-// Spec 12.3: preswitch runs where a group is switched to, preoffline where it leaves, and both are waited for.
+// Preswitch runs where a group is switched to, preoffline where it leaves, and both are waited for.
 func flowPreTriggers(t *testing.T, f *flows) {
 	x := f.group(t, "pre", auto+f.hooks(t, "preoffline", "preswitch"), "")
 	x.online("n1")
@@ -222,7 +222,7 @@ func flowMaintenance(t *testing.T, f *flows) {
 	x.started("r", "n1")
 }
 
-// Spec 14.5: groups leave a node that stays a member.
+// Groups leave a node that stays a member.
 func flowEvacuate(t *testing.T, f *flows) {
 	x := f.group(t, "evac", auto, "")
 	x.online("n1")

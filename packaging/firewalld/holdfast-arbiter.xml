@@ -1,7 +1,7 @@
 <?xml version="1.0" encoding="utf-8"?>
 <service>
   <short>Holdfast arbiter</short>
-  <description>The tie-breaker of Holdfast clusters.</description>
+  <description>The coordination point of Holdfast clusters.</description>
   <port protocol="udp" port="7947"/>
   <port protocol="tcp" port="7947"/>
 </service>

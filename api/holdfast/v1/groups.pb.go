@@ -152,9 +152,9 @@ const (
 	AttributeKind_ATTRIBUTE_KIND_PATH AttributeKind = 6
 	// An IPv4 or IPv6 address with prefix length.
 	AttributeKind_ATTRIBUTE_KIND_PREFIX AttributeKind = 7
-	// Several values, separated by blanks as a shell does (with quotes): the field's vector or keylist.
+	// Several values, separated by blanks as a shell does (with quotes): VCS's vector or keylist.
 	AttributeKind_ATTRIBUTE_KIND_LIST AttributeKind = 8
-	// Several NAME=value, separated likewise: the field's association.
+	// Several NAME=value, separated likewise: VCS's association.
 	AttributeKind_ATTRIBUTE_KIND_MAP AttributeKind = 9
 )
 
@@ -888,7 +888,7 @@ func (x *Attribute) GetLooks() bool {
 }
 
 // Limits are the times and counts that steer an agent. Set on a type they are
-// defaults, on a resource they override. Names as the field has them.
+// defaults, on a resource they override. The names are those of VCS.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How often an online resource is monitored.
@@ -1422,7 +1422,7 @@ func (*ResourceType_Ocf) isResourceType_Agent() {}
 
 func (*ResourceType_Systemd) isResourceType_Agent() {}
 
-// ScriptAgent is a directory with one program per entry point, of the field's convention
+// ScriptAgent is a directory with one program per entry point, of VCS's convention
 // (exit codes 100 to 110 of monitor; arguments as name, count, values).
 type ScriptAgent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1642,7 +1642,7 @@ type Resource struct {
 	Enabled *bool `protobuf:"varint,6,opt,name=enabled,proto3,oneof" json:"enabled,omitempty"`
 	// What is not set here is as the type says.
 	Limits *Limits `protobuf:"bytes,7,opt,name=limits,proto3" json:"limits,omitempty"`
-	// Attributes that differ on single nodes, by node name (the field's local scope).
+	// Attributes that differ on single nodes, by node name (VCS's local scope).
 	NodeAttributes map[string]*Values `protobuf:"bytes,8,rep,name=node_attributes,json=nodeAttributes,proto3" json:"node_attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Brought online with the group.
 	AutoStart *bool `protobuf:"varint,9,opt,name=auto_start,json=autoStart,proto3,oneof" json:"auto_start,omitempty"`
@@ -2037,7 +2037,7 @@ type Group struct {
 	Parallel bool `protobuf:"varint,10,opt,name=parallel,proto3" json:"parallel,omitempty"`
 	// Zone of each node. Failover first looks within the zone.
 	SystemZones map[string]uint32 `protobuf:"bytes,11,rep,name=system_zones,json=systemZones,proto3" json:"system_zones,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// With system_zones: one instance in each zone (the field's hybrid group).
+	// With system_zones: one instance in each zone (VCS's hybrid group).
 	Hybrid bool `protobuf:"varint,12,opt,name=hybrid,proto3" json:"hybrid,omitempty"`
 	// Groups that it depends on.
 	DependsOn []*GroupDependency `protobuf:"bytes,13,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`

@@ -276,7 +276,7 @@ func (*AnswerViewResponse) Descriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_monitor_proto_rawDescGZIP(), []int{4}
 }
 
-// ClusterView is the field's membership generation.
+// ClusterView is VCS's membership generation.
 type ClusterView struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Epoch uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`

@@ -561,7 +561,7 @@ func (Verdict) EnumDescriptor() ([]byte, []int) {
 }
 
 // AdminWait is the situation in which a resource of which faults are not managed waits for an administrator.
-// The field's reasons plus one.
+// VCS's reasons plus one.
 type AdminWait int32
 
 const (

@@ -35,7 +35,7 @@ func quorumCommand(a *kit.App) *cobra.Command {
 		}),
 	})
 	return kit.Grouped(&cobra.Command{Use: "quorum",
-		Short: "Show quorum and manage tie-breakers (coordination points)"},
+		Short: "Show quorum and manage coordination points, which break ties"},
 		show, quorumAddCommand(a), quorumRemoveCommand(a), quorumReplaceCommand(a), quorumPathCommand(a))
 }
 

@@ -65,7 +65,7 @@ func guideSetup(ctx context.Context, a *kit.App, o setupOptions) error {
 }
 
 // resumeSetup goes on with a set-up that was interrupted. It never repeats one that has ended: that would bring back
-// nodes and tie-breakers that were removed since.
+// nodes and coordination points that were removed since.
 func resumeSetup(ctx context.Context, a *kit.App, o setupOptions) error {
 	if _, err := os.Stat(unfinishedSetup); err != nil {
 		return &kit.Failure{Code: errcode.Conflict, Message: "this machine is a node already; nothing was changed",
@@ -145,7 +145,7 @@ func (s *setupRun) showPlan() {
 		s.say("print a token for %s", addresses(n))
 	}
 	for _, p := range s.GetPoints() {
-		s.say("wait until all nodes have joined, then add the tie-breaker %q", p.GetName())
+		s.say("wait until all nodes have joined, then add the coordination point %q", p.GetName())
 	}
 }
 

@@ -37,8 +37,8 @@ func Command(a *kit.App) *cobra.Command {
 		Long: `Make a cluster on this machine, or join one. The node starts now and at boot.
 
 On the first machine, run it without options. It asks for names, addresses and
-a tie-breaker, checks the machine, shows its plan, and prints a token for each
-other machine. There, run it with --join.
+a coordination point, checks the machine, shows its plan, and prints a token for
+each other machine. There, run it with --join.
 
 The answers become a response file, ` + savedResponse + `. With -r the
 command asks nothing, and can also apply a configuration and add users.

@@ -60,7 +60,7 @@ func usedBy(list []*v1.VolumeUser) string {
 	return strings.Join(users, ", ")
 }
 
-// activation is the field's mode of a node that uses a volume.
+// activation is VxVM's mode of a node that uses a volume.
 func activation(u *v1.VolumeUser) string {
 	switch {
 	case u.GetStandby():

@@ -37,7 +37,7 @@ const (
 	FactAvailable = "available" // capacity that is left
 )
 
-// arguments of triggers after the trigger's name and a node, in the field's
+// arguments of triggers after the trigger's name and a node, in VCS's
 // order: "group", "resource", or a fact.
 var arguments = map[string][]string{
 	"preonline":    {"group", FactWhy, FactFrom},

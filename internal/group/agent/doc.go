@@ -1,6 +1,6 @@
 // Package agent decides what is done with the resources of one node: which
 // entry point of which resource is called when, what its outcome means, and
-// what is reported to the cluster. It is the field's agent framework and the
+// what is reported to the cluster. It is VCS's agent framework and the
 // part of its engine that walks dependency trees.
 //
 // A [Runtime] holds no file, timer or goroutine. The caller feeds it what the

@@ -142,7 +142,7 @@ func (r *Runtime) leaveToAdmin(x *resource, now time.Duration) {
 
 // waitForAdmin keeps the state that the resource has; nothing more is done with it until ClearAdminWait (A8).
 func (r *Runtime) waitForAdmin(x *resource) {
-	x.adminWait = v1.AdminWait(x.reason) + 1 // the field's numbers, plus one
+	x.adminWait = v1.AdminWait(x.reason) + 1 // VCS's numbers, plus one
 	x.phase, x.uncleaned, x.restarting, x.flushed, x.attempts = steady, false, false, false, 0
 	x.notice, x.recheck = "", false
 	x.due = never

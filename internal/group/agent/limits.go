@@ -53,7 +53,7 @@ func times(n uint32, d time.Duration) time.Duration {
 	return time.Duration(n) * d
 }
 
-// limits are the effective v1.Limits of a resource: its own over its type's over the field's defaults.
+// limits are the effective v1.Limits of a resource: its own over its type's over VCS's defaults.
 type limits struct {
 	monitorInterval, offlineMonitorInterval, confInterval, infoInterval time.Duration
 	timeouts                                                            [Await + 1]time.Duration

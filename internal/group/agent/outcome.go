@@ -469,7 +469,7 @@ func (r *Runtime) foundOfflineAtFirst(x *resource, now time.Duration, res Result
 	r.schedule(x, now)
 }
 
-// foundOffline is the spec's unexpected offline, unless it was to go offline anyway.
+// foundOffline is an unexpected offline, unless it was to go offline anyway.
 func (r *Runtime) foundOffline(x *resource, now time.Duration, res Result) {
 	switch {
 	case x.config.GetMonitorOnly() && !x.persistent():

@@ -111,7 +111,7 @@ func (e EntryPoint) String() string {
 	return fmt.Sprintf("entry point %d", uint8(e))
 }
 
-// CleanReason says why a resource is forced down. The numbers are the field's.
+// CleanReason says why a resource is forced down. The numbers are VCS's.
 type CleanReason uint8
 
 // The reasons.
@@ -173,7 +173,7 @@ type Call struct {
 	Instances, Instance int
 	// Nodes is the system list of the group.
 	Nodes []string
-	// Watch, of a monitor: the agent shall tell changes of what it finds by a Notice from now on if it can (the field's
+	// Watch, of a monitor: the agent shall tell changes of what it finds by a Notice from now on if it can (VCS's
 	// IMF, by the mode of the resource); unset, it shall not, and ends a watch that there is.
 	Watch bool
 	// Deep, of a monitor: the second level is due.
@@ -246,7 +246,7 @@ type Result struct {
 	Watched bool
 	// WatchedPartly, of a monitor: some changes will be told, but not all. Polling stays as it is, and so does the watch.
 	WatchedPartly bool
-	// Intentional, of a monitor that says OFFLINE: it was taken offline on purpose (the field's exit code 200). It counts for
+	// Intentional, of a monitor that says OFFLINE: it was taken offline on purpose (VCS's exit code 200). It counts for
 	// types with intentional_offline only.
 	Intentional bool
 	// Held, of await, of migrate and of a monitor that says OFFLINE: a whole copy is here, paused. Only receive lets it

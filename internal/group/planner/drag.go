@@ -10,7 +10,7 @@ import (
 // Groups that are moved together: a parent may drag a child to where both can
 // run, and who goes home by itself takes along, or leaves alone, those that it is tied to.
 
-// drags: the child is moved for the parent's sake (spec: hard dependencies of
+// drags: the child is moved for the parent's sake (like hard dependencies of
 // Cluster Server, dragging by priority of Serviceguard).
 func (d dependency) drags() bool {
 	if d.offline() || !d.local() || d.parent.several() || d.child.several() {

@@ -95,7 +95,7 @@ func (w *work) placeChange(sp *spot) *statepb.PlaceChange {
 }
 
 // tellUnknown says, beside the place, that nobody knows whether the group runs
-// there, so that it is started nowhere else (the field's AutoDisabled). It ends when that is
+// there, so that it is started nowhere else (VCS's AutoDisabled). It ends when that is
 // known, or with an administrator's word ([spot.vouched]).
 func (w *work) tellUnknown(sp *spot) {
 	why := ""

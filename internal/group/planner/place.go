@@ -354,7 +354,7 @@ func (w *work) allUp() bool {
 }
 
 // autoStartWaitMs is how long a group that starts by load waits for the nodes
-// of its list (the field's AutoStartTimeout).
+// of its list (VCS's AutoStartTimeout).
 const autoStartWaitMs = 150_000
 
 // strand writes down, at the end of the pass, why no node could be found.

@@ -62,7 +62,8 @@ type groupsInfo struct {
 	wake   time.Duration
 }
 
-// A report waits so long for each resource that is being looked at because something may have happened to it, and so long at most.
+// A report waits so long for each resource that is being looked at because something may have happened to it, and so
+// long at most.
 const (
 	gatherEach = time.Millisecond
 	gatherMost = 50 * time.Millisecond
@@ -158,7 +159,7 @@ func (e *Engine) planOn(term uint64) {
 	g := &e.groups
 	if !e.raft.IsLeader() || e.appliedTerm != term || !e.seeded() {
 		g.planned, g.planWake = 0, 0
-		e.seedWithTieBreaker(e.raft.IsLeader() && e.appliedTerm == term)
+		e.seedWithPoints(e.raft.IsLeader() && e.appliedTerm == term)
 		return
 	}
 	due := g.planWake != 0 && e.now >= g.planWake
@@ -188,10 +189,10 @@ func (e *Engine) seeded() bool {
 // seedGrace lets the nodes that were switched on together find each other first.
 const seedGrace = 10 * time.Second
 
-// seedWithTieBreaker starts a cluster of which only half the nodes have come back. A leader that has committed an entry
-// in a view of all nodes has a majority of all voters behind it, so here the tie-breaker counts like a node. A smaller
-// view proves less: a node outside it may have been reseeded since. Each group still waits for its usual proof.
-func (e *Engine) seedWithTieBreaker(leads bool) {
+// seedWithPoints starts a cluster of which only half the nodes have come back. A leader that has committed an entry
+// in a view of all nodes has a majority of all voters behind it, so here the coordination point counts like a node. A
+// smaller view proves less: a node outside it may have been reseeded since. Each group still waits for its usual proof.
+func (e *Engine) seedWithPoints(leads bool) {
 	g := &e.groups
 	m := e.self()
 	if !leads || m == nil || e.guard.peers.GetSeeded() || e.s.GetCluster().GetSeedNodes() != 0 {
@@ -277,7 +278,8 @@ func (g *groupsInfo) configOf(s *statepb.State, name string) agentsConfig {
 	return c
 }
 
-// leftAlone: the agents shall do nothing with the group by themselves. Somebody who works on it here may still ask for something.
+// leftAlone: the agents shall do nothing with the group by themselves. Somebody who works on it here may still ask for
+// something.
 func (e *Engine) leftAlone(g *v1.Group, gs *statepb.GroupStatus) bool {
 	if e.stopsForShutdown(gs) {
 		return false
@@ -369,7 +371,8 @@ func (e *Engine) protect(name string) {
 	e.groups.protected[name] = false
 	delete(e.groups.doubted, name)
 	delete(e.groups.goneLater, name)
-	e.out.Gone = slices.DeleteFunc(e.out.Gone, func(n string) bool { return n == name }) // the driver would say it after this
+	// the driver would say it after this
+	e.out.Gone = slices.DeleteFunc(e.out.Gone, func(n string) bool { return n == name })
 	e.out.Protect = append(e.out.Protect, name)
 }
 
@@ -458,7 +461,8 @@ func (e *Engine) retell() {
 	g.wake = e.takeActions()
 }
 
-// gathers: more is about to be found out, which is reported together. All nodes apply each report, and the leader plans after it.
+// gathers: more is about to be found out, which is reported together. All nodes apply each report, and the leader plans
+// after it.
 func (e *Engine) gathers() bool {
 	g := &e.groups
 	until := g.reportsSince + min(gatherMost, time.Duration(g.runtime.Looking())*gatherEach)

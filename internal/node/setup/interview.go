@@ -181,13 +181,14 @@ func (v *Interview) NewCluster(ctx context.Context) (*Draft, error) {
 	proposal := "none"
 	if len(r.Nodes)%2 == 0 {
 		proposal = ""
-		fmt.Fprintln(v.out, aboutTieBreakers)
+		fmt.Fprintln(v.out, aboutPoints)
 	}
-	return d, v.Ask(ctx, "Tie-breaker: an arbiter's token, a lock disk's path, or none?", proposal, d.breakTies)
+	return d, v.Ask(ctx, "Coordination point: an arbiter's token, a lock disk's path, or none?", proposal, d.breakTies)
 }
 
-const aboutTieBreakers = `When half of the nodes fail, a tie-breaker lets the others go on. It is a disk that
-all nodes reach (holdfast lockdisk format), or an arbiter. For that, run on another machine:
+const aboutPoints = `When half of the nodes fail, a coordination point lets the others go on. It is a
+disk that all nodes reach (holdfast lockdisk format), or an arbiter. For that, run on
+another machine:
   holdfast arbiter init --address ITS-ADDRESS:7947
   systemctl enable --now holdfast-arbiter
   holdfast arbiter token`

@@ -152,7 +152,8 @@ func (c *preflight) firstNode() {
 			"with one link, one cable or switch can split the cluster; add a second network if you have one")
 	}
 	if len(c.Others()) == 1 && len(c.GetPoints()) == 0 {
-		c.found(Warning, "two nodes without a tie-breaker both stop when one fails; add one with holdfast quorum add")
+		c.found(Warning,
+			"two nodes without a coordination point both stop when one fails; add one with holdfast quorum add")
 	}
 }
 

@@ -29,7 +29,7 @@ const (
 	monitorSocket = "api.sock"
 )
 
-// viewPatience is how long this node may take to carry out a view before it leaves the cluster: the field's CVMTimeout.
+// viewPatience is how long this node may take to carry out a view before it leaves the cluster: VxVM's CVMTimeout.
 const viewPatience = time.Minute
 
 // Options of the daemon.

@@ -15,8 +15,8 @@
 //	Y6  a replicated volume changes only through its log: nothing deletes, renames, stops, shrinks, restores or moves
 //	    it at one site
 //
-// [Check] holds Y1 and Y2 against any group. Layouts are the field's
-// (spec 2.05 of its vocabulary): concat, stripe, mirror, mirror-stripe, and
+// [Check] holds Y1 and Y2 against any group. Layouts are those of Veritas
+// Volume Manager: concat, stripe, mirror, mirror-stripe, and
 // stripe-mirror, in which each column is a mirrored volume of its own, so that a
 // lost disk costs one column and not a whole plex.
 package layout

@@ -34,7 +34,7 @@ const (
 // Layouts in the order in which help lists them.
 var Layouts = []string{Concat, Stripe, Mirror, MirrorStripe, StripeMirror}
 
-// Bounds (spec 15): generous, but every loop over them ends soon.
+// The bounds are generous, but every loop over them ends soon.
 const (
 	MaxMirrors = 8
 	MaxColumns = 64

@@ -90,7 +90,7 @@ func sameDisks(a, b *recordpb.Plex) bool {
 	return slices.Equal(disks[0], disks[1])
 }
 
-// StateName is the field's word for a plex state.
+// StateName is VxVM's word for a plex state.
 func StateName(s recordpb.PlexState) string {
 	switch s {
 	case active:

@@ -85,7 +85,7 @@ func compatibleUsers(a, b *recordpb.User) bool {
 		a.Shared && a.ReadOnly || b.Shared && b.ReadOnly
 }
 
-// modeOf a user in the field's words.
+// modeOf a user in VxVM's words.
 func modeOf(u *recordpb.User) string {
 	switch {
 	case u.Standby:

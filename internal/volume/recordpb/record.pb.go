@@ -5,7 +5,7 @@
 // source: internal/volume/recordpb/record.proto
 
 // The records of a disk group: what stands, whole, in each copy of its
-// configuration on its disks. The names are the field's: disk, subdisk, plex,
+// configuration on its disks. The names are VxVM's: disk, subdisk, plex,
 // volume, volume set. Everything here is what people or programs have decided;
 // what only describes this moment (dirty regions, progress) is in maps on the
 // disks and in iod.
@@ -195,7 +195,7 @@ func (SnapshotPhase) EnumDescriptor() ([]byte, []int) {
 	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
 }
 
-// PlexState has the field's names.
+// PlexState has VxVM's names.
 type PlexState int32
 
 const (

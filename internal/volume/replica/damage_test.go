@@ -15,7 +15,6 @@ func (s *site) rotLog(offset int64) {
 	s.disks[0].Rot(logStart + at)
 }
 
-// Spec 10.21.
 func TestDamagedHeadersAndMap(t *testing.T) {
 	for name, places := range map[string][]int64{"first": {0}, "second": {headerSlot}, "map": {mapStart}} {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +44,7 @@ func TestDamagedHeadersAndMap(t *testing.T) {
 	})
 }
 
-// L3 and spec 10.22: a gap in what was durable is not taken for the end.
+// L3: a gap in what was durable is not taken for the end.
 func TestGapInThePrimarysLog(t *testing.T) {
 	for _, force := range []bool{false, true} {
 		t.Run(fmt.Sprint("forced here: ", force), func(t *testing.T) {
@@ -147,7 +146,6 @@ func TestFailedFlushOfTheLogIsReported(t *testing.T) {
 	}
 }
 
-// Spec 10.28.
 func TestFailingVolume(t *testing.T) {
 	w, a, b := synchronised(t, options{})
 	a.disks[1].Fault = func(*block.Request) error { return block.ErrIO }

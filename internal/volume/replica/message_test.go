@@ -44,7 +44,6 @@ func messaging(t *testing.T, m *replicapb.Message) (w *world, a, b *site, then [
 	return w, a, b, then
 }
 
-// Spec 10.17.
 func TestFreeze(t *testing.T) {
 	for name, end := range map[string]func(*world, *site){
 		"unfreeze": func(_ *world, b *site) { b.must(unfreeze) },
@@ -124,7 +123,6 @@ func TestTakeoverNamesTheSnapshotsThatItSkips(t *testing.T) {
 	}
 }
 
-// Spec 10.18.
 func TestRegistrations(t *testing.T) {
 	_, a, b := synchronised(t, options{})
 	a.refuses(send(&replicapb.Message{Application: "app0"}), "EIBC_NO_APPLICATION")

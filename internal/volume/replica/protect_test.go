@@ -84,8 +84,8 @@ func word(err error) string {
 	return "fails"
 }
 
-// TestProtections is the table of spec 1.36. The Secondary takes nothing: connected with a disk that hangs,
-// disconnected, or paused, which counts as disconnected. In the end it catches up.
+// TestProtections tries each protection against each state of the link. The Secondary takes nothing: connected with a
+// disk that hangs, disconnected, or paused, which counts as disconnected. In the end it catches up.
 func TestProtections(t *testing.T) {
 	logged := func(p replicapb.LogProtection) *replicapb.Settings { return &replicapb.Settings{LogProtection: p} }
 	lagging := func(p replicapb.Protection) *replicapb.Settings {
@@ -156,7 +156,7 @@ func TestProtections(t *testing.T) {
 	}
 }
 
-// Spec 10.04: each member has its own mode, and the overflow of one is nothing to the others.
+// Each member has its own mode, and the overflow of one is nothing to the others.
 func TestMembersAreIndependent(t *testing.T) {
 	w, a, b := synchronised(t, options{sites: 4, log: 256 << 10})
 	c, d := w.sites[2], w.sites[3]
@@ -176,7 +176,7 @@ func TestMembersAreIndependent(t *testing.T) {
 	}
 }
 
-// Spec 10.06: a stall ends only when there is some room.
+// A stall ends only when there is some room.
 func TestStallEndsWithRoom(t *testing.T) {
 	settings := &replicapb.Settings{LogProtection: replicapb.LogProtection_LOG_PROTECTION_OVERRIDE}
 	w, a, b := synchronised(t, options{log: 2 << 20, settings: settings})
@@ -193,7 +193,6 @@ func TestStallEndsWithRoom(t *testing.T) {
 	}
 }
 
-// Spec 10.07.
 func TestLatencyOverrideThrottlesAfterReconnect(t *testing.T) {
 	settings := &replicapb.Settings{LatencyProtection: protectionOverride, HighWrites: 10, LowWrites: 4}
 	w, a, b := synchronised(t, options{settings: settings})
@@ -235,7 +234,6 @@ func TestLatencyInBytesAndSeconds(t *testing.T) {
 	}
 }
 
-// Spec 10.08.
 func TestSynchronousFailInFlight(t *testing.T) {
 	w, a, b := synchronised(t, options{settings: &replicapb.Settings{Synchronous: protectionFail, EveryWrite: true}})
 	before := a.state().Writes
@@ -252,7 +250,7 @@ func TestSynchronousFailInFlight(t *testing.T) {
 	}
 }
 
-// Spec 10.09, and L12: a restart does not put a member back on the list.
+// L12: a restart does not put a member back on the list.
 func TestOverrideReturnsWhenCurrent(t *testing.T) {
 	w, a, b := synchronised(t, options{settings: &replicapb.Settings{Synchronous: protectionOverride}})
 	w.disconnect(a, b)
@@ -274,7 +272,6 @@ func TestOverrideReturnsWhenCurrent(t *testing.T) {
 	}
 }
 
-// Spec 10.26.
 func TestSlowSecondaryStaysConnected(t *testing.T) {
 	w, a, b := synchronised(t, options{settings: &replicapb.Settings{Synchronous: protectionOverride}})
 	b.stall(true)

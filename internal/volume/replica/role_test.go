@@ -25,7 +25,6 @@ func (s *site) refusesWrites() bool {
 	return errors.Is(s.outcome(func(then func(error)) { s.submit(1, q, then) }), block.ErrReadOnly)
 }
 
-// Spec 10.13.
 func TestTakeoverIsRefused(t *testing.T) {
 	w := newWorld(t, 1, options{change: func(w *world) { w.wires[0].cut = true }})
 	a, b := w.sites[0], w.sites[1]
@@ -44,7 +43,6 @@ func TestTakeoverIsRefused(t *testing.T) {
 	b.reigns()
 }
 
-// Spec 10.14 and 10.15.
 func TestOldPrimaryKeepsItsBranchAndGetsDifferences(t *testing.T) {
 	w, a, b := synchronised(t, options{})
 	a.puts(16)
@@ -121,7 +119,7 @@ func TestTakeoverFetchesFromAnotherSecondary(t *testing.T) {
 	}
 }
 
-// Spec 10.16: either site crashes at each moment of a hand-over.
+// Either site crashes at each moment of a hand-over.
 func TestCrashDuringMigrate(t *testing.T) {
 	for n := range 60 {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
@@ -146,7 +144,7 @@ func TestCrashDuringMigrate(t *testing.T) {
 	}
 }
 
-// L9 and spec 10.11.
+// L9.
 func TestTakeoverDuringResyncGoesBack(t *testing.T) {
 	w, a, b := synchronised(t, options{log: 128 << 10, settings: &replicapb.Settings{Synchronous: protectionOverride}})
 	a.puts(5)
@@ -196,7 +194,7 @@ func TestResyncWaitsForRoomAndResumes(t *testing.T) {
 	}
 }
 
-// Spec 10.20: a backup is good for a start although the log has wrapped many times since.
+// A backup is good for a start although the log has wrapped many times since.
 func TestBeginFromBackup(t *testing.T) {
 	w := newWorld(t, 1, options{log: 128 << 10, change: func(w *world) { w.wires[0].cut = true }})
 	a, b := w.sites[0], w.sites[1]

@@ -19,7 +19,7 @@ var (
 
 // TestSimulation has users write at whoever is Primary, while sites crash, links are cut, disks fail, logs overflow,
 // and people hand over, take over and change the configuration. The judge looks at every snapshot, every read, the
-// beginning of every reign, and the end (spec 10.01 to 10.05, 10.10 to 10.12, 10.14 to 10.16, 10.24, 10.25).
+// beginning of every reign, and the end.
 func TestSimulation(t *testing.T) {
 	writes, images, audits, events := 0, 0, 0, map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {

@@ -966,7 +966,7 @@ func (*Target_View) isTarget_Kind() {}
 
 func (*Target_Relayout) isTarget_Kind() {}
 
-// Extent of a disk: what the field calls a subdisk.
+// Extent of a disk: what VxVM calls a subdisk.
 type Extent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identity of the disk, 16 bytes: what its header says.

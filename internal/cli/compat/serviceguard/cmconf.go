@@ -191,7 +191,7 @@ func writeOut(x *tool.Call, path string, text []byte) error {
 }
 
 func cmClusterFile(cfg *v1.Configuration) []byte {
-	text := fmt.Appendf(nil, "# Timers, tie-breakers and fence devices are in what holdfast export prints.\n"+
+	text := fmt.Appendf(nil, "# Timers, coordination points and fence devices are in what holdfast export prints.\n"+
 		"CLUSTER_NAME            %s\n", cfg.GetCluster().GetName())
 	for _, n := range cfg.GetNodes() {
 		text = fmt.Appendf(text, "\nNODE_NAME               %s\n", n.GetName())

@@ -1585,7 +1585,7 @@ func (x *DiskGroupRecord) GetPages() map[int64][]byte {
 	return nil
 }
 
-// Signal is a named value that scripts set on each node (the field's generic resource).
+// Signal is a named value that scripts set on each node (VCS's generic resource).
 type Signal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By node.
@@ -2623,7 +2623,7 @@ func (x *Requests) GetApplied() []uint64 {
 	return nil
 }
 
-// View is the field's membership generation.
+// View is VCS's membership generation.
 type View struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Epoch uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`

@@ -152,7 +152,7 @@ func scriptValues(a *v1.Attribute, value string) (values []string, counted bool,
 		}
 		return values, true, err
 	case v1.AttributeKind_ATTRIBUTE_KIND_BOOLEAN:
-		// The field's booleans are numbers.
+		// VCS's booleans are numbers.
 		switch value {
 		case "true":
 			value = "1"

@@ -14,7 +14,7 @@ import (
 // maxTypesFile is how long a file of type definitions may be.
 const maxTypesFile = 1 << 20
 
-// fieldType is a type as the field's files of type definitions describe it.
+// fieldType is a type as VCS's files of type definitions describe it.
 type fieldType struct {
 	name       string
 	attributes []fieldAttribute

@@ -69,7 +69,7 @@ var cvmVolDgKind = host.Kind{
 	Drill: drillVolumes,
 }
 
-// activations by the field's short names.
+// activations by VxVM's short names.
 var activations = map[string]*v1.AttachVolumeRequest{
 	"ew": {}, "sw": {Shared: true}, "ro": {ReadOnly: true}, "sr": {Shared: true, ReadOnly: true},
 }

@@ -37,7 +37,7 @@ var replicaKind = host.Kind{
 		Description: "This site's member of a replica, in either role. It is online while this node serves its log.",
 		Attributes:  replicaAttributes(), Limits: replicaLimits(),
 	},
-	Notes: "It is the field's RVG. Make it require the DiskGroup resource, in a group that is online at every site. " +
+	Notes: "It is like RVG of VCS. Make it require the DiskGroup resource, in a group that is online at every site. " +
 		"Replication runs for as long as the disk group is imported. While a link is down or a copy is not usable, " +
 		"the resource has a confidence of 50 %, and its message says why.",
 	Run: func(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
@@ -57,7 +57,7 @@ var replicaPrimaryKind = host.Kind{
 		}),
 		Limits: replicaLimits(),
 	},
-	Notes: "It is the field's RVGPrimary. Put it below the volumes of the application's group, and give that group " +
+	Notes: "It is like RVGPrimary of VCS. Put it below the volumes of the application's group, and give that group " +
 		"a local, hard dependency on the group with the Replica resource. On a Secondary, online migrates the role, " +
 		"unless the Primary still uses the volumes. The resource faults when another site has taken over.",
 	Run:   func(ctx context.Context, h *host.Host, c agent.Call) agent.Result { return runReplica(ctx, h, c, true) },

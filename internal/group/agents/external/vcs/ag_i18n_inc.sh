@@ -1,4 +1,4 @@
-# Functions of the field's agent framework that entry points in shell source
+# Functions of VCS's agent framework that entry points in shell source
 # from ${VCS_HOME}/bin/ag_i18n_inc.sh. What they say goes to standard error,
 # which Holdfast keeps: docs/reference/agents.md.
 
