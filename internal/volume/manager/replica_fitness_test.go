@@ -254,7 +254,7 @@ func TestSecondaryWhoseDiskRefusesWritesGetsNoRole(t *testing.T) {
 	}
 	east.replicate(&v1.NewSecondary{Rules: on(1), LogRules: on(0)})
 	west.media["/d1"].readOnly = true
-	east.refuses(&v1.MigrateReplicaRequest{}, "takes no writes")
+	east.refuses(&v1.MigrateReplicaRequest{}, "takes no writes", "holdfast dg replace-disk data ")
 	c.runFor(time.Minute, func() bool { // although scans find the disk again and again
 		if west.state().Fitness.Verdict == verdictFit {
 			t.Fatal("west is called usable")

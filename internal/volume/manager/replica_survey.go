@@ -45,7 +45,7 @@ func (r replica) survey(ctx context.Context, state *iodpb.StateResponse) (news b
 	if disks := r.disks(); examined || slices.ContainsFunc(disks, r.g.isUnwritable) {
 		r.g.testWrites(ctx, disks)
 	}
-	if r.log() == nil {
+	if r.log() == nil { // it was deleted during the test
 		return false, nil
 	}
 	survey := &replicapb.Survey{Flaws: r.flaws(state), Number: live.SurveyWanted}
@@ -149,7 +149,8 @@ func (r replica) flaws(state *iodpb.StateResponse) (all []*replicapb.Flaw) {
 			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s still reads from a snapshot that has failed: %s",
 				v.Name, why)
 		} else if disk := soleDisk(r.g.Config(), v, r.g.isUnwritable); disk != "" {
-			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s has failed: disk %s takes no writes", v.Name, disk)
+			add(replicapb.Flaw_KIND_VOLUME_FAILED, "volume %s has failed: disk %s takes no writes; make it "+
+				"writable, or replace it with holdfast dg replace-disk %s %[2]s PATH", v.Name, disk, r.g.Config().Name)
 		} else if n := lostBlocks(v, state); n > knownBlocks(v, state, live) {
 			add(replicapb.Flaw_KIND_BAD_BLOCKS, "volume %s has blocks that can't be read (%d)", v.Name, n)
 		}
