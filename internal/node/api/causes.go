@@ -27,18 +27,24 @@ func (l *look) causes() (out []*v1.Condition) {
 				"remove the cause, or use holdfast cluster set --peerinact", m.GetNode(), p.GetWhy()))
 		}
 	}
+	if code, message := l.whyNoQuorum(); code != "" {
+		add(code, l.local.Node, message)
+	}
+	return out
+}
+
+// whyNoQuorum names the members that this node misses for a quorum, and the next step. Empty: it misses none.
+func (l *look) whyNoQuorum() (code, message string) {
 	silent := l.silentMembers()
 	switch {
 	case l.local.Lease.Held || len(silent) == 0:
+		return "", ""
 	case l.outvoted():
-		add("left-behind", l.local.Node, fmt.Sprintf("the cluster went on without %s, which may lack newer data and "+
+		return "left-behind", fmt.Sprintf("the cluster went on without %s, which may lack newer data and "+
 			"must not go on alone: start or reconnect %s. If that is lost for good, see holdfast cluster reseed --help",
-			l.local.Node, human.List(silent)))
-	default:
-		add("no-quorum", l.local.Node,
-			fmt.Sprintf("%s has no quorum: start or reconnect %s", l.local.Node, human.List(silent)))
+			l.local.Node, human.List(silent))
 	}
-	return out
+	return "no-quorum", fmt.Sprintf("%s has no quorum: start or reconnect %s", l.local.Node, human.List(silent))
 }
 
 // outvoted: this node has no lease, and the coordination points have sided against it.

@@ -40,6 +40,9 @@ func (s *explainServer) Group(ctx context.Context, req *connect.Request[v1.Expla
 	}
 	resp := planner.Explain(l.State, s.env(l), g.GetName())
 	resp.Source = l.source()
+	if _, why := l.whyNoQuorum(); why != "" {
+		resp.Source.Note += "; " + why
+	}
 	resp.Holds = l.groupInfo(g).GetHolds()
 	return connect.NewResponse(resp), nil
 }

@@ -118,14 +118,6 @@ func (l *look) source() *v1.Source {
 	return src
 }
 
-func noQuorum(local *Local) error {
-	why := ""
-	if local.Lease.Reason != "" {
-		why = ": " + local.Lease.Reason
-	}
-	return fail(CodeNoQuorum, "holdfast link list shows who is missing; or ask a node of the other side", "no quorum: %s can't change anything now%s", local.Node, why)
-}
-
 // submit has a command committed (S1).
 func (s *server) submit(ctx context.Context, c *statepb.Command) error {
 	_, err := s.propose(ctx, c)
@@ -134,12 +126,8 @@ func (s *server) submit(ctx context.Context, c *statepb.Command) error {
 
 // propose is submit that returns the number of the operation that the command has started.
 func (s *server) propose(ctx context.Context, c *statepb.Command) (operation uint64, err error) {
-	local, err := s.b.Local(ctx)
-	if err != nil {
-		return 0, Answered(err)
-	}
-	if !local.Lease.Held {
-		return 0, noQuorum(local)
+	if err := s.requireLease(ctx); err != nil {
+		return 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, submitFor)
 	defer cancel()

@@ -191,6 +191,9 @@ func (s *clusterServer) Seed(ctx context.Context, _ *connect.Request[v1.SeedClus
 	if err != nil {
 		return nil, err
 	}
+	if !l.local.Lease.Held && !l.expectsLease() {
+		return nil, noQuorum(l.local) // What it knows of the start may be old.
+	}
 	if by := l.GetStartedBy(); by != nil {
 		now := state.MemberOf(l.State, by.GetNode())
 		if now != nil && now.GetRaftId() == by.GetRaftId() && now.GetGuardIncarnation() == by.GetGuardIncarnation() {

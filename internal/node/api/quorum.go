@@ -105,8 +105,8 @@ func (s *quorumServer) Change(ctx context.Context, req *connect.Request[v1.Chang
 	if err := c.checkResult(); err != nil {
 		return nil, err
 	}
-	if !l.local.Lease.Held {
-		return nil, noQuorum(l.local)
+	if err := s.requireLease(ctx); err != nil {
+		return nil, err
 	}
 	added, faults := s.prepare(ctx, c)
 	if len(faults) == 0 {
@@ -475,8 +475,8 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 		resp.Unchanged = true
 		return connect.NewResponse(resp), nil
 	}
-	if !l.local.Lease.Held {
-		return nil, noQuorum(l.local)
+	if err := s.requireLease(ctx); err != nil {
+		return nil, err
 	}
 	c := &pointChange{look: l, req: &v1.ChangeQuorumRequest{Force: q.GetForce()}}
 	var faults []*v1.Fault
