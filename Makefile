@@ -119,10 +119,10 @@ sim-volumes: ## the same with a disk group that the nodes share
 	$(GO) run ./internal/dev/sim/simrun -volumes $(if $(SEED),-seed $(SEED) -v,-seeds $(SEEDS))
 
 sim-databases: ## SEEDS=N seeds of a database that replicates by itself, from SEED on or from a fresh one
-	$(GO) test ./internal/dev/sim -run TestLeaderGroups -timeout 0 -sim.leaders $(SEEDS) -sim.leaders.first $(or $(SEED),$$(date +%s)000)
+	$(GO) test ./internal/dev/sim -run TestLeaderGroups -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 
 sim-snapshots: ## SEEDS=N seeds of snapshots from SEED on, or from a fresh one: the whole manager, then the layer alone
-	$(GO) test ./internal/volume/manager -run SnapshotSimulation -timeout 0 -snapshot-seeds $(SEEDS) -first-snapshot-seed $(or $(SEED),$$(date +%s)000)
+	$(GO) test ./internal/volume/manager -run SnapshotSimulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 	$(GO) test ./internal/volume/snapshot -run RandomHistories -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 
 sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh one

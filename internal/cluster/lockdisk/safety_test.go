@@ -2,7 +2,6 @@ package lockdisk
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // world is several nodes on one slot, each with a proposer of its own, under
@@ -425,12 +425,10 @@ func (w *world) rot() {
 	w.stats["rot"]++
 }
 
-var seeds = flag.Uint64("seeds", 12, "random schedules that TestSafety tries")
-
 // TestSafety: registers and leases under everything that disks and processes do (D1 to D11).
 func TestSafety(t *testing.T) {
 	stats := map[string]int{}
-	for seed := range *seeds {
+	for seed := range testkit.Seeds(0, 12) {
 		steps = 0
 		w := newWorld(t, seed, 2+int(seed%3))
 		w.harsh = seed%4 == 3

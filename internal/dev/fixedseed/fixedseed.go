@@ -14,6 +14,8 @@ import (
 	"strconv"
 
 	_ "pgregory.net/rapid" // has the flag
+
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 func init() {
@@ -22,7 +24,8 @@ func init() {
 	}
 }
 
-// Seeds for n runs of a simulation: 1 to n, or fresh ones with make explore, and as many times more as it has more checks.
+// Seeds for n runs of a simulation: 1 to n, or fresh ones with make explore, which also raises their number. The
+// flags of [testkit.Seeds] go before both.
 func Seeds(n int) iter.Seq[uint64] {
 	first := uint64(1)
 	if flag.Lookup("rapid.seed").Value.String() == "0" {
@@ -31,11 +34,5 @@ func Seeds(n int) iter.Seq[uint64] {
 			n *= max(checks/100, 1)
 		}
 	}
-	return func(yield func(uint64) bool) {
-		for i := range uint64(n) {
-			if !yield(first + i) {
-				return
-			}
-		}
-	}
+	return testkit.Seeds(first, n)
 }

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,11 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-)
-
-var (
-	handOverSeeds = flag.Uint64("handovers", 3, "seeds of TestHandOversInChaos")
-	firstHandOver = flag.Uint64("first-handover", 0, "the first of them")
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // guestCluster has guests g1 … on n1, and n3 leads.
@@ -165,10 +160,7 @@ func TestEvacuationMigrates(t *testing.T) {
 func TestHandOversInChaos(t *testing.T) {
 	seen := 0
 	seeds := []uint64{16} // an await was cancelled while it waited for guard
-	for i := range *handOverSeeds {
-		seeds = append(seeds, *firstHandOver+i)
-	}
-	for _, seed := range seeds {
+	for _, seed := range slices.AppendSeq(seeds, testkit.Seeds(0, 3)) {
 		o := Swarm(seed)
 		o.Guests, o.HandOver = true, true
 		r := newRand(seed, "more moves")

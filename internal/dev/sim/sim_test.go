@@ -2,22 +2,21 @@ package sim
 
 import (
 	"bytes"
-	"flag"
 	"os"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
-var seedFlag = flag.Uint64("sim.seed", 0, "run this seed of TestSeed only, with its whole story under -v")
-
-// TestSeed runs one seed: go test ./internal/dev/sim -run TestSeed -v -sim.seed=N.
+// TestSeed runs one seed: go test ./internal/dev/sim -run TestSeed -v -seed=N.
 // Without a seed it runs those that have once found something (testdata/seeds.txt).
 func TestSeed(t *testing.T) {
-	if *seedFlag != 0 {
+	if seed := testkit.Replayed(); seed != 0 {
 		var story bytes.Buffer
-		r := Run(Swarm(*seedFlag), &story)
+		r := Run(Swarm(seed), &story)
 		t.Log("\n" + story.String())
 		if r.Failure != nil {
 			t.Error(r.Report())

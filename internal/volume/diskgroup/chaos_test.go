@@ -2,7 +2,6 @@ package diskgroup
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,13 +9,9 @@ import (
 	"testing"
 
 	"github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
-)
-
-var (
-	seedFlag  = flag.Uint64("seed", 0, "run one schedule again")
-	seedsFlag = flag.Int("seeds", 100, "schedules to run")
 )
 
 // node is a host of the chaos test.
@@ -51,18 +46,15 @@ func (c *chaos) say(format string, args ...any) {
 //   - once all disks are back the group can be imported without force.
 func TestChaos(t *testing.T) {
 	counts := map[string]int{}
-	seeds := fixedseed.Seeds(*seedsFlag)
-	if *seedFlag != 0 {
-		seeds = slices.Values([]uint64{*seedFlag})
-	}
-	for seed := range seeds {
+	const count = 100
+	for seed := range fixedseed.Seeds(count) {
 		c := &chaos{world: newWorld(seed, 6), counts: counts, allowed: []string{""}}
 		if err := c.play(seed); err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, strings.Join(c.trace[max(0, len(c.trace)-150):], "\n"))
 		}
 	}
 	t.Log(counts)
-	if *seedFlag == 0 && *seedsFlag >= 100 {
+	if testkit.SeedCount(count) >= count {
 		for _, what := range []string{"decided", "undecided", "unknown", "crash", "imported", "refused in use", "refused missing", "deported", "copies changed", "cleared", "let go"} {
 			if counts[what] == 0 {
 				t.Errorf("no schedule had: %s", what)

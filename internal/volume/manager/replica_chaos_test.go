@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,16 +11,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 )
-
-var replicaSeeds = flag.Uint64("replica-seeds", 4, "how many stories TestReplicasInChaos tells")
 
 // TestReplicasInChaos: people give any commands at any of three sites, while links are cut and power fails in the
 // middle of changes. Volumes come, go and grow, and disk groups fill up. Afterwards all members become equal, by
 // themselves or by the commands that their status names, and a delete leaves nothing behind.
 func TestReplicasInChaos(t *testing.T) {
-	for seed := range *replicaSeeds {
+	for seed := range testkit.Seeds(0, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newCountry(t)
 			c.rand = rand.New(rand.NewPCG(seed, 0))

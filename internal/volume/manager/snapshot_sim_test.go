@@ -2,7 +2,6 @@ package manager
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -15,15 +14,11 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/invariant"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
-)
-
-var (
-	snapshotSeeds = flag.Uint64("snapshot-seeds", 8, "histories of snapshots to simulate")
-	firstSnapshot = flag.Uint64("first-snapshot-seed", 0, "seed of the first one")
 )
 
 // A snapshotSim drives the real manager and data path with commands and faults. Its model has a copy of each volume.
@@ -44,7 +39,7 @@ type snapshotSim struct {
 // TestSnapshotSimulation tests the claim "ready" by reading every sector.
 func TestSnapshotSimulation(t *testing.T) {
 	invariant.Thorough = true
-	for seed := *firstSnapshot; seed < *firstSnapshot+*snapshotSeeds; seed++ {
+	for seed := range testkit.Seeds(0, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newCountry(t)
 			c.rand, c.diskSize = rand.New(rand.NewPCG(seed, 1)), int64(28+seed%3*8)*mib

@@ -1,23 +1,21 @@
 package multipath
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 )
 
-var seeds = flag.Int("seeds", 40, "runs of TestSimulation")
-
 // TestSimulation: paths fail, hang, flap, are disabled, and return with other disks, while one is left. No request
 // fails, and each read finds the last write: R 8.08.
 func TestSimulation(t *testing.T) {
-	for seed := range uint64(*seeds) {
+	for seed := range testkit.Seeds(0, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })
 	}
 }

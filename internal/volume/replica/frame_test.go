@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
@@ -36,7 +37,7 @@ func (w *world) spoil(m protoreflect.Message) {
 // A member with a defect may spoil the data of the others, but not end their processes. The simulated disks panic at
 // a request that is out of bounds or not aligned.
 func TestMalformedFrames(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*seeds/3; seed++ {
+	for seed := range testkit.Seeds(1, usualSeeds/3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, seed, options{log: 128 << 10})
 			a, b := w.sites[0], w.sites[1]

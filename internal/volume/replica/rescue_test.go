@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
@@ -26,7 +27,7 @@ func rescueOrder() *replicapb.Order {
 
 // The log dies at any moment under load. The judge looks for every acknowledged write in reads, and at the end.
 func TestPrimarySurvivesItsLog(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*seeds/4; seed++ {
+	for seed := range testkit.Seeds(1, usualSeeds/4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			settings := &replicapb.Settings{ReplaceLog: true, Synchronous: replicapb.Protection(seed % 2)}
 			w := newWorld(t, seed, options{sites: 3, settings: settings})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
@@ -323,7 +324,7 @@ func TestOlderMembersGetNoNewFrames(t *testing.T) {
 // written back, in reads, in snapshots and at the end.
 func TestRotInSimulation(t *testing.T) {
 	mended := 0
-	for seed := *firstSeed; seed < *firstSeed+*seeds/2; seed++ {
+	for seed := range testkit.Seeds(1, usualSeeds/2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			for _, s := range simulateRot(t, seed).sites {
 				if s.saw("replica.block-mended") {
@@ -332,7 +333,7 @@ func TestRotInSimulation(t *testing.T) {
 			}
 		})
 	}
-	if *seeds >= 60 && mended < 10 {
+	if testkit.SeedCount(usualSeeds) >= usualSeeds && mended < 10 {
 		t.Errorf("only %d sites have got a block from another one", mended)
 	}
 }

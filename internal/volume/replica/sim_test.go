@@ -7,22 +7,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-var (
-	firstSeed  = flag.Uint64("first", 1, "first seed of TestSimulation")
-	seeds      = flag.Uint64("seeds", 60, "how many seeds it runs")
-	traceLines = flag.Int("lines", 40, "last lines of the trace that a failure prints")
-)
+var traceLines = flag.Int("lines", 40, "last lines of the trace that a failure prints")
+
+// usualSeeds of TestSimulation are enough for each rare event to happen.
+const usualSeeds = 60
 
 // TestSimulation has users write at whoever is Primary, while sites crash, links are cut, disks fail, logs overflow,
 // and people hand over, take over and change the configuration. The judge looks at every snapshot, every read, the
 // beginning of every reign, and the end.
 func TestSimulation(t *testing.T) {
 	writes, images, audits, events := 0, 0, 0, map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for seed := range testkit.Seeds(1, usualSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := simulate(t, seed)
 			writes, images = writes+w.acknowledged, images+w.images
@@ -35,13 +35,13 @@ func TestSimulation(t *testing.T) {
 		})
 	}
 	t.Logf("%d writes acknowledged, %d images judged, %d claims tested; %v", writes, images, audits, events)
-	if *seeds >= 60 && images > 0 && audits == 0 {
+	if testkit.SeedCount(usualSeeds) >= usualSeeds && images > 0 && audits == 0 {
 		t.Error("no claim was tested")
 	}
 	for _, code := range []string{
 		"overflowed", "branch-kept", "deposed", "secondary", "resync-paused", "synchronous", "damaged", "conflict",
 	} {
-		if *seeds >= 60 && images > 0 && events["replica."+code] == 0 {
+		if testkit.SeedCount(usualSeeds) >= usualSeeds && images > 0 && events["replica."+code] == 0 {
 			t.Errorf("no seed has come to replica.%s", code)
 		}
 	}

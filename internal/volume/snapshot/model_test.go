@@ -3,18 +3,13 @@ package snapshot
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
-)
-
-var (
-	seeds     = flag.Uint64("seeds", 40, "random histories to try")
-	firstSeed = flag.Uint64("first", 0, "seed of the first one")
 )
 
 // image is the naive model of a volume: a snapshot is a copy of it.
@@ -378,7 +373,7 @@ func (m *model) trouble() {
 
 // TestRandomHistories with crashes, also during recovery, and failing disks. In a third of them the cache is too small.
 func TestRandomHistories(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for seed := range testkit.Seeds(0, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			cache := int64(4 << 20)
 			if seed%3 == 0 {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 	"testing"
 	"time"
 
@@ -69,12 +68,8 @@ var register = porcupine.Model{
 // TestLinearizable: for its users a block of a mirror is one register, whatever becomes of disks and processes. (What a
 // power cut may take away, the model of the other runs knows.)
 func TestLinearizable(t *testing.T) {
-	seeds := fixedseed.Seeds(3)
-	if *seedFlag != 0 {
-		seeds = slices.Values([]uint64{*seedFlag})
-	}
 	accesses := 0
-	for seed := range seeds {
+	for seed := range fixedseed.Seeds(3) {
 		w := newWorld(t, seed, 2+int(seed%2))
 		w.history = &accessLog{blocks: map[int][]porcupine.Operation{}}
 		w.boot()

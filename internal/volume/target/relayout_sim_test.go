@@ -281,10 +281,7 @@ func TestRelayoutCrashAfterEveryWrite(t *testing.T) {
 // TestRelayoutUnderChaos goes from each layout to each, turns around, crashes, and loses second copies.
 func TestRelayoutUnderChaos(t *testing.T) {
 	failures := 0
-	for seed := range fixedseed.Seeds(max(*seedsFlag, 3*len(shapes)*len(shapes))) {
-		if *seedFlag != 0 && seed != *seedFlag {
-			continue
-		}
+	for seed := range fixedseed.Seeds(max(30, 3*len(shapes)*len(shapes))) {
 		n := uint64(len(shapes))
 		w := newRelayoutWorld(t, seed, shapes[seed%n], shapes[seed/n%n], int(seed/n/n%3))
 		for !w.live(4, func() bool { return w.rand.IntN(150) == 0 }) {

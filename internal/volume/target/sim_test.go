@@ -13,16 +13,15 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 	"github.com/holdfast-ha/holdfast/internal/volume/volsim"
 )
 
 var (
-	seedFlag  = flag.Uint64("seed", 0, "run the simulation with this seed only, and tell what happens")
 	blockFlag = flag.Int("block", -1, "tell all requests of this block, too")
 	linesFlag = flag.Int("lines", 30, "how much of the log of a failed run to print")
-	seedsFlag = flag.Int("seeds", 30, "how many seeds the simulation runs")
 )
 
 const (
@@ -670,13 +669,13 @@ func simulate(t testing.TB, seed uint64, loud bool, seen map[string]int) {
 //
 // R: 2.13, 3.08, 3.10, 3.11, 3.12, 3.14, 4.06, 4.13, 5.06
 func TestMirrorUnderChaos(t *testing.T) {
-	if *seedFlag != 0 {
-		simulate(t, *seedFlag, true, map[string]int{})
+	if seed := testkit.Replayed(); seed != 0 {
+		simulate(t, seed, true, map[string]int{})
 		return
 	}
 	seen := map[string]int{}
 	// The first ones have a returning plex with old checksums, and a read while the only disk forgets.
-	for _, seed := range slices.AppendSeq([]uint64{260, 396}, fixedseed.Seeds(*seedsFlag)) {
+	for _, seed := range slices.AppendSeq([]uint64{260, 396}, fixedseed.Seeds(30)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, false, seen) })
 	}
 	t.Log(seen)

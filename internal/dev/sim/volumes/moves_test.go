@@ -1,18 +1,17 @@
 package volumes
 
 import (
-	"flag"
 	"testing"
-)
 
-var moveSeeds = flag.Uint64("move-seeds", 12, "how many seeds TestMoves runs")
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+)
 
 // TestMoves: relayout and evacuation lose nothing and come to their end, while masters move and die.
 //
 // R 6.08
 func TestMoves(t *testing.T) {
 	cover := map[string]int{}
-	for n := range *moveSeeds {
+	for n := range testkit.Seeds(0, 12) {
 		r := Run(Swarm(29+10*n), nil)
 		if r.Failure != nil {
 			t.Error(r.Report())
