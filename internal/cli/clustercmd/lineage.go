@@ -115,37 +115,28 @@ func rotateCommand(a *kit.App, use, short string, what v1.Rotatable, long string
 	return c
 }
 
-// rotatePoll is how often a rotation is looked at.
-const rotatePoll = 100 * time.Millisecond
-
 func awaitRotation(
 	ctx context.Context, a *kit.App, c *kit.Client, what v1.Rotatable, before *v1.SecurityResponse,
 	timeout time.Duration,
 ) error {
-	end := time.After(timeout)
-	said := ""
-	for {
+	end := time.Now().Add(timeout)
+	err := a.Wait(ctx, func(p *kit.Progress) (bool, error) {
 		m, err := kit.Call(ctx, c, c.Cluster.Security, &v1.SecurityRequest{})
 		if err != nil {
-			return err
+			return false, err
 		}
 		open := rotationOpen(what, before, m)
-		if open == "" {
-			return a.Did("cluster", "done on all nodes")
-		}
-		if open != said {
-			fmt.Fprintln(a.Err, open)
-			said = open
-		}
-		select {
-		case <-time.After(rotatePoll):
-		case <-end:
-			return &kit.Failure{Code: errcode.WaitedTooLong, Message: "not done yet: " + open,
+		p.Show(open)
+		if open != "" && time.Now().After(end) {
+			return false, &kit.Failure{Code: errcode.WaitedTooLong, Message: "not done yet: " + open,
 				Next: "the rotation continues; holdfast cluster security shows its progress"}
-		case <-ctx.Done():
-			return ctx.Err()
 		}
+		return open == "", nil
+	})
+	if err != nil {
+		return err
 	}
+	return a.Did("cluster", "done on all nodes")
 }
 
 // rotationOpen says what is still waited for, empty: nothing.

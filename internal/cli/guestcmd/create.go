@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -124,20 +123,19 @@ func (g *guestCreation) make(ctx context.Context, template *v1.VolumeInfo, seed 
 
 // separate the guest's disk from the template, once it is filled.
 func (g *guestCreation) separate(ctx context.Context, group string) error {
-	name, p := g.report.Guest, &kit.Progress{A: g.a}
-	defer p.End()
-	for {
+	name := g.report.Guest
+	return g.a.Wait(ctx, func(p *kit.Progress) (bool, error) {
 		m, err := kit.Call(ctx, g.v.Client, g.v.Snapshots.List, &v1.ListSnapshotsRequest{Group: group})
 		if err != nil {
-			return err
+			return false, err
 		}
 		i := slices.Index(kit.NamesOf(m.Snapshots), name)
-		if i < 0 || m.Snapshots[i].State != "filling" {
-			q := &v1.DissociateSnapshotsRequest{Group: group, Snapshots: []string{name}}
-			_, err := kit.Call(ctx, g.v.Client, g.v.Snapshots.Dissociate, q)
-			return err
+		if i >= 0 && m.Snapshots[i].State == "filling" {
+			p.ShowCalmly(fmt.Sprintf("copying the template: %s left", kit.Size(m.Snapshots[i].Left)))
+			return false, nil
 		}
-		p.Show(fmt.Sprintf("copying the template: %s left", kit.Size(m.Snapshots[i].Left)))
-		time.Sleep(250 * time.Millisecond)
-	}
+		q := &v1.DissociateSnapshotsRequest{Group: group, Snapshots: []string{name}}
+		_, err = kit.Call(ctx, g.v.Client, g.v.Snapshots.Dissociate, q)
+		return true, err
+	})
 }

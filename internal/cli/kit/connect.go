@@ -252,6 +252,3 @@ func WithoutNode() string {
 	}
 	return "make or join one with holdfast setup"
 }
-
-// AskAgain is how long to wait before a node that is not ready is asked again.
-const AskAgain = 200 * time.Millisecond

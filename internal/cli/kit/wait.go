@@ -178,32 +178,6 @@ func (a *App) Follow(
 	}
 }
 
-// Progress is one line that changes on a terminal, else a line per change.
-type Progress struct {
-	A    *App
-	last string
-	open bool
-}
-
-func (p *Progress) Show(text string) {
-	if text == "" || text == p.last {
-		return
-	}
-	p.last = text
-	if !p.A.Terminal {
-		fmt.Fprintln(p.A.Err, text)
-		return
-	}
-	p.open = true
-	fmt.Fprintf(p.A.Err, "\r\x1b[K%s", Clipped(text, 100))
-}
-
-func (p *Progress) End() {
-	if p.open {
-		fmt.Fprint(p.A.Err, "\r\x1b[K")
-	}
-}
-
 func Clipped(s string, most int) string {
 	r := []rune(s)
 	if len(r) <= most {
@@ -284,5 +258,3 @@ func (a *App) OperationCommand() *cobra.Command {
 	list.Flags().BoolVar(&all, "all", false, "include finished operations")
 	return Grouped(&cobra.Command{Use: "operation", Short: "List and follow running operations"}, list, show, wait)
 }
-
-const PollEvery = 250 * time.Millisecond

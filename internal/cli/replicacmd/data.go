@@ -130,21 +130,21 @@ their hashes. The exit status is 1 if they differ. An interrupt ends only the wa
 func awaitVerification(
 	ctx context.Context, a *kit.App, v *kit.VolumeClient, r volumecmd.ReplicaRef, m *v1.ReplicaMember,
 ) (*v1.ReplicaMember, error) {
-	p := newCalmProgress(a)
-	defer p.End()
-	for m.GetVerification().GetState() == "running" {
-		if err := p.pause(ctx, describeVerification(m.GetVerification())); err != nil {
-			return nil, err
-		}
-		info, err := ShowReplica(ctx, v, r)
-		if err == nil {
-			m, err = memberOf(info, m.GetSite())
-		}
-		if err != nil {
-			return nil, err
-		}
+	if m.GetVerification().GetState() != "running" {
+		return m, nil
 	}
-	return m, nil
+	err := a.Wait(ctx, func(p *kit.Progress) (bool, error) {
+		info, err := ShowReplica(ctx, v, r)
+		if err != nil {
+			return false, err
+		}
+		if m, err = memberOf(info, m.GetSite()); err != nil || m.GetVerification().GetState() != "running" {
+			return true, err
+		}
+		p.ShowCalmly(describeVerification(m.GetVerification()))
+		return false, nil
+	})
+	return m, err
 }
 
 func describeVerification(v *v1.ReplicaVerification) string {

@@ -12,29 +12,9 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
-	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
-
-const pollEvery = 200 * time.Millisecond
-
-// calmProgress changes with every look. Where its lines stay, it prints one in five seconds.
-type calmProgress struct {
-	kit.Progress
-	shown time.Time
-}
-
-func newCalmProgress(a *kit.App) *calmProgress { return &calmProgress{Progress: kit.Progress{A: a}} }
-
-// pause between two looks.
-func (p *calmProgress) pause(ctx context.Context, text string) error {
-	if p.A.Terminal || time.Since(p.shown) >= 5*time.Second {
-		p.shown = time.Now()
-		p.Show(text)
-	}
-	return retry.Sleep(ctx, pollEvery)
-}
 
 func memberOf(r *v1.ReplicaInfo, site string) (*v1.ReplicaMember, error) {
 	var sites []string
@@ -89,73 +69,89 @@ the Secondaries then have all that was written before the command. An interrupt 
 func awaitReplica(
 	ctx context.Context, a *kit.App, v *kit.VolumeClient, ref volumecmd.ReplicaRef, site string, limit time.Duration,
 ) (*v1.ReplicaInfo, error) {
-	p := newCalmProgress(a)
-	defer p.End()
-	goal := int64(-1)
-	for began := time.Now(); ; {
-		r, err := ShowReplica(ctx, v, ref)
-		if err != nil {
-			return nil, err
+	w := &catchUp{ref: ref, site: site, began: time.Now(), goal: -1}
+	var r *v1.ReplicaInfo
+	err := a.Wait(ctx, func(p *kit.Progress) (done bool, err error) {
+		if r, err = ShowReplica(ctx, v, ref); err != nil {
+			return false, err
 		}
-		links := LinksOf(r)
-		if site != "" && site != r.GetSite() {
-			m, err := memberOf(r, site)
-			if err != nil {
-				return nil, err
-			}
-			links = []*v1.ReplicaMember{m}
+		open, err := w.missing(r)
+		if err != nil || len(open) == 0 {
+			return true, err
 		}
-		var open []string
-		for _, v := range r.GetVolumes() {
-			if v.GetObstacle() != "" && time.Since(began) > settle {
-				return nil, &kit.Failure{Code: errcode.Conflict, Next: "holdfast replica wait " + ref.String(),
-					Message: fmt.Sprintf("volume %s is not copied further: %s", v.GetName(), v.GetObstacle())}
-			}
-			if v.GetUncopied() > 0 {
-				open, goal = append(open, fmt.Sprintf("%s: %s to copy", v.GetName(), kit.Size(v.GetUncopied()))), -1
-			}
-		}
-		if r.GetState() != "ok" && r.GetState() != "degraded" || r.GetRole() != "primary" && len(links) == 0 {
-			open, goal = append(open, r.GetSummary()), -1
-		}
-		if r.GetRole() == "primary" && !r.GetUsable() {
-			open = append(open, "this copy is not usable: "+whyUnfit(r.GetFitness()))
-		}
-		steady := len(open) == 0
-		for _, m := range links {
-			if slices.Contains([]string{"paused", "stopped", "stale", "conflict"}, m.GetState()) &&
-				time.Since(began) > settle {
-				return nil, &kit.Failure{Code: errcode.Conflict, Next: m.GetNext(),
-					Message: fmt.Sprintf("the link to %s does not catch up by itself: %s", m.GetSite(), m.GetSummary())}
-			}
-			has, end := r.GetPosition()-m.GetBehindBytes(), r.GetPosition()
-			if r.GetRole() != "primary" {
-				has, end = r.GetPosition(), r.GetPosition()+m.GetBehindBytes()
-			}
-			if goal < 0 && steady && (r.GetRole() == "primary" || m.GetState() == "replicating") {
-				goal = end
-			}
-			if m.GetState() != "replicating" || !SecondaryUsable(r, m) || has < goal ||
-				wantsSynchronous(m.GetSettings()) && !m.GetSynchronous() {
-				why := m.GetReason()
-				if m.GetState() == "replicating" {
-					why = cmp.Or(whyUnfit(secondaryFitness(r, m)), why)
-				}
-				open = append(open, m.GetSite()+": "+listed(m.GetState(), describeBehind(m), describeRest(m), why))
-			}
-		}
-		if len(open) == 0 {
-			return r, nil
-		}
-		if limit > 0 && time.Since(began) >= limit {
-			return nil, &kit.Failure{Code: errcode.WaitedTooLong,
+		if limit > 0 && time.Since(w.began) >= limit {
+			return false, &kit.Failure{Code: errcode.WaitedTooLong,
 				Next:    "holdfast replica status " + ref.String() + " follows it",
 				Message: fmt.Sprintf("not caught up after %s: %s", roughly(limit), strings.Join(open, "; "))}
 		}
-		if err := p.pause(ctx, strings.Join(open, "; ")); err != nil {
+		p.ShowCalmly(strings.Join(open, "; "))
+		return false, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// A catchUp is one wait for the Secondaries of a replica, or for the one at site.
+type catchUp struct {
+	ref   volumecmd.ReplicaRef
+	site  string
+	began time.Time
+	// goal is the position that they must reach. It is -1 until the replica is steady.
+	goal int64
+}
+
+// missing says what r still lacks. It fails if that does not come by itself.
+func (w *catchUp) missing(r *v1.ReplicaInfo) ([]string, error) {
+	links := LinksOf(r)
+	if w.site != "" && w.site != r.GetSite() {
+		m, err := memberOf(r, w.site)
+		if err != nil {
 			return nil, err
 		}
+		links = []*v1.ReplicaMember{m}
 	}
+	var open []string
+	for _, v := range r.GetVolumes() {
+		if v.GetObstacle() != "" && time.Since(w.began) > settle {
+			return nil, &kit.Failure{Code: errcode.Conflict, Next: "holdfast replica wait " + w.ref.String(),
+				Message: fmt.Sprintf("volume %s is not copied further: %s", v.GetName(), v.GetObstacle())}
+		}
+		if v.GetUncopied() > 0 {
+			open, w.goal = append(open, fmt.Sprintf("%s: %s to copy", v.GetName(), kit.Size(v.GetUncopied()))), -1
+		}
+	}
+	if r.GetState() != "ok" && r.GetState() != "degraded" || r.GetRole() != "primary" && len(links) == 0 {
+		open, w.goal = append(open, r.GetSummary()), -1
+	}
+	if r.GetRole() == "primary" && !r.GetUsable() {
+		open = append(open, "this copy is not usable: "+whyUnfit(r.GetFitness()))
+	}
+	steady := len(open) == 0
+	for _, m := range links {
+		if slices.Contains([]string{"paused", "stopped", "stale", "conflict"}, m.GetState()) &&
+			time.Since(w.began) > settle {
+			return nil, &kit.Failure{Code: errcode.Conflict, Next: m.GetNext(),
+				Message: fmt.Sprintf("the link to %s does not catch up by itself: %s", m.GetSite(), m.GetSummary())}
+		}
+		has, end := r.GetPosition()-m.GetBehindBytes(), r.GetPosition()
+		if r.GetRole() != "primary" {
+			has, end = r.GetPosition(), r.GetPosition()+m.GetBehindBytes()
+		}
+		if w.goal < 0 && steady && (r.GetRole() == "primary" || m.GetState() == "replicating") {
+			w.goal = end
+		}
+		if m.GetState() != "replicating" || !SecondaryUsable(r, m) || has < w.goal ||
+			wantsSynchronous(m.GetSettings()) && !m.GetSynchronous() {
+			why := m.GetReason()
+			if m.GetState() == "replicating" {
+				why = cmp.Or(whyUnfit(secondaryFitness(r, m)), why)
+			}
+			open = append(open, m.GetSite()+": "+listed(m.GetState(), describeBehind(m), describeRest(m), why))
+		}
+	}
+	return open, nil
 }
 
 // settle is how long a link may still look paused after it was resumed.

@@ -1,6 +1,7 @@
 package setupcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,36 +152,29 @@ func (s *setupRun) await(ctx context.Context, missing func(*v1.StatusResponse) s
 	limit := s.Waiting()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	p := &kit.Progress{A: s.App}
-	defer p.End()
-	for {
+	var why string
+	err := s.App.Wait(ctx, func(p *kit.Progress) (bool, error) {
 		m, err := s.status(ctx)
-		why := "the daemon does not answer yet"
 		switch {
 		case err == nil:
 			why = missing(m)
-		case ctx.Err() != nil, codeOf(err) == errcode.Unreachable:
+		case ctx.Err() != nil:
+			why = cmp.Or(why, "the daemon does not answer yet")
+		case codeOf(err) == errcode.Unreachable:
+			why = "the daemon does not answer yet"
 		case slices.Contains(notReady, codeOf(err)):
 			why = err.Error()
 		default:
-			return err
-		}
-		if why == "" {
-			return nil
+			return false, err
 		}
 		p.Show(why)
-		select {
-		case <-time.After(kit.AskAgain):
-			continue
-		case <-ctx.Done():
-		}
-		p.End()
-		if errors.Is(ctx.Err(), context.Canceled) {
-			return ctx.Err()
-		}
+		return why == "", nil
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
 		return &kit.Failure{Code: errcode.WaitedTooLong,
 			Message: fmt.Sprintf("waited %s in vain: %s", protoyaml.Duration(limit), why)}
 	}
+	return err
 }
 
 func (s *setupRun) awaitMember(ctx context.Context) error {

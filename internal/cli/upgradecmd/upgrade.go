@@ -523,24 +523,19 @@ func (u *upgradeRun) rejoin(ctx context.Context) error {
 
 // until waits until nothing is missing any more, and shows what is.
 func (u *upgradeRun) until(ctx context.Context, limit time.Duration, missing func() []string) error {
-	p := &kit.Progress{A: u.App}
-	defer p.End()
-	for end := time.Now().Add(limit); ; {
+	end := time.Now().Add(limit)
+	return u.App.Wait(ctx, func(p *kit.Progress) (bool, error) {
 		why := missing()
 		if len(why) == 0 {
-			return nil
+			return true, nil
 		}
 		if time.Now().After(end) {
-			return &kit.Failure{Code: errcode.WaitedTooLong,
+			return false, &kit.Failure{Code: errcode.WaitedTooLong,
 				Message: fmt.Sprintf("after %v: %s", limit, strings.Join(why, "; "))}
 		}
 		p.Show("    waiting: " + why[0])
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(kit.AskAgain):
-		}
-	}
+		return false, nil
+	})
 }
 
 func (u *upgradeRun) sayNext(ctx context.Context) {

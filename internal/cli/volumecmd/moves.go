@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -69,36 +68,34 @@ func moveFlags(c *cobra.Command, dryRun *bool) (wait *bool) {
 	return wait
 }
 
-const (
-	awaitEvery = 250 * time.Millisecond
-	// awaitMisses is how many questions in a row may fail: vold may restart, or the group get another master.
-	awaitMisses = 120
-)
+// awaitMisses is how many questions in a row may fail: vold may restart, or the group get another master.
+const awaitMisses = 150
 
 // awaitVolume shows a volume's tasks until done says so.
 func awaitVolume(
 	ctx context.Context, a *kit.App, v *kit.VolumeClient, name string, done func(*v1.VolumeInfo) (bool, error),
 ) (*v1.VolumeInfo, error) {
-	p := &kit.Progress{A: a}
-	defer p.End()
-	for misses := 0; ; {
+	var volume *v1.VolumeInfo
+	misses := 0
+	err := a.Wait(ctx, func(p *kit.Progress) (bool, error) {
 		m, err := kit.Call(ctx, v.Client, v.Volumes.Show, &v1.ShowVolumeRequest{Volume: name})
-		if misses++; err == nil {
-			misses = 0
-			if over, err := done(m.GetVolume()); over || err != nil {
-				return m.GetVolume(), err
+		if err != nil {
+			misses++
+			if misses == awaitMisses {
+				return false, err
 			}
-			tasks, _ := kit.Call(ctx, v.Client, v.Tasks.List, &v1.ListTasksRequest{Volume: name}) // only for show
-			showTasks(p, tasks.GetTasks())
-		} else if misses == awaitMisses {
-			return nil, err
+			return false, nil
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(awaitEvery):
+		misses = 0
+		volume = m.GetVolume()
+		if over, err := done(volume); over || err != nil {
+			return over, err
 		}
-	}
+		tasks, _ := kit.Call(ctx, v.Client, v.Tasks.List, &v1.ListTasksRequest{Volume: name}) // only for show
+		showTasks(p, tasks.GetTasks())
+		return false, nil
+	})
+	return volume, err
 }
 
 func volumeMove(a *kit.App) *cobra.Command {

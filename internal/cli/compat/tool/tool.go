@@ -210,21 +210,18 @@ func (x *Call) Seconds(option string) (time.Duration, error) {
 // Poll asks until the answer is yes. A daemon that does not answer is asked again: it may be starting. A limit of 0
 // is none.
 func (x *Call) Poll(limit time.Duration, what string, done func() (bool, error)) error {
-	for start := time.Now(); ; {
+	start := time.Now()
+	return x.App.Wait(x.Ctx, func(*kit.Progress) (bool, error) {
 		ok, err := done()
 		if ok || err != nil && !kit.HasCode(err, errcode.Unreachable) {
-			return err
+			return ok, err
 		}
 		if limit > 0 && time.Since(start) >= limit {
-			return cmp.Or[error](err, &kit.Failure{Code: errcode.WaitedTooLong,
+			return false, cmp.Or[error](err, &kit.Failure{Code: errcode.WaitedTooLong,
 				Message: fmt.Sprintf("%s after %s", what, kit.SpanOf(limit)), Next: "holdfast status says why"})
 		}
-		select {
-		case <-x.Ctx.Done():
-			return x.Ctx.Err()
-		case <-time.After(kit.PollEvery):
-		}
-	}
+		return false, nil
+	})
 }
 
 // Printf writes a line without the blanks that padding leaves at its end.
