@@ -122,13 +122,24 @@ func (d *Findings) Directory(what, name string) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		d.Missing("%s: there is no directory %s", what, name)
+		d.wayToMountPoint(name)
 	case err != nil:
 		d.Missing("%s: %v", what, err)
 	case !st.IsDir():
-		d.Missing("%s: %s is no directory", what, name)
+		d.Missing("%s: %s is not a directory", what, name)
 	default:
 		d.OK("directory %s is there", name)
 		d.Found = append(d.Found, UsedPath{name, unix.X_OK})
+	}
+}
+
+// wayToMountPoint notes the directory above the pending mount that brings a path. The service must get through it.
+func (d *Findings) wayToMountPoint(path string) {
+	for _, p := range d.Pending {
+		if p.Type == "Mount" && p.Name == d.Provider(path) {
+			above := filepath.Dir(filepath.Clean(p.Attributes["MountPoint"]))
+			d.Found = append(d.Found, UsedPath{above, unix.X_OK})
+		}
 	}
 }
 

@@ -56,7 +56,10 @@ func (l *look) judgeStandbys() (found []finding) {
 			continue
 		}
 		for _, node := range g.GetSystemList() {
-			if why := l.unready(g, node); why != "" {
+			switch why := l.unready(g, node); {
+			case strings.Contains(why, cannotSend):
+				found = append(found, finding{text: fmt.Sprintf("%s is not ready to send %s: %s", node, name, why)})
+			case why != "":
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready for %s: %s", node, name, why)})
 			}
 		}
@@ -78,8 +81,7 @@ func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []strin
 				all = append(all, fmt.Sprintf("%s is not ready for %s: %s", node, g.GetName(), why))
 			}
 			why := l.unready(g, m.GetBefore())
-			toThere := strings.Contains(why, cannotSend+" to "+node+":") || strings.Contains(why, cannotSend+":")
-			if sourcesLive && toThere {
+			if sourcesLive && strings.Contains(why, cannotSend+" to "+node+":") {
 				all = append(all, fmt.Sprintf("%s is not ready to send %s: %s", m.GetBefore(), g.GetName(), why))
 			}
 		}

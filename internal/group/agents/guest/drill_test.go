@@ -1,11 +1,15 @@
 package guest
 
 import (
+	"context"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
@@ -23,6 +27,41 @@ func TestDrillInsideOfAContainer(t *testing.T) {
 		drillInside(box, map[string]string{"PathName": program}, d)
 		if got := strings.Join(d.Bad, "; "); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q", program, got)
+		}
+	}
+}
+
+// members is a cluster in which n2 runs.
+type members struct{ host.Cluster }
+
+func (members) Read(_ context.Context, read func(*statepb.State)) error {
+	read(&statepb.State{NodeStatus: map[string]*statepb.NodeStatus{"n2": {Phase: statepb.NodePhase_NODE_PHASE_RUNNING}}})
+	return nil
+}
+
+func TestDrillReachesTheOtherMembers(t *testing.T) {
+	r := agenttest.NewRig(t, "sessions", families...)
+	r.Host.Cluster = members{}
+	port, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unready := func(transport, other string) string {
+		f := &host.Findings{Host: r.Host, Key: host.Key{Group: "g", Resource: "r"}, Nodes: []string{other}}
+		drillTargets(t.Context(), map[string]string{"MigrateURI": transport + "://" + port.Addr().String() + "/system"},
+			f)
+		return f.Unready
+	}
+	if why := unready("qemu+tls", "n2"); why != "" {
+		t.Errorf("the port is open: %s", why)
+	}
+	port.Close()
+	for _, transport := range []string{"qemu+tls", "qemu+ssh"} {
+		if why := unready(transport, "n2"); !strings.Contains(why, "it can't migrate to n2: ") {
+			t.Errorf("%s, the port is closed: %q", transport, why)
+		}
+		if why := unready(transport, "n3"); why != "" {
+			t.Errorf("%s, the node is away: %s", transport, why)
 		}
 	}
 }

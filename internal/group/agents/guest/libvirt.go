@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
@@ -41,7 +40,7 @@ var libvirtKind = host.Kind{
 		}
 		if u, err := url.Parse(migrateURI(a, "node")); err != nil || !strings.HasPrefix(u.Scheme, "qemu+") {
 			errs = append(errs,
-				attr.FaultOf("MigrateURI", "%q is no address such as qemu+tls://%%n/system", a["MigrateURI"]))
+				attr.FaultOf("MigrateURI", "%q is not an address such as qemu+tls://%%n/system", a["MigrateURI"]))
 		}
 		return errs
 	},
@@ -277,7 +276,7 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 		links.Of(d.Host).of(d.Key()).follow(d.Host.Context(), d.open, func() { d.Host.Notice(d.Key(), "") })
 	}
 	if autostarts {
-		r.Unguarded = "libvirt starts it when this node boots; run: virsh autostart --disable " + d.a["Domain"]
+		r.Unguarded = autostartAdvice(d.a)
 	}
 	return r
 }
@@ -320,7 +319,7 @@ func (d domain) judge(ctx context.Context, call agent.Call, p host.Process, stat
 		return faulty(brokenStates["prelaunch"])
 	case state == "paused" && d.Record().Stage == host.Arriving && !call.Awaited:
 		// The source may have gone on, so this copy's memory may be older than the disks.
-		return faulty("it has arrived paused, and its migration was broken off")
+		return faulty("it has arrived paused, and its migration was interrupted")
 	case state == "running":
 		return d.guest().monitor(ctx, call)
 	}
@@ -367,48 +366,4 @@ func (d domain) destroy(ctx context.Context) error {
 	_ = d.briefly(ctx, (*virt.Domain).Destroy) // it refuses a domain that is off
 	defer d.Host.ProtectionChanged(d.Group)
 	return d.End(ctx, []host.Process{p, d.process()})
-}
-
-func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
-	err := domain{a: a}.with(ctx, func(c *virt.Domain) error {
-		for _, err := range c.Check(ctx) {
-			f.Missing("%v", err)
-		}
-		return nil
-	})
-	if err != nil {
-		f.Missing("%v", err)
-	} else if len(f.Bad) == 0 {
-		f.OK("domain %s is defined here, and its memory, disks and bridges are here", a["Domain"])
-	}
-	for _, node := range f.Nodes {
-		if node != f.Host.Node && f.Unready == "" {
-			f.Unready = sshDistrust(ctx, host.Place{Host: f.Host, Group: f.Key.Group, Resource: f.Key.Resource}, a,
-				node)
-		}
-	}
-	if f.Unready != "" {
-		f.OK("it could start, but %s", f.Unready)
-	}
-}
-
-var sshRefusal = regexp.MustCompile(`Permission denied.*|Host key verification failed|Could not resolve hostname.*`)
-
-// sshDistrust says why libvirt's ssh would be refused at another node; empty: it would not, or that node is away.
-func sshDistrust(ctx context.Context, p host.Place, a map[string]string, node string) string {
-	u, err := url.Parse(migrateURI(a, node))
-	if err != nil || u.Scheme != "qemu+ssh" || u.RawQuery != "" { // parameters may name another key or program
-		return ""
-	}
-	ssh, err := host.Installed("ssh")
-	if err != nil {
-		return "it can't migrate: this node has no ssh"
-	}
-	target := url.URL{Scheme: "ssh", User: u.User, Host: u.Host}
-	argv := []string{ssh, "-o", "BatchMode=yes", "-o", "ConnectTimeout=3", "--", target.String(), "true"}
-	o, _ := p.Run(ctx, host.Launch{Argv: argv, Output: 4096})
-	if refusal := sshRefusal.FindString(o.Output); refusal != "" {
-		return fmt.Sprintf("it can't migrate to %s: root's ssh to %s says %q", node, u.Host, strings.TrimSpace(refusal))
-	}
-	return ""
 }

@@ -1,0 +1,108 @@
+package guest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/guest/virt"
+)
+
+// drillLibvirt checks that this node could start the domain, and could send it to the other members.
+func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
+	err := domain{a: a}.with(ctx, func(c *virt.Domain) error {
+		for _, err := range c.Check(ctx) {
+			f.Missing("%v", err)
+		}
+		if c.Autostarts() {
+			f.Fails("%s", autostartAdvice(a))
+		}
+		return nil
+	})
+	if err != nil {
+		f.Missing("%v", err)
+	} else if len(f.Bad) == 0 {
+		f.OK("domain %s is defined here, and its memory, disks and bridges are here", a["Domain"])
+	}
+	drillTargets(ctx, a, f)
+}
+
+func autostartAdvice(a map[string]string) string {
+	return "libvirt starts it when this node boots; run: virsh autostart --disable " + a["Domain"]
+}
+
+// drillTargets notes the first member that libvirt could not reach. It skips nodes that are away or leave.
+func drillTargets(ctx context.Context, a map[string]string, f *host.Findings) {
+	for _, node := range f.Nodes {
+		if node == f.Host.Node || !isRunning(ctx, f.Host, node) {
+			continue
+		}
+		if err := reachLibvirt(ctx, migrateURI(a, node), f); err != nil {
+			f.Unready = fmt.Sprintf("it can't migrate to %s: %v", node, err)
+			f.OK("it could start, but %s", f.Unready)
+			return
+		}
+	}
+}
+
+func isRunning(ctx context.Context, h *host.Host, node string) (running bool) {
+	if h.Cluster == nil {
+		return false
+	}
+	_ = h.Cluster.Read(ctx, func(s *statepb.State) {
+		running = s.GetNodeStatus()[node].GetPhase() == statepb.NodePhase_NODE_PHASE_RUNNING
+	})
+	return running
+}
+
+// reachTimeout limits the connection to another node's ssh or libvirt.
+const reachTimeout = 10 * time.Second
+
+// libvirtPorts are libvirt's defaults for its transports over TCP.
+var libvirtPorts = map[string]string{"qemu+tls": "16514", "qemu+tcp": "16509"}
+
+// reachLibvirt tries the way that a migration to a URI would take. Every failure counts.
+func reachLibvirt(ctx context.Context, uri string, f *host.Findings) error {
+	u, err := url.Parse(uri)
+	switch {
+	case err != nil:
+		return err
+	case u.Scheme == "qemu+ssh" && u.RawQuery == "": // parameters may name another key or program
+		return logIn(ctx, host.Place{Host: f.Host, Group: f.Key.Group, Resource: f.Key.Resource}, u)
+	case libvirtPorts[u.Scheme] != "":
+		f.Unchecked("whether libvirt at %s accepts this node", u.Host)
+		dialer := net.Dialer{Timeout: reachTimeout}
+		conn, err := dialer.DialContext(ctx, "tcp",
+			net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), libvirtPorts[u.Scheme])))
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
+	f.Unchecked("the connection to %s", uri)
+	return nil
+}
+
+// logIn runs ssh as libvirt would.
+func logIn(ctx context.Context, p host.Place, u *url.URL) error {
+	ssh, err := host.Installed("ssh")
+	if err != nil {
+		return errors.New("this node has no ssh")
+	}
+	target := url.URL{Scheme: "ssh", User: u.User, Host: u.Host}
+	timeout := fmt.Sprintf("ConnectTimeout=%.0f", reachTimeout.Seconds())
+	argv := []string{ssh, "-o", "BatchMode=yes", "-o", timeout, "--", target.String(), "true"}
+	o, err := p.Run(ctx, host.Launch{Argv: argv, Output: 4096})
+	if err != nil || o.Status == 0 {
+		return err
+	}
+	lines := strings.Split(strings.TrimSpace(o.Output), "\n")
+	return fmt.Errorf("root's ssh to %s says %q", u.Host, strings.TrimSpace(lines[len(lines)-1]))
+}
