@@ -1100,7 +1100,7 @@ type ReplicaFitness struct {
 	// Why it is not fit.
 	Reasons []string `protobuf:"bytes,2,rep,name=reasons,proto3" json:"reasons,omitempty"`
 	// What a takeover there loses: "nothing", "unflushed", "if alone" (also what the Primary has written if it went on
-	// alone), "unsent", "since kept", "data" or "unknown".
+	// alone), "unsent", "since kept", "term" (all since the Primary has got its role), "data" or "unknown".
 	Loss string `protobuf:"bytes,3,opt,name=loss,proto3" json:"loss,omitempty"`
 	// Since the member was last connected. Unset: it is, or it is this one.
 	Age           *durationpb.Duration `protobuf:"bytes,4,opt,name=age,proto3" json:"age,omitempty"`
@@ -4181,7 +4181,7 @@ func (x *TakeoverReplicaRequest) GetDryRun() bool {
 type TakeoverReplicaResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Replica *ReplicaInfo           `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
-	// Of the newest write that it has, by the old Primary's clock.
+	// Of the newest write that it has, by the old Primary's clock. Unset if it lacks older writes of that Primary.
 	LastWrite *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=last_write,json=lastWrite,proto3" json:"last_write,omitempty"`
 	// The old Primary last counted it as synchronous.
 	Synchronous bool `protobuf:"varint,3,opt,name=synchronous,proto3" json:"synchronous,omitempty"`

@@ -111,8 +111,8 @@ func replicaVerify(a *kit.App) *cobra.Command {
 			switch result.GetState() {
 			case "different":
 				return &kit.Failure{Code: errcode.Failed, Message: "the copy at " + member.GetSite() + " differs",
-					Next: fmt.Sprintf("to repair it: holdfast replica remove %s --site %s, "+
-						"then holdfast replica add %[1]s "+
+					Next: fmt.Sprintf("check which copy is right, and take snapshots at %[2]s first. To overwrite "+
+						"its copy: holdfast replica remove %[1]s --site %[2]s, then holdfast replica add %[1]s "+
 						"--to %[2]s --existing", r, member.GetSite())}
 			case "running", "equal":
 				return err

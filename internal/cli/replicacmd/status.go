@@ -161,7 +161,8 @@ func writeReplica(w io.Writer, r *v1.ReplicaInfo) {
 		[2]string{"Primary", fmt.Sprintf("%s, in term %d", r.GetPrimary(), r.GetTerm())},
 		[2]string{"Usable", yesNo(r.GetUsable()) +
 			OnlyIf(whyUnfit(r.GetFitness()) != "", ": "+whyUnfit(r.GetFitness())) +
-			OnlyIf(r.GetKept() != nil, "; a takeover goes back to "+TimeOf(r.GetKept()))},
+			OnlyIf(r.GetKept() != nil, "; a takeover goes back to "+TimeOf(r.GetKept())) +
+			OnlyIf(r.GetFitness().GetLoss() == "term", "; a takeover "+losesTerm(r))},
 		[2]string{"Log", listed(r.GetLog(), describeLog(r))},
 		[2]string{"Position", fmt.Sprintf("%d, after %s; %s not yet applied", r.GetPosition(),
 			human.Count(int(r.GetWrites()), "write"), kit.Size(r.GetPosition()-r.GetApplied()))},
@@ -241,6 +242,8 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 	f := secondaryFitness(r, m)
 	heard := OnlyIf(f.GetAge() != nil, ", as last heard "+roughly(f.GetAge().AsDuration())+" ago")
 	switch verdict := f.GetVerdict(); {
+	case f.GetLoss() == "term":
+		return "a takeover " + losesTerm(r)
 	case verdict == "goes back" && r.GetKept() != nil:
 		return "a takeover goes back to the state of " + TimeOf(r.GetKept())
 	case verdict == "goes back":
@@ -261,6 +264,10 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 		return "a takeover loses what is on its way, which is nothing now"
 	}
 	return "a takeover loses the newest writes: " + describeBehind(m)
+}
+
+func losesTerm(r *v1.ReplicaInfo) string {
+	return "loses all that " + r.GetPrimary() + " has written since it became the Primary"
 }
 
 func explainCut(s *v1.ReplicaSettings) string {

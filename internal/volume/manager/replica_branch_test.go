@@ -343,3 +343,26 @@ func TestPrimaryWasAddedMeanwhile(t *testing.T) {
 	north.settles()
 	west.has("db", "aacdb...")
 }
+
+// An old Primary's last write may be newer than writes that it lacks, so its time says nothing about the loss.
+func TestTakeoverOnALostBranchNamesTheWholeLoss(t *testing.T) {
+	c, east, west := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	east.cut = true
+	c.runFor(10*time.Second, nil)
+	west.do(&v1.TakeoverReplicaRequest{})
+	west.put("db", 0, 8, 'w')
+	west.do(&v1.SetReplicaRequest{Settings: &v1.ReplicaSettings{Bandwidth: new(int64(mib))}})
+	east.put("db", 7, 1, 'x')
+	east.cut = false
+	east.says("being resynchronised")
+	west.cut = true
+	c.runFor(10*time.Second, nil)
+	if loss := east.show().Fitness.Loss; loss != "term" {
+		t.Errorf("UNSAFE: the loss is %q", loss)
+	}
+	foreseen := fmt.Sprint(east.do(&v1.TakeoverReplicaRequest{DryRun: true}))
+	if !strings.Contains(foreseen, "lacks ALL that site west has written") {
+		t.Errorf("UNSAFE: the dry run says %s", foreseen)
+	}
+}

@@ -32,7 +32,7 @@ const testWriteTimeout = time.Second
 
 var (
 	verdictNames = []string{"unknown", "fit", "goes back", "unfit", "impossible"}
-	lossNames    = []string{"unknown", "nothing", "unflushed", "if alone", "unsent", "since kept", "data"}
+	lossNames    = []string{"unknown", "nothing", "unflushed", "if alone", "unsent", "since kept", "data", "term"}
 )
 
 // survey tells the replica what is wrong with its disks, its room and its snapshots, and reports whether that was news.

@@ -46,6 +46,9 @@ func (s replicaService) Takeover(
 		LastWrite: timeOf(answer.GetTime()), Synchronous: answer.GetListed(), Reverted: answer.GetReverting(),
 		Notes: append(r.losses(before, answer), warnings...),
 	}
+	if answer.GetFitness().GetLoss() == replicapb.Fitness_LOSS_TERM {
+		m.LastWrite = nil // The copy does not have all writes up to that time.
+	}
 	if !q.DryRun {
 		after, ok := r.await(ctx, revertTimeout, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary })
 		if !ok {
@@ -145,6 +148,13 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 	switch {
 	case before.Primary == r.site() && before.Usable:
 		say("This site takes back the role that it had offered. Writes that another site has taken since are not here.")
+	case loss == replicapb.Fitness_LOSS_TERM:
+		say("This copy lacks ALL that site %s has written since it became the Primary. Its own last write, of %s, "+
+			"belongs to an earlier Primary, and may be newer than those writes.", old, when)
+		if a.GetReverting() {
+			say("A resynchronisation was under way, so the volumes go back to that write. Other snapshots here " +
+				"break if their cache has no room for that.")
+		}
 	case a.GetReverting():
 		say("A resynchronisation was under way, so the volumes go back to %s. They lack all that the Primary has "+
 			"written since. Other snapshots here break if their cache has no room for that.", when)

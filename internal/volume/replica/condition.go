@@ -132,7 +132,13 @@ func (r *replica) facts() Facts {
 	f.Listed = r.believesListed()
 	f.Linked = r.session != nil && r.session.alive()
 	f.Strict = own.GetSettings().GetSynchronous() == protectionFail && own.GetActivity() != stopped
+	f.EarlierTerm = r.isEarlierTerm(r.fallback().epoch())
 	return f
+}
+
+// isEarlierTerm reports whether another member has got the role after an epoch began.
+func (r *replica) isEarlierTerm(e *replicapb.Epoch) bool {
+	return r.header.Primary != r.table.Member && e.GetTerm() < r.header.Term
 }
 
 // fitness of another member, by what it has said last.

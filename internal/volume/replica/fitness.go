@@ -30,6 +30,8 @@ type Facts struct {
 	Linked bool
 	// Strict is true if the member's setting is synchronous fail, so the Primary does not go on without it.
 	Strict bool
+	// EarlierTerm is true if the state that a takeover would begin with has nothing of the present Primary's term.
+	EarlierTerm bool
 }
 
 // Judge says whether a member can take the Primary's role, what that would lose, and why. Status, dry runs, takeovers
@@ -59,6 +61,8 @@ func verdictOn(kind replicapb.Flaw_Kind) replicapb.Fitness_Verdict {
 
 func lossOf(f Facts, verdict replicapb.Fitness_Verdict) replicapb.Fitness_Loss {
 	switch {
+	case f.EarlierTerm && (verdict == goesBack || verdict == fit && !f.Listed):
+		return replicapb.Fitness_LOSS_TERM
 	case verdict == goesBack:
 		return replicapb.Fitness_LOSS_SINCE_KEPT
 	case verdict != fit:

@@ -257,6 +257,7 @@ func (t *takeoverCheck) answer(source *link) *replicapb.Answer {
 		answer.Source = source.name
 		answer.Time = max(answer.Time, source.hello.Time)
 		heardLoss = source.hello.Loss
+		facts.EarlierTerm = r.isEarlierTerm(lastEpoch(source.hello.Epochs))
 		facts.Flaws = flawsAfterFetch(facts.Flaws, source.condition.GetFlaws())
 	}
 	// What counts is the list when the Primary was lost. Whoever has all of a listed member is as good as listed.

@@ -188,6 +188,8 @@ const (
 	Fitness_LOSS_SINCE_KEPT Fitness_Loss = 5
 	// Data of any age, as the reasons say.
 	Fitness_LOSS_DATA Fitness_Loss = 6
+	// All that the Primary has written in its term. The member's own last writes may be newer than those.
+	Fitness_LOSS_TERM Fitness_Loss = 7
 )
 
 // Enum value maps for Fitness_Loss.
@@ -200,6 +202,7 @@ var (
 		4: "LOSS_UNSENT",
 		5: "LOSS_SINCE_KEPT",
 		6: "LOSS_DATA",
+		7: "LOSS_TERM",
 	}
 	Fitness_Loss_value = map[string]int32{
 		"LOSS_UNSPECIFIED": 0,
@@ -209,6 +212,7 @@ var (
 		"LOSS_UNSENT":      4,
 		"LOSS_SINCE_KEPT":  5,
 		"LOSS_DATA":        6,
+		"LOSS_TERM":        7,
 	}
 )
 
@@ -537,7 +541,7 @@ const file_internal_volume_replicapb_fitness_proto_rawDesc = "" +
 	"\x05Range\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\aR\x06volume\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\x03R\x06length\"\xb0\x03\n" +
+	"\x06length\x18\x03 \x01(\x03R\x06length\"\xbf\x03\n" +
 	"\aFitness\x12>\n" +
 	"\averdict\x18\x01 \x01(\x0e2$.holdfast.replica.v1.Fitness.VerdictR\averdict\x125\n" +
 	"\x04loss\x18\x02 \x01(\x0e2!.holdfast.replica.v1.Fitness.LossR\x04loss\x12\x18\n" +
@@ -548,7 +552,7 @@ const file_internal_volume_replicapb_fitness_proto_rawDesc = "" +
 	"\vVERDICT_FIT\x10\x01\x12\x15\n" +
 	"\x11VERDICT_GOES_BACK\x10\x02\x12\x11\n" +
 	"\rVERDICT_UNFIT\x10\x03\x12\x16\n" +
-	"\x12VERDICT_IMPOSSIBLE\x10\x04\"\x8a\x01\n" +
+	"\x12VERDICT_IMPOSSIBLE\x10\x04\"\x99\x01\n" +
 	"\x04Loss\x12\x14\n" +
 	"\x10LOSS_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fLOSS_NOTHING\x10\x01\x12\x12\n" +
@@ -556,7 +560,8 @@ const file_internal_volume_replicapb_fitness_proto_rawDesc = "" +
 	"\rLOSS_IF_ALONE\x10\x03\x12\x0f\n" +
 	"\vLOSS_UNSENT\x10\x04\x12\x13\n" +
 	"\x0fLOSS_SINCE_KEPT\x10\x05\x12\r\n" +
-	"\tLOSS_DATA\x10\x06B;Z9github.com/holdfast-ha/holdfast/internal/volume/replicapbb\x06proto3"
+	"\tLOSS_DATA\x10\x06\x12\r\n" +
+	"\tLOSS_TERM\x10\aB;Z9github.com/holdfast-ha/holdfast/internal/volume/replicapbb\x06proto3"
 
 var (
 	file_internal_volume_replicapb_fitness_proto_rawDescOnce sync.Once
