@@ -22,7 +22,7 @@ func TestSetupExampleAndUsage(t *testing.T) {
 		"name the response file with -r":             nil,
 		"give either":                                {"-r", "x", "--join", "-"},
 		"write stop, warn or skip":                   {"--preflight", "no"},
-		"this is no join token":                      {"--join", "-"},
+		"this is not a join token":                   {"--join", "-"},
 		"--join takes a file":                        {"--join", "holdfast-join-1.abc"},
 		"no such file":                               {"-r", "nowhere"},
 		"stands alone":                               {"--example", "-r", "x"},

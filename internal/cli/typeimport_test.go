@@ -71,7 +71,7 @@ resources:
 	for _, c := range []struct{ line, want string }{
 		{"type import-ocf --plain heartbeat:conntrackd", "leave out --plain"},
 		{"type import-ocf heartbeat:Dumy", "there is Dummy"},
-		{"type import-script /nowhere", "is no directory"},
+		{"type import-script /nowhere", "is not a directory"},
 		{"type import-script " + dir + " --attributes A --types x", "give one"},
 	} {
 		if got := run(t, strings.Fields(c.line)...); !strings.Contains(got, c.want) || !strings.HasSuffix(got, "exit 2\n") {

@@ -148,7 +148,8 @@ func (w *web) sites(at protoyaml.Path, parent, child *v1.Group) {
 	for _, g := range []*v1.Group{parent, child} {
 		for _, n := range g.GetSystemList() {
 			if w.c.nodes[n] != nil && w.c.site(n) == "" {
-				w.c.fault(at.Field("location"), fmt.Sprintf("is site, but node %s of group %s is at none", n, g.GetName()), "write site: in its document, or another location")
+				w.c.fault(at.Field("location"), fmt.Sprintf("is site, but node %s of group %s has no site", n,
+					g.GetName()), "write site: in its document, or another location")
 				return
 			}
 			common = common || g == parent && have[w.c.site(n)]
@@ -294,7 +295,7 @@ func (w *web) cornered(g *v1.Group) {
 			}
 		})
 		if len(left) == 0 && len(w.nodes[name]) > 0 && len(child.GetSystemList()) > 0 {
-			w.report(g, d, fmt.Sprintf("can never hold: it is %s, and no node of %s is left for that beside those of %s (%s)",
+			w.report(g, d, fmt.Sprintf("can never hold: it is %s, and %s has no other nodes than those of %s (%s)",
 				words(d), name, d.GetGroup(), strings.Join(child.GetSystemList(), ", ")), "list another node in one of the systemLists")
 		}
 	}

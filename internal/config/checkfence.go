@@ -91,7 +91,9 @@ func (c *checker) fenceDevice(p protoyaml.Path, d *v1.FenceDevice) {
 		case secret:
 			c.add(secretInClear(at.Field(k).String(), file))
 		case !fenceParameter.MatchString(k):
-			c.add(Fault{Path: at.Field(k).String(), OnKey: true, Problem: fmt.Sprintf("%q is no name of a parameter", k), Fix: "use letters, digits, '_' and '-', as the agent's metadata does"})
+			c.add(Fault{Path: at.Field(k).String(), OnKey: true,
+				Problem: fmt.Sprintf("%q is not a valid parameter name", k),
+				Fix:     "use letters, digits, '_' and '-', as the agent's metadata does"})
 		}
 		c.oneLine(at.Field(k), d.GetParameters()[k])
 	}
@@ -121,7 +123,8 @@ func (c *checker) plugs(p protoyaml.Path, d *v1.FenceDevice) {
 		case plug == "":
 			c.fault(at, "is empty", "write what the device calls this node (with one plug for one machine, its own name will do)")
 		case other != "":
-			c.fault(at, fmt.Sprintf("is %q, as for node %s: whoever switches one off would hit the other", plug, other), "give each node its own plug")
+			c.fault(at, fmt.Sprintf("is %q, as for node %s: fencing one node would switch off the other", plug, other),
+				"give each node its own plug")
 		default:
 			taken[plug] = n
 		}
@@ -216,6 +219,7 @@ func lintFencing(cfg *v1.Configuration, types map[string]*v1.ResourceType, note 
 			word += fmt.Sprintf(", since %s writes data that other nodes can reach", r.GetName())
 			fix += "; takeover: time, if no other node can reach that data"
 		}
-		note(groupPath(cfg.Groups, i).Field("takeover"), fmt.Sprintf("is %s, but nothing can switch off %s: if that is lost, the group does not start elsewhere until somebody has looked", word, strings.Join(without, ", ")), fix)
+		note(groupPath(cfg.Groups, i).Field("takeover"), fmt.Sprintf("is %s, but nothing can switch off %s: if that "+
+			"node is lost, the group waits for an administrator", word, strings.Join(without, ", ")), fix)
 	}
 }

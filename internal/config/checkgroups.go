@@ -103,7 +103,8 @@ func (c *checker) zones(p protoyaml.Path, g *v1.Group) {
 		}
 	}
 	if g.GetHybrid() && g.GetParallel() {
-		c.fault(p.Field("hybrid"), "can't stand beside parallel", "write parallel: true for an instance on each node, hybrid: true for one in each zone")
+		c.fault(p.Field("hybrid"), "can't be combined with parallel",
+			"write parallel: true for an instance on each node, hybrid: true for one in each zone")
 	} else if g.GetHybrid() && len(zones) == 0 {
 		c.fault(p.Field("hybrid"), "needs systemZones: it has one instance in each zone", "write systemZones: {n1: 0, n2: 1} with the zone of each node")
 	}

@@ -99,7 +99,7 @@ func (c *checker) election(p protoyaml.Path, a map[string]string, copies *v1.Gro
 	switch mode := state.Replications[strings.ToLower(a["Replication"])]; {
 	case a["Replication"] == "":
 	case mode == 0:
-		c.fault(p.Field("Replication"), fmt.Sprintf("%q is no mode of replication", a["Replication"]),
+		c.fault(p.Field("Replication"), fmt.Sprintf("%q is not a replication mode", a["Replication"]),
 			"write asynchronous, synchronous or strict")
 	case t.GetScript() != nil || t.GetOcf() != nil:
 		c.fault(p.Field("Replication"), fmt.Sprintf("has no effect: the agent of type %s decides who acknowledges "+

@@ -32,7 +32,7 @@ func TestLeaderGroupsAndChecks(t *testing.T) {
 			pg.NodeAttributes = map[string]*v1.Values{"n1": {Values: map[string]string{"LeaderHosts": "n2"}}}
 		},
 		"is not between 1 and the 2": func(_, lead group) { lead.Resources[0].Attributes["MinCandidates"] = "3" },
-		"is no mode of replication":  func(_, lead group) { lead.Resources[0].Attributes["Replication"] = "sync" },
+		"is not a replication mode":  func(_, lead group) { lead.Resources[0].Attributes["Replication"] = "sync" },
 		"is not a size":              func(_, lead group) { lead.Resources[0].Attributes["LossLimit"] = "little" },
 		"would let all commits wait": func(db, lead group) {
 			db.SystemList, lead.SystemList = db.SystemList[:1], db.SystemList[:1]

@@ -24,7 +24,8 @@ func (c *checker) notifiers(p protoyaml.Path, cl *v1.Cluster) {
 		names[n.GetName()] = true
 		for j, code := range n.GetCodes() {
 			if code == "" || strings.Trim(code, "abcdefghijklmnopqrstuvwxyz0123456789._-") != "" {
-				c.fault(at.Field("codes").Index(j), fmt.Sprintf("%q is not how a code of an event begins", code), "write group.faulted for one event, group. for all of groups; holdfast events shows codes")
+				c.fault(at.Field("codes").Index(j), fmt.Sprintf("no event code begins with %q", code),
+					"write group.faulted for one event, group. for all of groups; holdfast events shows codes")
 			}
 		}
 		switch way := n.GetWay().(type) {
@@ -40,7 +41,7 @@ func (c *checker) notifiers(p protoyaml.Path, cl *v1.Cluster) {
 		case *v1.Notifier_Webhook:
 			c.webhook(at.Field("webhook"), way.Webhook)
 		default:
-			c.fault(at, "does not say how it tells", "write one of program:, mail:, snmp: and webhook:")
+			c.fault(at, "has no delivery method", "write one of program:, mail:, snmp: and webhook:")
 		}
 	}
 }
@@ -58,7 +59,8 @@ func (c *checker) mail(p protoyaml.Path, m *v1.MailNotifier) {
 	case m.GetUser() != "" && m.GetPasswordFile() == "":
 		c.fault(p.Field("passwordFile"), "is missing: user needs a password", "write the path of a file whose first line is the password, the same on all nodes and readable by root only")
 	case m.GetUser() == "" && m.GetPasswordFile() != "":
-		c.fault(p.Field("user"), "is missing: there is a password of nobody", "write the user for authentication, or remove passwordFile")
+		c.fault(p.Field("user"), "is missing: passwordFile needs a user",
+			"write the user for authentication, or remove passwordFile")
 	}
 	c.path(p.Field("passwordFile"), m.GetPasswordFile())
 	c.path(p.Field("caFile"), m.GetCaFile())
@@ -72,7 +74,7 @@ func (c *checker) address(at protoyaml.Path, a string) {
 		return
 	}
 	if parsed, err := mail.ParseAddress(a); err != nil || parsed.Address != a || strings.ContainsAny(a, "\r\n\x00") {
-		c.fault(at, fmt.Sprintf("%q is no address of mail", a), fix)
+		c.fault(at, fmt.Sprintf("%q is not a mail address", a), fix)
 	}
 }
 
@@ -89,7 +91,7 @@ func (c *checker) server(at protoyaml.Path, s, port string) {
 	}
 	n, err := strconv.Atoi(number)
 	if _, ip := netip.ParseAddr(host); ip != nil && !plainName(host) || err != nil || n < 1 || n > 65535 {
-		c.fault(at, fmt.Sprintf("%q is no server", s), fix)
+		c.fault(at, fmt.Sprintf("%q is not a server address", s), fix)
 	}
 }
 
@@ -103,7 +105,7 @@ func (c *checker) snmp(p protoyaml.Path, s *v1.SnmpNotifier) {
 			c.fault(p.Field("communityFile"), "belongs to version v2c", "remove it, or write version: v2c")
 		}
 		if s.GetUser() == "" {
-			c.fault(p.Field("user"), "is missing: version v3 is by user", "write the user that the receiver knows")
+			c.fault(p.Field("user"), "is missing: version v3 needs a user", "write the user that the receiver knows")
 		}
 		if s.GetPrivacyFile() != "" && s.GetAuthFile() == "" {
 			c.fault(p.Field("authFile"), "is missing: there is no privacy without authentication", "write the path of a file with the pass phrase, or remove privacyFile")
@@ -124,18 +126,19 @@ func (c *checker) webhook(p protoyaml.Path, w *v1.WebhookNotifier) {
 	u, err := url.Parse(w.GetUrl())
 	switch {
 	case w.GetUrlFile() != "" && w.GetUrl() != "":
-		c.fault(at, "can't stand beside urlFile", "remove one of the two")
+		c.fault(at, "can't be combined with urlFile", "remove one of the two")
 	case w.GetUrlFile() != "":
 		c.path(p.Field("urlFile"), w.GetUrlFile())
 	case w.GetUrl() == "":
 		c.fault(at, "is missing", "write https://host/path")
 	case err != nil || u.Host == "" || u.Opaque != "" || u.Scheme != "https" && u.Scheme != "http":
-		c.fault(at, fmt.Sprintf("%q is no address of the web", w.GetUrl()), "write https://host/path")
+		c.fault(at, fmt.Sprintf("%q is not a URL", w.GetUrl()), "write https://host/path")
 	case u.User != nil:
 		// Not repeated in the message: it may hold a password.
 		c.fault(at, "has a user in it, which would be readable in exports, backups and the log", "put a line Authorization: Basic … into a file that only root can read, and write headersFile: with its path")
 	case u.Scheme == "http" && !loopback(u.Hostname()):
-		c.fault(at, fmt.Sprintf("%s would be told over the network without encryption", u.Hostname()), "write https; http is for receivers on the same machine, such as http://127.0.0.1:9093/")
+		c.fault(at, fmt.Sprintf("events would go to %s without encryption", u.Hostname()),
+			"write https; http is for receivers on the same machine, such as http://127.0.0.1:9093/")
 	}
 }
 

@@ -25,7 +25,8 @@ func (c *checker) capacity(p protoyaml.Path, n *v1.Node) {
 		switch reserved := n.GetReservedCapacity()[k]; {
 		case !ok:
 			fix := protoyaml.DidYouMean(k, sortedKeys(n.GetCapacity()), "capacities of the node")
-			c.add(Fault{Path: at.Field(k).String(), OnKey: true, Problem: "is kept back from a capacity that the node does not have", Fix: fix})
+			c.add(Fault{Path: at.Field(k).String(), OnKey: true,
+				Problem: "reserves a capacity that the node does not have", Fix: fix})
 		case reserved >= have:
 			c.fault(at.Field(k), fmt.Sprintf("is %d of %d: nothing would be left", reserved, have), fmt.Sprintf("write less than %d", have))
 		}
@@ -142,7 +143,8 @@ func lintPlacement(cfg *v1.Configuration, p protoyaml.Path, g *v1.Group, note fu
 	case many:
 		note(p.Field("failback"), "has no effect: the group has more than one instance", "remove the line")
 	case policy == v1.FailOverPolicy_FAIL_OVER_POLICY_ROUND_ROBIN, policy == v1.FailOverPolicy_FAIL_OVER_POLICY_LOAD, policy == v1.FailOverPolicy_FAIL_OVER_POLICY_BIGGEST_AVAILABLE:
-		note(p.Field("failback"), fmt.Sprintf("is automatic, to the first node of systemList, and failOverPolicy is %s: what the policy has spread goes back there", word),
+		note(p.Field("failback"), fmt.Sprintf("is automatic, to the first node of systemList, and failOverPolicy is "+
+			"%s: failback undoes the policy's placement", word),
 			"write failback: manual, or failOverPolicy: priority")
 	}
 	if g.GetAutoStartPolicy() != v1.AutoStartPolicy_AUTO_START_POLICY_UNSPECIFIED && len(g.GetAutoStartList()) == 0 {
@@ -157,7 +159,7 @@ func lintPlacement(cfg *v1.Configuration, p protoyaml.Path, g *v1.Group, note fu
 			one = one && g.GetSystemZones()[n] == first
 		}
 		if one && len(g.GetSystemZones()) > 0 {
-			note(p.Field("systemZones"), "has one zone: a hybrid group is then as any other", "")
+			note(p.Field("systemZones"), "has one zone: a hybrid group then behaves like a failover group", "")
 		}
 	}
 }

@@ -37,10 +37,10 @@ func (c *checker) ownTypes() {
 		}
 		names[t.GetName()] = true
 		if t.GetBundled() {
-			c.fault(p.Field("bundled"), "is said of types that are part of Holdfast only", "remove the line")
+			c.fault(p.Field("bundled"), "is only for types that are part of Holdfast", "remove the line")
 		}
 		if t.GetHandOver() {
-			c.fault(p.Field("handOver"), "is said of types that are part of Holdfast only", "remove the line")
+			c.fault(p.Field("handOver"), "is only for types that are part of Holdfast", "remove the line")
 		}
 		c.rules(p, t.ProtoReflect())
 		c.agent(p, t)
@@ -84,7 +84,8 @@ func (c *checker) agent(p protoyaml.Path, t *v1.ResourceType) {
 		case name == "":
 			c.fault(at, "is missing", "write "+what)
 		case !ocfName.MatchString(name):
-			c.fault(at, fmt.Sprintf("%q is no plain name", name), "use letters, digits, '_', '-' and '.': it stands for a file below /usr/lib/ocf/resource.d")
+			c.fault(at, fmt.Sprintf("%q is not a plain name", name),
+				"use letters, digits, '_', '-' and '.': it stands for a file below /usr/lib/ocf/resource.d")
 		}
 	}
 	switch a := t.GetAgent().(type) {
@@ -122,7 +123,8 @@ func (c *checker) declarations(p protoyaml.Path, t *v1.ResourceType) {
 		case a.GetName() == "":
 			c.fault(at.Field("name"), "is missing", "give it a name")
 		case !attributeName.MatchString(a.GetName()) || len(a.GetName()) > maxName:
-			c.fault(at.Field("name"), fmt.Sprintf("%q is no name of an attribute", a.GetName()), "use letters, digits, '_', '-' and '.', beginning with a letter, at most 63 of them")
+			c.fault(at.Field("name"), fmt.Sprintf("%q is not a valid attribute name", a.GetName()),
+				"use letters, digits, '_', '-' and '.', beginning with a letter, at most 63 of them")
 		case slices.Contains(names, a.GetName()):
 			c.fault(at.Field("name"), "is the name of two attributes", "rename one")
 		}
@@ -154,7 +156,8 @@ func (c *checker) declarations(p protoyaml.Path, t *v1.ResourceType) {
 	}
 	for i, a := range t.GetSupportedActions() {
 		if !ocfName.MatchString(a) {
-			c.fault(p.Field("supportedActions").Index(i), fmt.Sprintf("%q is no name of an action", a), "use letters, digits, '_', '-' and '.'")
+			c.fault(p.Field("supportedActions").Index(i), fmt.Sprintf("%q is not a valid action name", a),
+				"use letters, digits, '_', '-' and '.'")
 		}
 	}
 }
@@ -165,7 +168,7 @@ func checkAttribute(a *v1.Attribute, value string) (problem, fix string) {
 		return problem, fix
 	}
 	if words := a.GetWords(); len(words) > 0 && !slices.Contains(words, value) {
-		return fmt.Sprintf("%q is none of its values", value), protoyaml.DidYouMean(value, words, "values")
+		return fmt.Sprintf("%q is not an allowed value", value), protoyaml.DidYouMean(value, words, "values")
 	}
 	return "", ""
 }

@@ -93,7 +93,8 @@ func (d *Documents) document(doc protoyaml.Document, seen map[string]string) {
 	}
 	kind := doc.Field("kind")
 	if !slices.Contains(kinds, kind) {
-		f := Fault{Problem: fmt.Sprintf("%q is no kind of document", kind), Fix: protoyaml.DidYouMean(kind, kinds, "kinds")}
+		f := Fault{Problem: fmt.Sprintf("%q is not a kind of document", kind),
+			Fix: protoyaml.DidYouMean(kind, kinds, "kinds")}
 		if kind == "" {
 			f.Problem, f.Fix = "a document has no kind", "begin it with kind: Cluster, kind: Node, kind: ResourceType, kind: Group or kind: Package"
 		}
@@ -156,7 +157,8 @@ func (d *Documents) object(kind string, doc protoyaml.Document, seen map[string]
 		return
 	}
 	if doc.Has("package") && kind == KindGroup {
-		d.dec.Add(doc.Fault("package", Fault{Path: path.Field("package").String(), Problem: "is no key of a group", Fix: "write a document of kind: Package: it becomes a group"}))
+		d.dec.Add(doc.Fault("package", Fault{Path: path.Field("package").String(), Problem: "is not a key of a group",
+			Fix: "write a document of kind: Package: it becomes a group"}))
 	}
 	d.dec.Decode(doc, m, path, except(kind)...)
 	at := doc.Fault("name", Fault{})
@@ -310,7 +312,7 @@ func sameCluster(base, docs *v1.Cluster) (faults []Fault) {
 			Fix: "write name: " + base.GetName() + ", or apply the file to the other cluster"})
 	}
 	if docs.GetUuid() != "" && base.GetUuid() != docs.GetUuid() {
-		faults = append(faults, Fault{Path: p.Field("uuid").String(), Problem: "is that of another cluster",
+		faults = append(faults, Fault{Path: p.Field("uuid").String(), Problem: "belongs to another cluster",
 			Fix: "remove the line, or apply the file to the other cluster"})
 	}
 	return faults
@@ -374,7 +376,7 @@ func Complete(cfg *v1.Configuration, types []*v1.ResourceType) *v1.Configuration
 func Export(cfg *v1.Configuration) []byte {
 	var b strings.Builder
 	if r := cfg.GetRevision(); r != 0 {
-		fmt.Fprintf(&b, "# Revision %d of the configuration of cluster %s. An apply that shall be refused if\n"+
+		fmt.Fprintf(&b, "# Revision %d of the configuration of cluster %s. To refuse the apply if\n"+
 			"# somebody else changed it meanwhile: holdfast apply -f FILE --base-revision %d\n", r, cfg.GetCluster().GetName(), r)
 	}
 	sep := ""

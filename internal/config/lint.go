@@ -187,7 +187,8 @@ func lintResource(p protoyaml.Path, g *v1.Group, r *v1.Resource, t *v1.ResourceT
 		}
 	}
 	if unmanaged(g, r) && (r.GetLimits().GetRestartLimit() > 0 || r.GetLimits().GetOnlineRetryLimit() > 0) {
-		note(at, "has restarts that are never tried: with manageFaults none an administrator is waited for", "remove them, or write manageFaults: all")
+		note(at, "has restarts that are never tried: with manageFaults none, Holdfast waits for an administrator",
+			"remove them, or write manageFaults: all")
 	}
 }
 

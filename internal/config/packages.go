@@ -81,7 +81,8 @@ func (c *checker) packagesTogether() {
 		}
 		for i, d := range p.GetDependencies() {
 			if plain[d.GetPackage()] {
-				c.fault(path.Object("dependency", protoyaml.ElementName(d.GetName(), i)).Field("package"), fmt.Sprintf("%s is a group and no package", d.GetPackage()),
+				c.fault(path.Object("dependency", protoyaml.ElementName(d.GetName(), i)).Field("package"),
+					fmt.Sprintf("%s is a group, not a package", d.GetPackage()),
 					"write it as a package, or this one as a group")
 			}
 		}

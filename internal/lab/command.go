@@ -387,7 +387,7 @@ func (c *commandLine) status() *cobra.Command {
 
 func checkOutput(o string) error {
 	if o != "table" && o != "json" {
-		return bad("-o %s is unknown here: table or json", o)
+		return bad("-o %s is not supported: use table or json", o)
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func (c *commandLine) benchDatabase() *cobra.Command {
 		Short: "Measure how long a database commits nothing after each kind of fault, and that no commit is lost",
 		Long: `Run a database on a volume that is mirrored over the disks of two nodes, as demo does, and
 take things away from it in turn while a client commits. It prints a table in Markdown. The
-exit status is 1 if a commit was lost, or anything hangs: then the lab is left to look into.`,
+exit status is 1 if a commit was lost, or anything hangs: then the lab stays for inspection.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if os.Geteuid() != 0 {

@@ -18,8 +18,7 @@ func (c *commandLine) benchCopies() *cobra.Command {
 		Short: "Take a database that replicates by itself through random faults, and check its commits",
 		Long: `Run PostgreSQL with a copy on each node while a client commits. Faults come in rounds and
 overlap: kills, power cuts, network cuts, slow followers, planned stops and switches. The exit
-status is 1 if more is lost than the mode allows, or a person is needed. Then the lab is left
-to look into.`,
+status is 1 if more is lost than the mode allows, or a person is needed. Then the lab stays for inspection.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if os.Geteuid() != 0 {

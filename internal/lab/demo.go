@@ -184,7 +184,7 @@ func (s *stage) tips(ctx context.Context, group, active, other, look, looking st
 		{at + " group switch " + group + " --to " + active, "move the service"},
 		{at + " simulate --fail " + active, "what would happen"},
 		{fmt.Sprintf("%s lab%s exec %s -- %[1]s events --follow", at, name, other), "watch, from another terminal"},
-		{fmt.Sprintf("%s lab cut %s%s", at, active, name), "cut its network; lab heal mends it"},
+		{fmt.Sprintf("%s lab cut %s%s", at, active, name), "cut its network; lab heal restores it"},
 		{fmt.Sprintf("%s lab pause %s%s", at, active, name), "stop it where it is; lab resume wakes it"},
 		{fmt.Sprintf("%s lab%s %s", at, name, look), looking},
 		{fmt.Sprintf("%s lab down%s", at, name), "remove all of this"},

@@ -126,7 +126,7 @@ func TestImportedGuest(t *testing.T) {
 		"--set", "KernelArguments=" + bootimage.CounterArguments, "--set", "HealthCommand=/bin/pidof httpd",
 		"--set", "RestartCommand=/bin/httpd -h /www", "--set", "RestartAttempts=1", "--set", "RestartWait=0s",
 	}
-	s.refused("no disk image", "guest", "import", "web", "--from", kernel, "--dg", "data")
+	s.refused("not a disk image", "guest", "import", "web", "--from", kernel, "--dg", "data")
 	s.refused("could not start on n1: Memory: the guest needs", "guest", "import", "web", "--from", s.file("old.qcow2"),
 		"--dg", "data", "--cut-over", "--start", "--memory", "900T", "--out", s.file("web.yaml"))
 	s.on("n1", append([]string{"holdfast", "guest", "import", "web", "--from", s.file("old.qcow2"), "--dg", "data",

@@ -548,7 +548,7 @@ func TestMakeRefuses(t *testing.T) {
 		want string
 	}{
 		{Options{Name: l.Name(), Nodes: 1}, "holdfast lab down"},
-		{Options{Name: "No Name", Nodes: 1}, "small letters"},
+		{Options{Name: "No Name", Nodes: 1}, "lower-case letters"},
 		{Options{Name: name, Nodes: 65}, "1 to 64"},
 		{Options{Name: name, Nodes: 1, Dir: full}, "not empty"},
 		{Options{Name: name, Nodes: 1, Dir: filepath.Join(t.TempDir(), "lab"), Command: []string{"x"}, Binary: "/nonexistent"}, "no such file"},

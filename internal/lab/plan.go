@@ -85,7 +85,7 @@ var labNames = regexp.MustCompile(`^[a-z][a-z0-9]{0,15}$`)
 // CheckName says what is wrong with the name of a lab.
 func CheckName(name string) error {
 	if !labNames.MatchString(name) {
-		return bad("%q is no name for a lab: take 1 to 16 small letters and digits, a letter first", name)
+		return bad("%q is not a valid lab name: use 1 to 16 lower-case letters and digits, a letter first", name)
 	}
 	return nil
 }

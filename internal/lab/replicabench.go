@@ -84,7 +84,7 @@ func (c *commandLine) benchReplica() *cobra.Command {
 		Long: `Run a database on a volume that is replicated between two clusters, as demo-replica does, and
 make random faults while a client commits. It prints a table in Markdown. The exit status is 1
 if a commit that was acknowledged synchronously is lost, if the sites differ in the end, or if
-anything hangs: then the lab is left to look into.`,
+anything hangs: then the lab stays for inspection.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if os.Geteuid() != 0 {

@@ -331,7 +331,7 @@ func (d *Decoder) field(key, value *yaml.Node, m protoreflect.Message, f protore
 	}
 	if one := f.ContainingOneof(); one != nil && !one.IsSynthetic() {
 		if other := m.WhichOneof(one); other != nil {
-			d.at(key, p, "can't stand beside "+other.JSONName(), "write only one of "+alternatives(one))
+			d.at(key, p, "can't be combined with "+other.JSONName(), "write only one of "+alternatives(one))
 			return
 		}
 	}
@@ -571,7 +571,7 @@ func (d *Decoder) enum(n *yaml.Node, f protoreflect.FieldDescriptor, p Path) (no
 		}
 		known = append(known, EnumWord(v))
 	}
-	d.at(n, p, fmt.Sprintf("%q is none of its values", clip(n.Value)), DidYouMean(n.Value, known, "values"))
+	d.at(n, p, fmt.Sprintf("%q is not an allowed value", clip(n.Value)), DidYouMean(n.Value, known, "values"))
 	return none, false
 }
 

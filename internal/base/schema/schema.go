@@ -154,7 +154,8 @@ func Problem(f protoreflect.FieldDescriptor, v protoreflect.Value) (problem, fix
 		}
 	case f.Kind() == protoreflect.StringKind:
 		if words := r.GetWords(); len(words) > 0 && !slices.Contains(words, v.String()) {
-			return fmt.Sprintf("%q is none of its values", v.String()), protoyaml.DidYouMean(v.String(), words, "values")
+			return fmt.Sprintf("%q is not an allowed value", v.String()),
+				protoyaml.DidYouMean(v.String(), words, "values")
 		}
 	case f.Kind() == protoreflect.Uint32Kind, f.Kind() == protoreflect.Int32Kind, f.Kind() == protoreflect.Int64Kind:
 		n := v.Interface()

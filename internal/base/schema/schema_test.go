@@ -102,7 +102,8 @@ func TestProblem(t *testing.T) {
 		{"PackageService", "restart", int32(-2), "is -2; write -1 to 100000"},
 		{"Group", "load", int64(-2), "is -2; write 0 to 1000000000000"},
 		{"Package", "failoverPolicy", "min_package_node", ""},
-		{"Package", "failoverPolicy", "min_package_nodes", `"min_package_nodes" is none of its values; did you mean min_package_node?`},
+		{"Package", "failoverPolicy", "min_package_nodes",
+			`"min_package_nodes" is not an allowed value; did you mean min_package_node?`},
 		{"Group", "owner", "anybody", ""},
 	} {
 		f := Field(Object(c.object), c.key)

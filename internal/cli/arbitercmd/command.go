@@ -276,7 +276,8 @@ func (l *line) list() *cobra.Command {
 
 func (l *line) show() *cobra.Command {
 	return l.withOutput(&cobra.Command{
-		Use: "show CLUSTER", Short: "Show what is promised to a cluster", Args: exact(1), ValidArgsFunction: l.complete,
+		Use: "show CLUSTER", Short: "Show the votes that a cluster has got", Args: exact(1),
+		ValidArgsFunction: l.complete,
 		RunE: func(c *cobra.Command, args []string) error {
 			all, err := l.clusters(c.Context(), args[0])
 			if err != nil {
@@ -402,7 +403,7 @@ func (l *line) bench() *cobra.Command {
 	c.Flags().StringVar(&o.Dir, "work", "", "directory for it, on the disk that is to be measured (default: below the temporary directory)")
 	c.Flags().IntVar(&o.Clusters, "clusters", 10_000, "clusters that are registered")
 	c.Flags().DurationVar(&o.Idle, "idle", time.Minute, "how long idle clusters are watched; each of two nodes looks every 10 s")
-	c.Flags().DurationVar(&o.Elections, "elections", 10*time.Second, "how long each kind of elections runs")
-	c.Flags().IntVar(&o.Rate, "rate", 500, "elections per second where the rate is given")
+	c.Flags().DurationVar(&o.Elections, "elections", 10*time.Second, "how long each kind of election runs")
+	c.Flags().IntVar(&o.Rate, "rate", 500, "elections per second in the tests with a fixed rate")
 	return c
 }

@@ -154,7 +154,7 @@ func sealedAuthority(
 	switch {
 	case passphraseFile == "" && sealed != nil:
 		fmt.Fprintln(a.Err,
-			"the backup has the cluster's authority: with --passphrase-file users' certificates would stay good")
+			"the backup has the cluster's authority: with --passphrase-file, users' certificates would stay valid")
 		return nil, nil
 	case passphraseFile == "":
 		return nil, nil

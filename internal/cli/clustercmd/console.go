@@ -84,7 +84,7 @@ The user's sessions end.`,
 					return err
 				}
 				if message = " has a new password"; q.Password == "" {
-					return kit.Usage("the password is empty; --remove takes a password away")
+					return kit.Usage("the password is empty; --remove removes a password")
 				}
 			}
 			if _, err := kit.Call(ctx, c, c.SignIn.SetPassword, q); err != nil {
@@ -94,7 +94,7 @@ The user's sessions end.`,
 		}),
 	})
 	c.Flags().StringVar(&file, "password-file", "", "take the first line of this file (- for standard input)")
-	c.Flags().BoolVar(&remove, "remove", false, "take the password away")
+	c.Flags().BoolVar(&remove, "remove", false, "remove the password")
 	c.MarkFlagsMutuallyExclusive("password-file", "remove")
 	return c
 }

@@ -149,8 +149,8 @@ func pointInLog(flag, text string, now time.Time) (ms int64, number uint64, err 
 			return t.UnixMilli(), 0, nil
 		}
 	}
-	return 0, 0, kit.Usage("%s %s: write how long ago (10m), a time (2026-01-31T12:00:00Z, "+
-		"or 2026-01-31 12:00 of here), or the number of an event (120)", flag, text)
+	return 0, 0, kit.Usage("%s %s: write how long ago (10m), a time (2026-01-31T12:00:00Z, or 2026-01-31 12:00 in "+
+		"local time), or the number of an event (120)", flag, text)
 }
 
 // FollowEvents prints events as they come, for programs one JSON object per

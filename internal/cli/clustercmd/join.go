@@ -88,7 +88,7 @@ A new token for the same node cancels the previous one.`,
 			}
 			return a.Show("token/1", m, func(w io.Writer) {
 				fmt.Fprintln(w, m.GetToken())
-				fmt.Fprintf(a.Err, "good once until %s; on the new machine: holdfast node join --token-file FILE\n",
+				fmt.Fprintf(a.Err, "valid once, until %s; on the new machine: holdfast node join --token-file FILE\n",
 					Moment(m.GetExpiresMs()))
 			})
 		}),

@@ -105,7 +105,7 @@ func rotateCommand(a *kit.App, use, short string, what v1.Rotatable, long string
 				return err
 			}
 			if no {
-				return a.Did(use, "begun; holdfast cluster security shows how far it is")
+				return a.Did(use, "begun; holdfast cluster security shows its progress")
 			}
 			return awaitRotation(ctx, a, c, what, before, timeout)
 		}),
@@ -269,13 +269,13 @@ func othersAreGone(
 	if w := s.GetWitness(); len(w.GetPoints())+len(w.GetWanted().GetPoints()) == 0 {
 		return nil
 	}
-	fmt.Fprintln(a.Err, "asking the coordination points who else has been there lately …")
+	fmt.Fprintln(a.Err, "asking the coordination points which other nodes they have seen …")
 	told := points.OthersAlive(ctx, id, s)
 	if !newest {
 		told.Suspecting = nil
 	}
 	for _, u := range told.Unasked {
-		fmt.Fprintf(a.Err, "coordination point %s does not tell: %v\n", u.Point, u.Err)
+		fmt.Fprintf(a.Err, "coordination point %s gives no answer: %v\n", u.Point, u.Err)
 	}
 	for _, sign := range told.Signs {
 		fmt.Fprintf(a.Err, "coordination point %s has seen %s %s ago\n", sign.Point, sign.Node,
@@ -296,7 +296,7 @@ func judgeOthers(node string, told points.Answers) error {
 	switch {
 	case len(told.Signs) > 0:
 		return conflict("switch it off, wait a minute and retry; if you are sure that it is off: --despite-points",
-			"%s lives: both sides would run the same groups", told.Signs[0].Node)
+			"%s is alive: both sides would run the same groups", told.Signs[0].Node)
 	case len(told.Suspecting) > 0:
 		return conflict("use a node of the side that continued, which has newer state; "+
 			"if none is left: --despite-points",
@@ -307,8 +307,8 @@ func judgeOthers(node string, told points.Answers) error {
 		if set.Points > 0 && set.Told <= set.Points/2 {
 			return conflict("make more points reachable, or wait as they say; "+
 				"if you have checked the nodes: --despite-points",
-				"%d of %d coordination points say that the other nodes are gone: that is no majority, and by the "+
-					"others the other side may live", set.Told, set.Points)
+				"%d of %d coordination points say that the other nodes are gone: that is no majority, so the other "+
+					"side may still run", set.Told, set.Points)
 		}
 	}
 	return nil

@@ -21,7 +21,7 @@ func TestOthersAreGone(t *testing.T) {
 		// The others may have taken the one that was wanted.
 		{told(points.Set{Points: 3, Told: 3}, points.Set{Points: 1}), "0 of 1"},
 		{told(points.Set{Points: 3, Told: 3}, points.Set{}), ""},
-		{points.Answers{Signs: []points.Sign{{Point: "p", Node: "n2"}}}, "n2 lives"},
+		{points.Answers{Signs: []points.Sign{{Point: "p", Node: "n2"}}}, "n2 is alive"},
 		{points.Answers{Suspecting: []string{"arb1"}}, "arb1 has sided against n1"},
 	} {
 		err := judgeOthers("n1", c.told)

@@ -220,7 +220,7 @@ func linkCell(k *v1.LinkInfo) string {
 		parts = append(parts, fmt.Sprintf("failed %d times", k.GetFailures()))
 	}
 	if k.GetProbation() != nil {
-		parts = append(parts, "comes and goes: in trouble until it has held for "+kit.Span(k.GetProbation()))
+		parts = append(parts, "fails repeatedly: in trouble until it has been stable for "+kit.Span(k.GetProbation()))
 	}
 	return strings.Join(parts, ", ")
 }

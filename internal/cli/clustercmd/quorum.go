@@ -387,7 +387,7 @@ The disk keeps voting. Each affected node must prove that it sees the same disk.
 				return err
 			}
 			for _, n := range m.GetNotAsked() {
-				fmt.Fprintf(a.Err, "%s was not asked; look there, once it runs, with: holdfast quorum show\n", n)
+				fmt.Fprintf(a.Err, "%s was not asked; when it runs, check there with: holdfast quorum show\n", n)
 			}
 			if m.GetUnchanged() {
 				return a.Did(q.GetPoint(), "nothing to change: that is where the nodes look for it")
@@ -460,7 +460,7 @@ func ChangePoints(ctx context.Context, a *kit.App, c *kit.Client, q *v1.ChangeQu
 	}
 	p.End()
 	for _, n := range r.Msg.GetNotAsked() {
-		fmt.Fprintf(a.Err, "%s was not asked; look there with: holdfast quorum show\n", n)
+		fmt.Fprintf(a.Err, "%s was not asked; check there with: holdfast quorum show\n", n)
 	}
 	return a.Show("quorumchange/1", m, func(out io.Writer) {
 		names := strings.Join(kit.NamesOf(m.GetPoints()), ", ")
@@ -470,9 +470,9 @@ func ChangePoints(ctx context.Context, a *kit.App, c *kit.Client, q *v1.ChangeQu
 		case r.Msg.GetUnchanged():
 			fmt.Fprintf(out, "nothing to change: the coordination points are %s\n", names)
 		case !m.GetDone() && names == "":
-			fmt.Fprintln(out, "wanted: no coordination points; holdfast quorum show tells when it is so")
+			fmt.Fprintln(out, "wanted: no coordination points; holdfast quorum show reports when that is done")
 		case !m.GetDone():
-			fmt.Fprintf(out, "wanted: %s; holdfast quorum show tells when they are in use\n", names)
+			fmt.Fprintf(out, "wanted: %s; holdfast quorum show reports when they are in use\n", names)
 		case names == "":
 			fmt.Fprintln(out, "there are no coordination points any more")
 		case m.GetVotes():

@@ -44,7 +44,7 @@ func userCommand(a *kit.App) *cobra.Command {
 		}),
 	})
 	remove := a.Simple("delete USER", "Delete a user and revoke the user's certificates", kit.NoNames,
-		"is no user any more",
+		"is deleted",
 		func(ctx context.Context, c *kit.Client, name string) error {
 			_, err := kit.Call(ctx, c, c.Users.Delete, &v1.DeleteUserRequest{Name: name})
 			return err
@@ -68,7 +68,7 @@ func userCommand(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{Use: "user", Short: "Manage users and their roles",
 		Long: `Users: who may do what. A user is a system user of that name on any node (known
 by the kernel on the API socket), and the holder of a client certificate of that
-name. root on a node is an administrator always.`},
+name. root on a node is always an administrator.`},
 		userAddCommand(a), list, remove, userCertCommand(a), userPasswordCommand(a), whoami)
 }
 
@@ -117,7 +117,7 @@ What the user may do already stays, unless --only is given.`,
 	})
 	c.Flags().StringVar(&role, "role", "", "guest, operator or administrator")
 	c.Flags().StringArrayVar(&groups, "group", nil, "only of this group; may be given more than once")
-	c.Flags().BoolVar(&only, "only", false, "take away what the user may do beside this")
+	c.Flags().BoolVar(&only, "only", false, "remove the user's other roles")
 	return c
 }
 

@@ -98,7 +98,7 @@ func writePeerinact(w io.Writer, m *v1.ShowClusterResponse) {
 	for _, p := range m.GetPaces() {
 		rows = append(rows, []string{p.GetNode(), kit.Span(p.GetPeerinact()), p.GetWhy()})
 	}
-	kit.Section(w, "What the members need, by the worst of the last 24 hours", rows...)
+	kit.Section(w, "What the members need, by their worst delay in the last 24 hours", rows...)
 	if longest := m.GetPaces(); len(longest) > 0 &&
 		longest[0].GetPeerinact().AsDuration() < m.GetEffectiveTimers().GetPeerinact().AsDuration() {
 		fmt.Fprintln(w, "\nIt becomes shorter by one step an hour, while all members are heard.")
@@ -212,7 +212,7 @@ func writeEventExplanation(w io.Writer, m *v1.ExplainEventResponse) {
 	fmt.Fprintln(w, EventLine(m.GetEvent()))
 	fmt.Fprintln(w, m.GetSummary())
 	if d := m.GetDecision(); d != nil {
-		title := "The decision that it came of"
+		title := "The decision that caused it"
 		if m.GetLedTo() {
 			title = "The decision that it led to"
 		}

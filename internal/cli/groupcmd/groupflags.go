@@ -132,7 +132,7 @@ and may destroy its data.`,
 			&v1.AutoEnableGroupRequest{Group: args[0], Node: node}); err != nil {
 			return err
 		}
-		return a.Did(args[0], args[0]+" is taken for not running on "+node)
+		return a.Did(args[0], args[0]+" counts as not running on "+node)
 	})
 	a.NodeFlag(c, &node, "node", "where it does not run")
 	return c

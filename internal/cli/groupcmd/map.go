@@ -16,7 +16,7 @@ func mapCommand(a *kit.App) *cobra.Command {
 	c := a.WithOutput(&cobra.Command{
 		Use: "map [GROUP|RESOURCE|PATH|VOLUME|DISK|NODE]", Args: kit.Args(0, 1),
 		ValidArgsFunction: a.Complete(kit.GroupNames),
-		Short:             "Show what a service stands on, down to disks and nodes, and whom each loss would hit",
+		Short:             "Show what a service needs, down to disks and nodes, and what each loss would stop",
 		Example: `  holdfast map shop
   holdfast map /srv/db -o json
   holdfast map disk:data/d1 -o svg`,

@@ -66,9 +66,9 @@ func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, group, nod
 
 func cancelMigrationCommand(a *kit.App) *cobra.Command {
 	return a.WithOutput(&cobra.Command{
-		Use: "cancel-migration GROUP", Short: "Break off a migration; the group keeps running where it is",
+		Use: "cancel-migration GROUP", Short: "Cancel a migration; the group keeps running where it is",
 		Args: kit.Args(1, 1), ValidArgsFunction: a.Complete(kit.GroupNames),
-		Long: `Break off the migration of a group. If its node is being stopped, the group is then
+		Long: `Cancel the migration of a group. If its node is being stopped, the group is then
 stopped there and started elsewhere.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			return cancelMigration(ctx, a, c, args)

@@ -25,8 +25,7 @@ func actionCommand(a *kit.App) *cobra.Command {
 			return actionNames(a, c, have, s)
 		},
 		Long: `Run an action of a resource on a node, wait for its end, and print what it says.
-holdfast type show lists the actions that resources of a type know. Arguments that
-begin with - go behind --.`,
+holdfast type show lists the actions that resources of a type know. Put -- before arguments that begin with -.`,
 		Example: "  holdfast resource action web-db checkpoint --node n1\n  holdfast resource action web-db dump " +
 			"--node n1 -- -v full",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
@@ -108,7 +107,7 @@ func writeInfo(w io.Writer, m *v1.ShowResourceResponse) {
 				m.GetResource().GetResource().GetName())
 			return
 		}
-		fmt.Fprintf(w, "%s has told nothing yet; while it is online it is asked every %s\n",
+		fmt.Fprintf(w, "%s has reported nothing yet; while it is online it is asked every %s\n",
 			m.GetResource().GetResource().GetName(), kit.SpanOf(every))
 		return
 	}

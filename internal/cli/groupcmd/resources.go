@@ -64,7 +64,7 @@ func resourceCommand(a *kit.App) *cobra.Command {
 			return err
 		})
 	clear := onNode(a, "clear RESOURCE", "Clear a resource's fault after a repair", kit.ResourceNames,
-		"was cleared of its fault, and is looked at",
+		"was cleared of its fault, and is probed",
 		func(ctx context.Context, c *kit.Client, name, node string) error {
 			_, err := kit.Call(ctx, c, c.Resources.Clear, &v1.ClearResourceRequest{Resource: name, Node: node})
 			return err

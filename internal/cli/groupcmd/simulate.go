@@ -172,7 +172,7 @@ func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
 	}
 	for _, on := range []bool{true, false} {
 		word := map[bool]string{true: "on", false: "off"}[on]
-		step("switching-"+word, "GROUP", "a group of which switching is turned "+word, kit.GroupNames,
+		step("switching-"+word, "GROUP", "a group whose switching is turned "+word, kit.GroupNames,
 			func(g, _ string) *v1.SimulateStep {
 				return &v1.SimulateStep{Step: &v1.SimulateStep_Switching{Switching: &v1.SwitchingName{Group: g,
 					On: on}}}

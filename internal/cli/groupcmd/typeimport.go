@@ -39,7 +39,7 @@ func typeImportScriptCommand(a *kit.App) *cobra.Command {
 		Use:   "import-script DIR [--types FILE | --attributes NAME,NAME]",
 		Short: "Print a type for a directory of script entry points, to be applied", Args: kit.Args(1, 1),
 		Long: "Makes a type of a directory with the programs online, offline, monitor and so on, as the\n" +
-			"field's script agents have it, and of its type definition (.cf), and prints a document for\n" +
+			"agents of VCS have it, and of its type definition (.cf), and prints a document for\n" +
 			"apply -f. It changes nothing. docs/reference/agents.md says how entry points are called.",
 		Example: "  holdfast type import-script /opt/VRTSvcs/bin/Foo --types /etc/VRTSvcs/conf/config/FooTypes.cf\n" +
 			"  holdfast type import-script /opt/agents/foo --attributes Path,Port",

@@ -138,7 +138,7 @@ func mayOverwrite(v *v1.VolumeInfo, d *v1.GuestDiskReport) error {
 	switch {
 	case v.Tags[importingTag] != d.Source:
 		return &kit.Failure{Code: errcode.Conflict, Next: "choose another name, or delete the volume",
-			Message: fmt.Sprintf("volume %s exists, and is no unfinished import of %s", d.Volume, d.Source)}
+			Message: fmt.Sprintf("volume %s exists, and is not an unfinished import of %s", d.Volume, d.Source)}
 	case v.Size < d.Size:
 		return &kit.Failure{Code: errcode.Conflict, Message: d.Source + " has grown",
 			Next: fmt.Sprintf("holdfast volume resize %s %d", d.Volume, d.Size)}

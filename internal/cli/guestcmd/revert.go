@@ -66,7 +66,7 @@ func sourceOf(ctx context.Context, a *kit.App, c *kit.Client, name string) (stri
 			}
 		}
 	}
-	return "", &kit.Failure{Code: errcode.Invalid, Message: "group " + name + " is no imported guest"}
+	return "", &kit.Failure{Code: errcode.Invalid, Message: "group " + name + " is not an imported guest"}
 }
 
 // retire a group: it runs nowhere, and does not start again.

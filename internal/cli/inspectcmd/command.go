@@ -124,7 +124,7 @@ func inspect(ctx context.Context, w io.Writer, path string, asJSON bool) error {
 	}
 	switch {
 	case v.Foreign():
-		r.Problem = "it is no disk of Holdfast: " + v.Err.Error()
+		r.Problem = "it is not a disk of Holdfast: " + v.Err.Error()
 	case v.Guessed:
 		r.Problem = "no copy of its header can be used; what follows was found where disks of this size have it: " + v.Err.Error()
 	case v.Err != nil && v.View == nil:
@@ -142,7 +142,7 @@ func inspect(ctx context.Context, w io.Writer, path string, asJSON bool) error {
 		r.Configuration = raw(shown)
 		r.Group = config.GetName()
 		if err := diskgroup.Check(config.Group); err != nil && r.Problem == "" {
-			r.Problem = "its configuration makes no sense: " + err.Error()
+			r.Problem = "its configuration is invalid: " + err.Error()
 		}
 	}
 	if asJSON {

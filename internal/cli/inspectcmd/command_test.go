@@ -132,7 +132,7 @@ func TestDamaged(t *testing.T) {
 		"a file system":    {func(b []byte) []byte { copy(b, "XFSB"); return b }, "its beginning was overwritten", "Configuration of group data"},
 		"truncated":        {func(b []byte) []byte { return b[:6<<20] }, "is smaller than its header says", "Configuration of group data"},
 		"no configuration": {func(b []byte) []byte { b[1<<20+5000]++; clear(b[1<<20 : 1<<20+100]); return b }, "its newest configuration, generation 1, is damaged", "! is not a page"},
-		"nothing":          {func(b []byte) []byte { clear(b); return b }, "no disk of Holdfast", "! is empty"},
+		"nothing":          {func(b []byte) []byte { clear(b); return b }, "not a disk of Holdfast", "! is empty"},
 		"too short":        {func(b []byte) []byte { return b[:4096] }, "bytes are too few", "can't be read"},
 	} {
 		t.Run(name, func(t *testing.T) {

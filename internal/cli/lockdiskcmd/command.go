@@ -41,7 +41,7 @@ func Command() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lockdisk",
 		Short: "Format and check disks that break ties",
-		Long: `Prepare and look at disks that break ties.
+		Long: `Prepare and check disks that break ties.
 
 A lock disk is a small block device that all nodes of a cluster reach, or a file
 on a file system that they share. It is a coordination point: after a split, it
@@ -174,15 +174,15 @@ func (l *line) show() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show",
 		Short: "Show a lock disk's clusters, nodes and records",
-		Long: `Show which clusters and nodes use a lock disk, and what stands there.
+		Long: `Show which clusters and nodes use a lock disk, and their records.
 
-It looks twice. A node that has written in between is told as alive; nodes that
+It reads twice. A node that has written in between is shown as alive; nodes that
 run write every ` + lockdisk.SignOfLife.String() + ` at least. Nothing is changed.`,
 	}
-	c.Flags().DurationVar(&between, "between", time.Second, "time between the two looks; 0: look once")
+	c.Flags().DurationVar(&between, "between", time.Second, "time between the two reads; 0: read once")
 	return l.withOutput(l.onPath(c, func(c *cobra.Command, path string) error {
 		if between < 0 {
-			return usage(c, "--between %v: a time from 0 on", between)
+			return usage(c, "--between %v: give a time of 0 or more", between)
 		}
 		v, err := device.Show(c.Context(), path, between)
 		if err != nil {
@@ -210,7 +210,7 @@ another disk by the same name.`,
 	c.Flags().BoolVar(&o.ReadOnly, "read-only", false, "do not try a write")
 	return l.withOutput(l.onPath(c, func(c *cobra.Command, path string) error {
 		if o.Patience <= 0 {
-			return usage(c, "--timeout %v: a time above 0", o.Patience)
+			return usage(c, "--timeout %v: give a time above 0", o.Patience)
 		}
 		r, err := device.Check(c.Context(), path, o)
 		if err != nil {
@@ -249,11 +249,11 @@ disk. If it comes back it refuses the disk, and says so.`,
 		Example: `  holdfast lockdisk show /dev/disk/by-id/wwn-0x5000c500a0b1c2d3
   holdfast lockdisk free /dev/disk/by-id/wwn-0x5000c500a0b1c2d3 --cluster 0b6e2c1f4a5d4e3c9b8a7f6e5d4c3b2a`,
 	}
-	c.Flags().StringVar(&cluster, "cluster", "", "uuid of the cluster, as holdfast lockdisk show tells it")
+	c.Flags().StringVar(&cluster, "cluster", "", "uuid of the cluster, as holdfast lockdisk show prints it")
 	return l.onPath(c, func(c *cobra.Command, path string) error {
 		id, err := lockdisk.ParseID(cluster)
 		if err != nil {
-			return usage(c, "--cluster %q: write the uuid that holdfast lockdisk show tells", cluster)
+			return usage(c, "--cluster %q: write the uuid that holdfast lockdisk show prints", cluster)
 		}
 		slot, err := device.Free(c.Context(), path, id)
 		if err != nil {

@@ -136,7 +136,7 @@ func TestErrors(t *testing.T) {
 		{[]string{"show", path, path}, errcode.ExitUsage, "too many arguments"},
 		{[]string{"show", blank}, errcode.ExitError, "holdfast lockdisk format makes it one"},
 		{[]string{"show", path, "-o", "xml"}, errcode.ExitUsage, "table, json or yaml"},
-		{[]string{"show", path, "--between", "-1s"}, errcode.ExitUsage, "a time from 0 on"},
+		{[]string{"show", path, "--between", "-1s"}, errcode.ExitUsage, "a time of 0 or more"},
 		{[]string{"check", path, "--timeout", "0"}, errcode.ExitUsage, "a time above 0"},
 		{[]string{"fix"}, errcode.ExitUsage, "there is no command"},
 	} {

@@ -43,7 +43,7 @@ each other machine. There, run it with --join.
 The answers become a response file, ` + savedResponse + `. With -r the
 command asks nothing, and can also apply a configuration and add users.
 
-Each step sees whether it is done already: after an interruption, run the
+It skips steps that are done: after an interruption, run the
 command again.`,
 		Example: "  holdfast setup\n  holdfast setup --join -\n  holdfast setup --example > n1.yaml\n" +
 			"  holdfast setup -r n1.yaml --check\n  holdfast setup -r n1.yaml",
@@ -71,7 +71,7 @@ command again.`,
 	f.StringVar(&o.preflight, "preflight", "",
 		"checks of machine and network: stop at a failure, warn, or skip them (default stop; with -r warn)")
 	f.BoolVar(&o.check, "check", false, "only report faults, and what there is to do")
-	f.BoolVar(&example, "example", false, "print a response file that explains itself")
+	f.BoolVar(&example, "example", false, "print a response file with comments")
 	f.BoolVar(&o.noWait, "no-wait", false, "do not wait for other nodes: leave what needs them to the next run")
 	kit.Must(c.MarkFlagFilename("response", "yaml", "yml"))
 	return c

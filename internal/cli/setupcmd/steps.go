@@ -172,7 +172,7 @@ func (s *setupRun) await(ctx context.Context, missing func(*v1.StatusResponse) s
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
 		return &kit.Failure{Code: errcode.WaitedTooLong,
-			Message: fmt.Sprintf("waited %s in vain: %s", protoyaml.Duration(limit), why)}
+			Message: fmt.Sprintf("timed out after %s: %s", protoyaml.Duration(limit), why)}
 	}
 	return err
 }
@@ -346,7 +346,7 @@ func (s *setupRun) makeTokens(ctx context.Context) error {
 			s.say("%s is joining", name)
 			continue
 		case i >= 0 && m.GetInvitations()[i].GetExpiresMs() > now:
-			s.say("%s is there, good until %s", file, clustercmd.Moment(m.GetInvitations()[i].GetExpiresMs()))
+			s.say("%s exists, valid until %s", file, clustercmd.Moment(m.GetInvitations()[i].GetExpiresMs()))
 			s.showToken(name, file)
 			continue
 		}
@@ -357,7 +357,7 @@ func (s *setupRun) makeTokens(ctx context.Context) error {
 		if err := writeSecret(file, r.GetToken()+"\n"); err != nil {
 			return err // the next run makes another token, and this one void
 		}
-		s.done("%s: bring it to %s; good once until %s", file, name, clustercmd.Moment(r.GetExpiresMs()))
+		s.done("%s: bring it to %s; valid once, until %s", file, name, clustercmd.Moment(r.GetExpiresMs()))
 		s.showToken(name, file)
 	}
 	return nil

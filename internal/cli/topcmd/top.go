@@ -58,7 +58,7 @@ and asks before it runs. Press ? for the keys.`,
 		}),
 	}
 	c.Flags().BoolVar(&once, "once", false, "print the overview once, as text")
-	c.Flags().DurationVar(&every, "interval", every, "time between two looks")
+	c.Flags().DurationVar(&every, "interval", every, "time between two updates")
 	return c
 }
 

@@ -201,7 +201,7 @@ func dgCreate(a *kit.App) *cobra.Command {
 	var init, shared bool
 	var level uint32
 	c := a.WithOutput(&cobra.Command{
-		Use: "create GROUP [NAME=]PATH...", Short: "Make a disk group of prepared disks", Args: kit.Args(2, 1000),
+		Use: "create GROUP [NAME=]PATH...", Short: "Create a disk group from prepared disks", Args: kit.Args(2, 1000),
 		Example: "  holdfast dg create data --shared /dev/sdb n2:/dev/sdb\n  holdfast dg create data --init /dev/sdb " +
 			"/dev/sdc\n  holdfast dg create data left=/dev/sdb right=/dev/sdc",
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
@@ -358,8 +358,8 @@ it is removed now, and the group remembers its name and layout for
 				return err
 			}
 			if q.Evacuate {
-				return a.Did(args[1], "disk "+args[1]+" leaves "+args[0]+" as soon as nothing lies there; "+
-					"holdfast task watch shows how the copies go on")
+				return a.Did(args[1], "disk "+args[1]+" leaves "+args[0]+" as soon as it is empty; "+
+					"holdfast task watch shows the progress of the copies")
 			}
 			return a.Did(args[1], "disk "+args[1]+" is out of "+args[0])
 		}),
@@ -386,7 +386,8 @@ func dgReplaceDisk(a *kit.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			message := fmt.Sprintf("%s is disk %s of %s now; holdfast task watch shows how the copy goes on", args[2],
+			message := fmt.Sprintf("%s is disk %s of %s now; holdfast task watch shows the progress of the copy",
+				args[2],
 				args[1], args[0])
 			if lost := m.GetLost(); len(lost) > 0 {
 				message += "\nno copy is left of: " + strings.Join(lost, ", ")

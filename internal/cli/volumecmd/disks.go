@@ -66,7 +66,7 @@ nbd+unix:///NAME?socket=PATH.`,
 				&v1.ClearDiskRequest{Path: list[0], Force: clearForce}); err != nil {
 				return err
 			}
-			return a.Did(args[0], args[0]+" is no disk of Holdfast any more")
+			return a.Did(args[0], args[0]+" is no longer a disk of Holdfast")
 		}),
 	})
 	clearDisk.Flags().BoolVar(&clearForce, "force", false, "even if it belongs to a group that is not imported here")
@@ -107,7 +107,7 @@ called NODE:PATH. A disk group over disks of several nodes survives the loss of 
 				return err
 			}
 			if stop {
-				return a.Did(args[0], "this machine has them for itself again")
+				return a.Did(args[0], "only this machine can use them now")
 			}
 			return a.Did(args[0], "the other nodes of the cluster can use them")
 		}),

@@ -33,7 +33,7 @@ end. The relayout continues after a crash. "holdfast task" pauses and throttles 
 	})
 	rulesFlags(c, q.Rules, &unit)
 	f := c.Flags()
-	f.BoolVar(&q.Reverse, "reverse", false, "turn the relayout around that is under way")
+	f.BoolVar(&q.Reverse, "reverse", false, "reverse the relayout that is under way")
 	f.Var((*kit.BandwidthValue)(&rate), "bandwidth", "limit of this volume's copies from now on; 0: use idle bandwidth")
 	f.Var((*kit.BandwidthValue)(&rate), "rate", "the same as --bandwidth")
 	f.Var((*kit.SizeValue)(&q.Step), "step", "data between two checkpoints (default 1/16 of the volume, 256M to 4G)")
@@ -221,7 +221,7 @@ func evacuate(
 			all.Moves = append(all.Moves, m.GetMoves()...)
 		}
 	}
-	note := "holdfast task watch shows how the copies go on"
+	note := "holdfast task watch shows the progress of the copies"
 	switch {
 	case q.DryRun:
 		note = "nothing was changed: --dry-run"

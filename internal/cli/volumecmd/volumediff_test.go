@@ -45,7 +45,7 @@ func TestDiffIntoKeepsAnImageFromATornSnapshot(t *testing.T) {
 
 func TestDiffIntoTakesOnlyFiles(t *testing.T) {
 	err := patchImage(t.Context(), new(kit.App), imaged{}, imaged{}, t.TempDir(), &v1.DiffSnapshotsResponse{}, nil)
-	if err == nil || !strings.Contains(err.Error(), "no regular file") {
+	if err == nil || !strings.Contains(err.Error(), "not a regular file") {
 		t.Error(err)
 	}
 }

@@ -46,7 +46,7 @@ func findImaged(ctx context.Context, v *kit.VolumeClient, name string) (imaged, 
 			return found, nil
 		}
 	}
-	return imaged{}, kit.Usage("%s is no snapshot", name)
+	return imaged{}, kit.Usage("%s is not a snapshot", name)
 }
 
 func updateImage(
@@ -77,11 +77,12 @@ func patchImage(
 	}
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() {
-		return kit.Usage("%s is no regular file, and --into updates only those: keep the image in a file, or copy all "+
+		return kit.Usage("%s is not a regular file, and --into updates only those: keep the image in a file, or copy "+
+			"all "+
 			"of %s there", path, second.name)
 	}
 	if err != nil || info.Size() != first.size && info.Size() != m.Size {
-		return kit.Usage("%s is no image of %s, which has %d bytes: copy all of that snapshot there first",
+		return kit.Usage("%s is not an image of %s, which has %d bytes: copy all of that snapshot there first",
 			path, first.name, first.size)
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -147,7 +148,7 @@ func compareImage(
 		}
 		return &kit.Failure{
 			Code: errcode.Conflict,
-			Message: fmt.Sprintf("%s is no image of %s: it differs in the %s from byte %d on, and stays as it is",
+			Message: fmt.Sprintf("%s is not an image of %s: it differs in the %s from byte %d on, and stays as it is",
 				f.Name(), first.name, kit.Size(int64(len(piece))), at),
 			Next: "name the snapshot that the file shows first, or copy all of the second snapshot there",
 		}

@@ -26,7 +26,8 @@ func (r ReplicaRef) Volumes(args ...string) ([]string, error) {
 	for _, arg := range args {
 		name := strings.TrimPrefix(arg, r.Group+"/")
 		if name == "" || strings.Contains(name, "/") {
-			return nil, kit.Usage("%q is no volume of disk group %s; a replica keeps to one group", arg, r.Group)
+			return nil, kit.Usage("%q is not a volume of disk group %s; all volumes of a replica must be in one group",
+				arg, r.Group)
 		}
 		names = append(names, name)
 	}
@@ -431,7 +432,7 @@ func volumeScrub(a *kit.App) *cobra.Command {
 			if _, err := kit.Call(ctx, v.Client, v.Volumes.Scrub, &v1.ScrubVolumeRequest{Volume: args[0]}); err != nil {
 				return err
 			}
-			return a.Did(args[0], "volume "+args[0]+" is being read through; holdfast task watch shows how far it is")
+			return a.Did(args[0], "volume "+args[0]+" is being scrubbed; holdfast task watch shows its progress")
 		}),
 	})
 }

@@ -69,7 +69,7 @@ var (
 	// ErrBusy: try again later.
 	ErrBusy = errors.New("arbiter is busy")
 	// ErrProtocol: what came is no answer.
-	ErrProtocol = errors.New("arbiter gave an answer that makes no sense")
+	ErrProtocol = errors.New("arbiter gave an invalid answer")
 )
 
 // A RefusedError is what an arbiter says when it refuses a connection or a frame.

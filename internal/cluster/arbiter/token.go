@@ -67,7 +67,7 @@ func ParseToken(s string) (Token, error) {
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(body)
 	if err != nil {
-		return bad("it holds other characters than tokens do, or a part of it is missing")
+		return bad("it has invalid characters, or a part of it is missing")
 	}
 	if len(b) < tokenFixed+tokenSum {
 		return bad("it is too short")
@@ -75,7 +75,7 @@ func ParseToken(s string) (Token, error) {
 	b, sum := b[:len(b)-tokenSum], b[len(b)-tokenSum:]
 	switch {
 	case crc32.Checksum(b, castagnoli) != binary.LittleEndian.Uint32(sum):
-		return bad("it was changed on its way")
+		return bad("its checksum is wrong")
 	case b[0] != tokenVersion:
 		return Token{}, fmt.Errorf("%w: it has version %d, this release knows version %d: use the release of the arbiter, or a later one", ErrToken, b[0], tokenVersion)
 	case int(b[tokenFixed-1]) != len(b)-tokenFixed:
@@ -100,10 +100,10 @@ func CheckAddress(address string) error {
 		err = errors.New("both parts must be given")
 	}
 	if err == nil && (len(address) > addressMax || strings.ContainsFunc(address, func(r rune) bool { return r <= ' ' || r > '~' })) {
-		err = fmt.Errorf("it is longer than %d characters or holds strange ones", addressMax)
+		err = fmt.Errorf("it is longer than %d characters or has invalid ones", addressMax)
 	}
 	if err != nil {
-		return fmt.Errorf("%q is no address of an arbiter (HOST:PORT): %w", address, err)
+		return fmt.Errorf("%q is not the address of an arbiter (HOST:PORT): %w", address, err)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func Fingerprint(c *x509.Certificate) [FingerprintSize]byte {
 func ParseUUID(s string) (id [16]byte, err error) {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(id) || strings.ToLower(s) != s {
-		return id, fmt.Errorf("%q is no cluster uuid: 32 hexadecimal digits in lower case are expected", s)
+		return id, fmt.Errorf("%q is not a cluster uuid: 32 hexadecimal digits in lower case are expected", s)
 	}
 	copy(id[:], b)
 	return id, nil

@@ -104,7 +104,7 @@ func (r *Runner) find(agent string) (string, error) {
 		case err != nil:
 			return "", fmt.Errorf("agent %s: %w", agent, err)
 		case !info.Mode().IsRegular() || unix.Access(path, unix.X_OK) != nil:
-			return "", fmt.Errorf("agent %s: %s is no program that can be run", agent, path)
+			return "", fmt.Errorf("agent %s: %s is not an executable program", agent, path)
 		}
 		return path, nil
 	}
@@ -151,7 +151,7 @@ func run(ctx context.Context, path string, input []byte, hide []string, timeout 
 	case ctx.Err() != nil:
 		return res, ctx.Err()
 	case errors.Is(err, exec.ErrWaitDelay):
-		return res, fmt.Errorf("it ended, but something that it had started kept its output%s", quoted(res.said))
+		return res, fmt.Errorf("it ended, but one of its child processes kept its output open%s", quoted(res.said))
 	case errors.As(err, &exit) && exit.ExitCode() < 0:
 		return res, fmt.Errorf("it was ended by a signal (%v)%s", exit, quoted(res.said))
 	case errors.As(err, &exit):
@@ -256,7 +256,7 @@ func input(d *v1.FenceDevice, m *Metadata, action, node string) (text []byte, se
 // readSecret is the first line of a file that nobody else can read.
 func readSecret(path string) (string, error) {
 	if !filepath.IsAbs(path) {
-		return "", fmt.Errorf("%q is no absolute path", path)
+		return "", fmt.Errorf("%q is not an absolute path", path)
 	}
 	f, err := os.Open(path)
 	if err != nil {

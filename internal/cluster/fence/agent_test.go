@@ -117,7 +117,7 @@ func TestOffIsVerified(t *testing.T) {
 		t.Errorf("a node without a plug: %v", err)
 	}
 	d.Action = "reboot"
-	if said, err := r.Off(ctx, d, "n1"); err != nil || !strings.Contains(said, "by the agent's word alone") {
+	if said, err := r.Off(ctx, d, "n1"); err != nil || !strings.Contains(said, "not verified") {
 		t.Errorf("reboot: %q, %v", said, err)
 	}
 }
@@ -271,7 +271,7 @@ func TestValidate(t *testing.T) {
 		{"", "no agent is named"},
 		{"fence_nonsense", "is not on this node: there is no /usr/sbin/fence_nonsense and no /usr/lib/holdfast/fence-agents/fence_nonsense (Debian: package fence-agents)"},
 		{"dir/fence_x", "neither a name nor an absolute path"},
-		{t.TempDir(), "no program that can be run"},
+		{t.TempDir(), "not an executable program"},
 		{"/bin/true", "its metadata can't be read"},
 		{"/bin/false", "it ended with status 1"},
 	} {
@@ -284,7 +284,7 @@ func TestValidate(t *testing.T) {
 	if err := os.WriteFile(plain, []byte("#!/bin/sh\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Validate(t.Context(), device(plain)); err == nil || !strings.Contains(err.Error(), "no program that can be run") {
+	if err := r.Validate(t.Context(), device(plain)); err == nil || !strings.Contains(err.Error(), "not an executable program") {
 		t.Errorf("a file that can't be run: %v", err)
 	}
 	d = device(path)
@@ -484,7 +484,7 @@ func TestOneMachineForTwoNodes(t *testing.T) {
 		want    string // empty: all is well
 	}{
 		{"one board", []*v1.FenceDevice{dev("bmc", "fence_ipmilan", two, "ip", "192.0.2.1")},
-			"switches one machine only, but the device lists 2 nodes; it is the one at its ip"},
+			"switches one machine only, but the device lists 2 nodes; it switches the machine at its ip"},
 		{"port_as_ip is off", []*v1.FenceDevice{dev("bmc", "fence_idrac", two, "ip", "192.0.2.1", "port_as_ip", "0")},
 			"one machine only"},
 		{"plugs are boards", []*v1.FenceDevice{dev("bmc", "fence_ipmilan", two, "port_as_ip", "1")}, ""},
@@ -496,7 +496,7 @@ func TestOneMachineForTwoNodes(t *testing.T) {
 			"fence_apc", same, "ip", "192.0.2.1", "username", "u")}, "the same machine for node n1 as device p2"},
 		{"outlets", []*v1.FenceDevice{dev("pdu", "fence_apc", two, "ip", "192.0.2.1", "username", "u")}, ""},
 		{"one key", []*v1.FenceDevice{dev("scsi", "fence_scsi", two, "devices", "/dev/null", "key", "a1")},
-			"it is the one of its key"},
+			"it switches the machine of its key"},
 		{"keys", []*v1.FenceDevice{dev("mpath", "fence_mpath", two, "devices", "/dev/null")}, ""},
 		{"by the node's name", []*v1.FenceDevice{dev("kdump", "fence_kdump", two)}, ""},
 		{"it switches nothing",

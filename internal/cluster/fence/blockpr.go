@@ -89,7 +89,7 @@ func openRoute(path string) (*route, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && info.Mode()&os.ModeType != os.ModeDevice {
-		err = errors.New("it is no block device")
+		err = errors.New("it is not a block device")
 	}
 	if err != nil {
 		f.Close()

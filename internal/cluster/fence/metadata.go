@@ -107,9 +107,10 @@ func (m *Metadata) tellsApart(d *v1.FenceDevice) (ok bool, why string) {
 	case len(m.plugNames()) == 0:
 		return m.has("nodename"), each
 	case m.has("port_as_ip") && !isTrue(d.GetParameters()["port_as_ip"]):
-		return false, "it is the one at its ip, whatever the plug says: " + each + `, or port_as_ip: "1" and as plug the address of each node's board`
+		return false, "it switches the machine at its ip, and ignores the plug: " + each +
+			`, or port_as_ip: "1" and as plug the address of each node's board`
 	case m.Unfences && given("key"):
-		return false, "it is the one of its key, whatever the plug says: " + each
+		return false, "it switches the machine of its key, and ignores the plug: " + each
 	}
 	return true, ""
 }

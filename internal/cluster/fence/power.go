@@ -176,14 +176,14 @@ func (r *Runner) off(ctx context.Context, d *v1.FenceDevice, node string) (strin
 		return "", fmt.Errorf("agent %s, action %s: status %d%s", d.GetAgent(), action, res.status, quoted(res.said))
 	}
 	if action != "off" {
-		return "has restarted it (by the agent's word alone)", nil
+		return "has restarted it (not verified)", nil
 	}
 	done := "has switched it off"
 	if m.Proves() == ProvesStorage {
 		done = "has cut it off from its storage"
 	}
 	if !m.Has("status") {
-		return done + " (by the agent's word alone: it has no action status)", nil
+		return done + " (not verified: the agent has no action status)", nil
 	}
 	power, err := r.Status(ctx, d, node)
 	if err != nil {

@@ -153,7 +153,8 @@ func FenceDisk(d Reserver, own Key, victims []Key) error {
 			return err
 		}
 	} else if held.Type != WriteExclusiveRegistrantsOnly {
-		return fmt.Errorf("fence: the disk is reserved by key %v as %v, by something else than this cluster: %w", held.Key, held.Type, ErrReservationConflict)
+		return fmt.Errorf("fence: the disk is reserved by key %v as %v, by something other than this cluster: %w",
+			held.Key, held.Type, ErrReservationConflict)
 	}
 	var errs []error
 	for _, v := range victims {

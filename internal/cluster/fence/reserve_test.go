@@ -229,7 +229,7 @@ func TestFenceDisk(t *testing.T) {
 	}
 	d, p = fresh()
 	d.holder, d.kind = "c", ExclusiveAccess
-	if err := FenceDisk(p, a, []Key{b}); !errors.Is(err, ErrReservationConflict) || !strings.Contains(err.Error(), "something else") {
+	if err := FenceDisk(p, a, []Key{b}); !errors.Is(err, ErrReservationConflict) || !strings.Contains(err.Error(), "something other") {
 		t.Errorf("a foreign reservation: %v", err)
 	}
 	if err := FenceDisk(p, a, []Key{a}); err == nil {
@@ -242,7 +242,8 @@ func TestOpenDiskRefuses(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]string{file: "it is no block device", "/dev/null": "it is no block device", file + ".none": "no such file"} {
+	for path, want := range map[string]string{file: "it is not a block device", "/dev/null": "it is not a block device",
+		file + ".none": "no such file"} {
 		if d, err := OpenDisk(path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, %v", path, d, err)
 		}
@@ -269,7 +270,8 @@ func TestStatusOfTheKernel(t *testing.T) {
 
 func TestWatchdogThatIsNone(t *testing.T) {
 	for path, want := range map[string]string{
-		"/dev/nonsense": "there is no watchdog /dev/nonsense", "/dev/null": "/dev/null is no watchdog", t.TempDir(): "is no watchdog",
+		"/dev/nonsense": "there is no watchdog /dev/nonsense", "/dev/null": "/dev/null is not a watchdog",
+		t.TempDir(): "is not a watchdog",
 	} {
 		if w, err := ArmWatchdog(path, 1); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, %v", path, w, err)

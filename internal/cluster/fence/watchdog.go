@@ -149,7 +149,7 @@ func ArmWatchdog(path string, timeout time.Duration) (*Watchdog, error) {
 	case err != nil:
 		return nil, fmt.Errorf("fence: watchdog: %w", err)
 	case info.Mode()&os.ModeCharDevice == 0:
-		return nil, fmt.Errorf("fence: %s is no watchdog", path)
+		return nil, fmt.Errorf("fence: %s is not a watchdog", path)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.EBUSY) {
@@ -162,7 +162,7 @@ func ArmWatchdog(path string, timeout time.Duration) (*Watchdog, error) {
 	support, err := unix.IoctlGetWatchdogInfo(int(f.Fd()))
 	if err != nil {
 		// It was started by opening it, whatever it is.
-		err = fmt.Errorf("fence: %s is no watchdog: %w", path, err)
+		err = fmt.Errorf("fence: %s is not a watchdog: %w", path, err)
 		return nil, errors.Join(err, w.Disarm())
 	}
 	w.identity = strings.TrimRight(unix.ByteSliceToString(support.Identity[:]), " ")
@@ -223,11 +223,11 @@ func (w *Watchdog) SetTimeout(timeout time.Duration) (time.Duration, error) {
 	now, gerr := unix.IoctlGetInt(fd, unix.WDIOC_GETTIMEOUT)
 	switch {
 	case gerr != nil:
-		return 0, fmt.Errorf("fence: watchdog %s does not tell its time-out: %w", w.path, gerr)
+		return 0, fmt.Errorf("fence: watchdog %s does not report its time-out: %w", w.path, gerr)
 	case err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.ENOTTY):
 		return 0, fmt.Errorf("fence: watchdog %s: time-out of %ds: %w", w.path, seconds, err)
 	case now <= 0:
-		return 0, fmt.Errorf("fence: watchdog %s tells a time-out of %ds", w.path, now)
+		return 0, fmt.Errorf("fence: watchdog %s reports a time-out of %ds", w.path, now)
 	}
 	// A device with a fixed time-out has that one.
 	w.timeout = time.Duration(now) * time.Second

@@ -104,7 +104,7 @@ func (c *Core) silenceOver(p *peer, st stamp) {
 	// A silence that a lease outlasts is not why the peer was evicted.
 	if p.raftID == 0 && p.suspicion.goodbye == 0 && silent >= timers.Lease(c.inact) {
 		c.pace.record.Held = held
-		c.pace.record.HeldWhy = fmt.Sprintf("%s was evicted though it lived: it had been silent for %v", p.node,
+		c.pace.record.HeldWhy = fmt.Sprintf("%s was evicted although it was alive: it had been silent for %v", p.node,
 			silent.Round(time.Millisecond))
 	}
 	c.measured(&c.pace.hour().Silence, silent)
@@ -137,7 +137,7 @@ func (c *Core) judgePace() {
 	ms := func(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 	switch {
 	case step == timers.ShortestAuto: // said once: what the worst was changes by the hour
-		needs.Why = "whatever it waited for came soon enough"
+		needs.Why = "all heartbeats came in time"
 	case enough == timers.Enough(lease, 0, 0):
 		needs.Why = fmt.Sprintf("a majority acknowledged a heartbeat only after %v", ms(lease))
 	case enough == timers.Enough(0, silence, 0):
@@ -147,7 +147,7 @@ func (c *Core) judgePace() {
 	}
 	if hours := len(c.pace.record.GetHours()) - 1; hours < day && step < timers.DefaultPeerinact {
 		needs.Peerinact, needs.Why = durationpb.New(timers.DefaultPeerinact),
-			"what it measures is not known for a whole day yet"
+			"it has not measured for a whole day yet"
 	}
 	if c.pace.record.GetHeld() > 0 && step < timers.LongestAuto {
 		needs.Peerinact, needs.Why = durationpb.New(timers.LongestAuto), c.pace.record.GetHeldWhy()

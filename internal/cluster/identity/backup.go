@@ -37,7 +37,8 @@ type Sealing struct {
 // NewSealing from a passphrase.
 func NewSealing(passphrase string) (*Sealing, error) {
 	if len(passphrase) < PassphraseMin {
-		return nil, fmt.Errorf("the passphrase has %d characters, at least %d are needed: who finds the backup can try as many as he likes", len(passphrase), PassphraseMin)
+		return nil, fmt.Errorf("the passphrase has %d characters, at least %d are needed: anybody who finds the "+
+			"backup can guess without limit", len(passphrase), PassphraseMin)
 	}
 	s := &Sealing{Salt: make([]byte, 16), Iterations: sealIterations}
 	if _, err := rand.Read(s.Salt); err != nil {

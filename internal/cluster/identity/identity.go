@@ -72,7 +72,7 @@ var (
 	// ErrExpired: a certificate is not valid at this time.
 	ErrExpired = errors.New("certificate is not valid now")
 	// ErrRevoked: the name was taken from the holder.
-	ErrRevoked = errors.New("certificate was taken back")
+	ErrRevoked = errors.New("certificate was revoked")
 )
 
 // Identity of a node.

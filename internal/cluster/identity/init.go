@@ -131,7 +131,8 @@ func checkName(name string) error {
 		ok = ok && (r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.')
 	}
 	if !ok {
-		return fmt.Errorf("%q can't be a name: take up to 64 letters, digits, hyphens, underscores and dots, beginning with a letter or digit", name)
+		return fmt.Errorf("%q can't be a name: use up to 64 letters, digits, hyphens, underscores and dots, "+
+			"beginning with a letter or digit", name)
 	}
 	return nil
 }

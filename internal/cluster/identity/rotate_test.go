@@ -189,7 +189,7 @@ func TestRevokedAndRenewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	n1.Refuse(map[string]uint64{"node/n2": 1})
-	if err := connects(t, n1, n2); !errors.Is(err, ErrRevoked) || !strings.Contains(err.Error(), "taken back") {
+	if err := connects(t, n1, n2); !errors.Is(err, ErrRevoked) || !strings.Contains(err.Error(), "revoked") {
 		t.Errorf("revoked: %v", err)
 	}
 	// Another machine by that name.

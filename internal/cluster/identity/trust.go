@@ -178,7 +178,8 @@ func (t *trust) check(c *x509.Certificate) (Principal, error) {
 	var invalid x509.CertificateInvalidError
 	switch {
 	case err == nil && p.Generation < t.lowest(p):
-		return p, fmt.Errorf("%w: certificate of %s: it was taken back (generation %d, accepted are %d and later)", ErrRevoked, p, p.Generation, t.lowest(p))
+		return p, fmt.Errorf("%w: certificate of %s: it was revoked (generation %d, accepted are %d and later)",
+			ErrRevoked, p, p.Generation, t.lowest(p))
 	case err == nil:
 		return p, nil
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
@@ -206,7 +207,7 @@ func (t *trust) Verify(cs tls.ConnectionState) (Principal, error) {
 func (t *trust) PeerName(cs tls.ConnectionState) (string, error) {
 	p, err := t.Verify(cs)
 	if err == nil && p.Kind != KindNode {
-		err = fmt.Errorf("%w: %s is no node", ErrForeign, p)
+		err = fmt.Errorf("%w: %s is not a node", ErrForeign, p)
 	}
 	return p.Name, err
 }

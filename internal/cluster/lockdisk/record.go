@@ -31,7 +31,7 @@ var (
 	// ErrMisplaced: it was written for another place.
 	ErrMisplaced = errors.New("belongs elsewhere on the disk")
 	// ErrContents: the sum is right and the contents make no sense.
-	ErrContents = errors.New("has contents that make no sense")
+	ErrContents = errors.New("has invalid contents")
 )
 
 // Every page:

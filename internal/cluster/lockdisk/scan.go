@@ -365,7 +365,7 @@ func SlotOwner(a ID, errA error, b ID, errB error) (ID, error) {
 	case errA != nil && errB != nil:
 		return ID{}, fmt.Errorf("both copies of its header are damaged: copy 0 %w, copy 1 %w", errA, errB)
 	}
-	return ID{}, errors.New("the claim of it was interrupted: the same cluster may repeat it")
+	return ID{}, errors.New("its claim was interrupted: the same cluster may repeat it")
 }
 
 // judge by what was found whether the request goes on.
@@ -386,7 +386,8 @@ func (m *Machine) judge(now time.Duration, then func(time.Duration)) {
 		m.put(c, now, false, func(time.Duration) { m.abstain(sentence(f.forgot)) })
 	case len(f.damaged) > 0:
 		m.refuseRequest(witnesspb.Refused_REASON_DAMAGED,
-			sentence(f.damaged)+". The node whose block it is mends it if it runs; else take the coordination point out and add a fresh one")
+			sentence(f.damaged)+". The block's node repairs it if it runs; otherwise remove the coordination point, "+
+				"and add a new one")
 	default:
 		then(now)
 	}

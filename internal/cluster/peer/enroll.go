@@ -33,7 +33,7 @@ const (
 )
 
 // ErrToken: a text is no join token.
-var ErrToken = errors.New("this is no join token")
+var ErrToken = errors.New("this is not a join token")
 
 // Token is the text of an invitation. Whoever has it can join, once.
 func Token(i *peerpb.Invitation) (string, error) {

@@ -134,7 +134,7 @@ func TestClientsAreNoPeers(t *testing.T) {
 	}
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(patience))
-	if h := (&rawPeer{c, t}).answer(); !strings.Contains(h.GetRefused(), "is no node") {
+	if h := (&rawPeer{c, t}).answer(); !strings.Contains(h.GetRefused(), "is not a node") {
 		t.Error(h)
 	}
 }

@@ -16,7 +16,7 @@ const StreamProtocol = "holdfast-migrate/1"
 func (t *Transport) OpenStream(ctx context.Context, node string) (net.Conn, error) {
 	p := t.peer(node)
 	if p == nil {
-		return nil, fmt.Errorf("%s is no node of the cluster", node)
+		return nil, fmt.Errorf("%s is not a node of the cluster", node)
 	}
 	p.mu.Lock()
 	addresses := slices.Clone(p.addresses)

@@ -20,7 +20,7 @@ const (
 )
 
 // ErrBackup: what was read is no backup, or a damaged one.
-var ErrBackup = errors.New("this is no backup of a cluster")
+var ErrBackup = errors.New("this is not a backup of a cluster")
 
 // Backup of what a cluster is: configuration, intents, users, and its authority if that is given.
 func Backup(s *pb.State, authority *pb.SealedAuthority) []byte {

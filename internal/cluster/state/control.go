@@ -15,7 +15,7 @@ import (
 // they start and move by themselves, maintenance, and the end of a wait for an administrator.
 
 // byConfiguration is why a group is disabled on a node that its configuration names.
-const byConfiguration = "the configuration says so (disabledNodes)"
+const byConfiguration = "it is in disabledNodes of the configuration"
 
 // maxReason bounds why somebody says that something is so, in bytes.
 const maxReason = 1 << 10
@@ -87,7 +87,7 @@ func (a *applier) autoEnable(c *pb.Enable, nodes []string) *Refused {
 			continue
 		case on.GetDetached() && MemberOf(a.s, n) == nil:
 			if a.s.Learners[n] != nil {
-				return refuse(CodeConflict, "node %s is just coming back: wait until it has looked what runs there", n)
+				return refuse(CodeConflict, "node %s is just coming back: wait until it has probed its resources", n)
 			}
 			delete(gs.Nodes, n)
 		case on.GetAutoDisabled() != "":
@@ -98,7 +98,7 @@ func (a *applier) autoEnable(c *pb.Enable, nodes []string) *Refused {
 		done = append(done, n)
 	}
 	if len(done) == 0 {
-		return refuse(CodeConflict, "of group %s it is known where it runs: there is nothing to be auto-enabled", c.GetGroup())
+		return refuse(CodeConflict, "the state of group %s is known: it needs no autoenable", c.GetGroup())
 	}
 	a.planChanged()
 	a.groupEvent(v1.Severity_SEVERITY_WARNING, "group.autoenabled", c.GetGroup(), c.GetNode(), "an administrator said that group %s does not run on %s", c.GetGroup(), strings.Join(done, ", "))

@@ -40,7 +40,7 @@ func unsteady(s *pb.State, node string) (group, why string) {
 			continue
 		}
 		if !on.GetProbed() || on.GetReportedIntent() != on.GetIntent() {
-			return name, "it is not known yet how it stands there"
+			return name, "its state there is not known yet"
 		}
 		for _, r := range s.GetGroups()[name].GetResources() {
 			st := on.GetResources()[r.GetName()]
@@ -140,5 +140,6 @@ func (a *applier) lookAgain(node string) {
 // attached: a member has looked at what it left running, under a lease.
 func (a *applier) attached(node, group string, on *pb.GroupOnNode) {
 	on.Detached = false
-	a.groupEvent(v1.Severity_SEVERITY_INFORMATION, "group.attached", group, node, "group %s is looked after on %s again", group, node)
+	a.groupEvent(v1.Severity_SEVERITY_INFORMATION, "group.attached", group, node, "group %s is managed on %s again",
+		group, node)
 }

@@ -17,7 +17,7 @@ const (
 // group, and a configuration that is in the log is the group's whatever happens to its disks.
 func (a *applier) writeDiskGroup(c *pb.WriteDiskGroup) *Refused {
 	if id, err := hex.DecodeString(c.GetGroup()); err != nil || len(id) != 16 {
-		return refuse(CodeInvalid, "%q is no identity of a disk group", c.GetGroup())
+		return refuse(CodeInvalid, "%q is not the identity of a disk group", c.GetGroup())
 	}
 	old := a.s.DiskGroups[c.GetGroup()]
 	if old.GetVersion() != c.GetVersion() {

@@ -132,7 +132,8 @@ func verdict(s *pb.State, m *pb.Member, e *pb.Evictee, viewAge time.Duration, ma
 	switch said, remains := saidGoodbye(majority, full); {
 	case said && remains:
 		v.Proof, v.Wait = pb.Proof_PROOF_TIME, 0
-		v.Reason = "its guard has ended all processes and said goodbye, but something without any is still up, a mounted file system say"
+		v.Reason = "its guard has ended all processes and said goodbye, but a resource without processes is still " +
+			"up, such as a file system"
 	case said:
 		v.Proof, v.Wait = pb.Proof_PROOF_GOODBYE, 0
 		v.Reason = "its guard has stopped everything and said goodbye"

@@ -256,7 +256,8 @@ func (a *applier) fenceStarted(c *pb.FenceStarted) *Refused {
 		return refuse(CodeStale, "raft id %d of node %s is not in the view", c.GetByRaftId(), c.GetBy())
 	}
 	if !PowerWanted(a.s, c.GetNode()) {
-		return refuse(CodeStale, "no group waits for node %s to be switched off, it has no fence levels, or somebody is at it", c.GetNode())
+		return refuse(CodeStale, "no group waits for node %s to be switched off, it has no fence levels, or a node "+
+			"is fencing it already", c.GetNode())
 	}
 	op := a.fenceOperation(c.GetNode(), f.GetRaftId())
 	op.By, op.ByRaftId, op.Result = c.GetBy(), c.GetByRaftId(), v1.FenceResult_FENCE_RESULT_RUNNING
@@ -314,7 +315,7 @@ func (a *applier) cutOff(op *v1.FenceOperation) {
 	st := a.s.NodeStatus[op.Node]
 	if st.GetUnfencing() == op.RaftId {
 		op.Message += "; but it was just giving itself access to its storage, and may yet do so: " +
-			"only power proves something"
+			"only switching it off is a proof"
 		return
 	}
 	if op.Result == v1.FenceResult_FENCE_RESULT_FAILED {

@@ -121,7 +121,7 @@ func (a *applier) flush(c *pb.Flush) *Refused {
 	}
 	a.planChanged()
 	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_WARNING, Code: "group.flushed", Group: c.GetGroup(), Node: c.GetNode(),
-		Message: "what was being done with group " + c.GetGroup() + " was forgotten by order of an administrator"})
+		Message: "what was being done with group " + c.GetGroup() + " was abandoned by an administrator"})
 	return nil
 }
 

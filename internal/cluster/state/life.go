@@ -75,7 +75,7 @@ func (a *applier) invite(c *pb.Invite) *Refused {
 	name := inv.GetNode().GetName()
 	switch {
 	case inv.GetId() == "" || name == "" || len(inv.GetSecretHash()) != sha256.Size || inv.GetExpiresMs() == 0:
-		return refuse(CodeInvalid, "an invitation has an id, a node, the hash of a secret and an end")
+		return refuse(CodeInvalid, "an invitation needs an id, a node, the hash of a secret and an end")
 	case a.s.Invitations[inv.GetId()] != nil:
 		return refuse(CodeStale, "there is an invitation %s already", inv.GetId())
 	}
@@ -120,7 +120,7 @@ func CheckEnroll(s *pb.State, id string, secret, key []byte) (*pb.Invitation, *R
 		return nil, refuse(CodeNotFound, "this token is not known here: it was used, withdrawn or replaced by another one; make a new one with holdfast node token")
 	}
 	if sum := sha256.Sum256(secret); !bytes.Equal(sum[:], inv.GetSecretHash()) {
-		return nil, refuse(CodeConflict, "this token is not the one that was made")
+		return nil, refuse(CodeConflict, "this token has a wrong secret")
 	}
 	if used := inv.GetUsedBy(); len(used) > 0 && !bytes.Equal(used, key) {
 		return nil, refuse(CodeConflict, "another machine has used this token already; make a new one with holdfast node token, and if that was not you, remove %s", inv.GetNode().GetName())
@@ -172,7 +172,8 @@ func (a *applier) withdraw(c *pb.Withdraw) *Refused {
 		return refuse(CodeNotFound, "there is no invitation %s: holdfast node tokens shows all", c.GetId())
 	}
 	delete(a.s.Invitations, c.GetId())
-	a.nodeEvent(v1.Severity_SEVERITY_INFORMATION, "node.uninvited", inv.GetNode().GetName(), "token %s is void", c.GetId())
+	a.nodeEvent(v1.Severity_SEVERITY_INFORMATION, "node.uninvited", inv.GetNode().GetName(), "token %s is withdrawn",
+		c.GetId())
 	return nil
 }
 
@@ -237,9 +238,9 @@ func (a *applier) setUser(c *pb.SetUser) *Refused {
 	u := proto.CloneOf(c.GetUser())
 	switch {
 	case u.GetName() == "":
-		return refuse(CodeInvalid, "a user has a name")
+		return refuse(CodeInvalid, "a user needs a name")
 	case a.s.Users[u.GetName()] == nil && len(a.s.Users) >= MostUsers:
-		return refuse(CodeConflict, "there are %d users, more are not possible", len(a.s.Users))
+		return refuse(CodeConflict, "there are %d users, which is the limit", len(a.s.Users))
 	}
 	for _, g := range SortedKeys(u.GetGroups()) {
 		if a.s.Groups[g] == nil {
@@ -295,6 +296,7 @@ func (a *applier) destroy(c *pb.Destroy) *Refused {
 	}
 	a.s.Destroyed = true
 	a.out.ViewChanged = true
-	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_CRITICAL, Code: "cluster.destroyed", Message: "the cluster is given up: its nodes forget it"})
+	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_CRITICAL, Code: "cluster.destroyed",
+		Message: "the cluster is destroyed: its nodes delete their state"})
 	return nil
 }

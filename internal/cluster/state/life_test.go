@@ -123,7 +123,7 @@ func TestUsers(t *testing.T) {
 	set := func(u *v1.User) string {
 		return do(s, &pb.Command{Change: &pb.Command_SetUser{SetUser: &pb.SetUser{User: u}}})
 	}
-	wants(t, "no name", set(&v1.User{}), "has a name")
+	wants(t, "no name", set(&v1.User{}), "needs a name")
 	wants(t, "no such group", set(&v1.User{Name: "a", Groups: map[string]v1.Role{"x": 1}}), "no group x")
 	wants(t, "set", set(&v1.User{Name: "a", Role: v1.Role_ROLE_GUEST, Groups: map[string]v1.Role{"web": v1.Role_ROLE_OPERATOR}}), "")
 	if got := RolesOf(s.Users["a"]); got != "guest, operator of group web" {
@@ -178,7 +178,7 @@ func TestRotationPhases(t *testing.T) {
 		}
 	}
 	// A word of an earlier incarnation does not count.
-	wants(t, "an earlier incarnation", do(s, standing(s, "n2", func(st *pb.Standing) { st.RaftId, st.HeartbeatSends = 99, 2 })), "another incarnation")
+	wants(t, "an earlier incarnation", do(s, standing(s, "n2", func(st *pb.Standing) { st.RaftId, st.HeartbeatSends = 99, 2 })), "has restarted")
 	// The one that is waited for is evicted: nobody waits for it any more.
 	s.View.Members = s.View.Members[:1]
 	wants(t, "stand", do(s, standing(s, "n1", at(2, 2))), "")

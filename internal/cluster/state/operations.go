@@ -114,7 +114,7 @@ func (a *applier) mayStop(op *v1.Operation) *Refused {
 	case a.s.NodeStatus[node].GetPhase() == pb.NodePhase_NODE_PHASE_LEAVING:
 		return refuse(CodeConflict, "node %s is being stopped already", node)
 	case op.GetDetach() && op.GetEvacuate():
-		return refuse(CodeInvalid, "either the groups of %s move away, or they go on there: name one of the two", node)
+		return refuse(CodeInvalid, "the groups of %s can be evacuated or detached: choose one", node)
 	case op.GetDetach():
 		return a.mayDetach(node)
 	}
@@ -130,7 +130,8 @@ func (a *applier) mayEvacuate(node string) *Refused {
 	case a.s.NodeStatus[node].GetPhase() == pb.NodePhase_NODE_PHASE_LEAVING:
 		return refuse(CodeConflict, "node %s is being stopped already", node)
 	case a.running(v1.OperationKind_OPERATION_KIND_NODE_EVACUATE, node):
-		return refuse(CodeConflict, "the groups of %s are being moved away already: holdfast operation list shows how far it is", node)
+		return refuse(CodeConflict, "the groups of %s are being moved away already: holdfast operation list shows "+
+			"its progress", node)
 	}
 	return nil
 }
@@ -144,9 +145,9 @@ func (a *applier) mayAct(op *v1.Operation, g *v1.Group) *Refused {
 	}
 	switch {
 	case i < 0:
-		return refuse(CodeInvalid, "name the resource of which an action is run")
+		return refuse(CodeInvalid, "name the resource of the action")
 	case op.GetAction() == "":
-		return refuse(CodeInvalid, "name the action that is run")
+		return refuse(CodeInvalid, "name the action")
 	case op.GetNode() == "":
 		return refuse(CodeInvalid, "name the node on which %s of %s is run", op.GetAction(), op.GetResource())
 	case len(op.GetArguments()) > maxArguments || length > maxArgumentBytes:
@@ -156,7 +157,8 @@ func (a *applier) mayAct(op *v1.Operation, g *v1.Group) *Refused {
 	}
 	known := a.s.Types[g.Resources[i].GetType()].GetSupportedActions()
 	if len(known) > 0 && !slices.Contains(known, op.GetAction()) {
-		return refuse(CodeNotFound, "resources of type %s know no action %s, but %s", g.Resources[i].GetType(), op.GetAction(), strings.Join(known, ", "))
+		return refuse(CodeNotFound, "type %s has no action %s; it has %s", g.Resources[i].GetType(), op.GetAction(),
+			strings.Join(known, ", "))
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func PaceOf(s *pb.State, node string) *pb.Pace {
 	if p := s.GetNodeStatus()[node].GetPace(); p != nil {
 		return p
 	}
-	return &pb.Pace{Peerinact: durationpb.New(timers.DefaultPeerinact), Why: "it has yet to say what it has measured"}
+	return &pb.Pace{Peerinact: durationpb.New(timers.DefaultPeerinact), Why: "it has not reported its measurements yet"}
 }
 
 // Needed is the shortest peerinact that suits all members, by the one that needs the longest.
@@ -49,7 +49,7 @@ func chosen(s *pb.State, t *v1.Timers, before time.Duration) {
 func (a *applier) setPace(c *pb.SetPace) *Refused {
 	if m := MemberOf(a.s, c.GetNode()); m == nil || m.GetRaftId() != c.GetRaftId() ||
 		c.GetPace().GetPeerinact().AsDuration() <= 0 {
-		return refuse(CodeStale, "%s is another incarnation by now", c.GetNode())
+		return refuse(CodeStale, "%s has restarted meanwhile", c.GetNode())
 	}
 	a.status(c.GetNode()).Pace = c.GetPace()
 	a.lengthen()

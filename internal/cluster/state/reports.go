@@ -151,7 +151,7 @@ func waitsFor(w v1.AdminWait) string {
 	case v1.AdminWait_ADMIN_WAIT_OFFLINE_HUNG:
 		return "its offline took too long"
 	case v1.AdminWait_ADMIN_WAIT_OFFLINE_INEFFECTIVE:
-		return "it went on after its offline"
+		return "it kept running after its offline"
 	case v1.AdminWait_ADMIN_WAIT_ONLINE_HUNG:
 		return "its online took too long"
 	case v1.AdminWait_ADMIN_WAIT_ONLINE_INEFFECTIVE:
@@ -159,7 +159,7 @@ func waitsFor(w v1.AdminWait) string {
 	case v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE:
 		return "it went offline by itself"
 	case v1.AdminWait_ADMIN_WAIT_MONITOR_HUNG:
-		return "its monitor took too long again and again"
+		return "its monitor timed out repeatedly"
 	}
 	return "for an unknown reason"
 }

@@ -45,7 +45,7 @@ func (a *applier) rotate(c *pb.Rotate) *Refused {
 	name := rotated(c.GetWhat())
 	switch {
 	case (*r).GetPhase() != pb.RotationPhase_ROTATION_PHASE_UNSPECIFIED:
-		return refuse(CodeConflict, "%s is being rotated already: holdfast cluster security shows how far it is", name)
+		return refuse(CodeConflict, "%s is being rotated already: holdfast cluster security shows its progress", name)
 	case c.GetNext().GetGeneration() != Generation(*r)+1:
 		return refuse(CodeStale, "%s is at generation %d by now", name, Generation(*r))
 	case len(c.GetNext().GetFingerprint()) != sha256.Size || c.GetWhat() == pb.Rotate_WHAT_AUTHORITY && len(c.GetNext().GetCertificate()) == 0:
@@ -77,7 +77,7 @@ func (a *applier) stand(c *pb.Stand) *Refused {
 		m = a.s.Learners[c.GetNode()]
 	}
 	if m.GetRaftId() != c.GetStanding().GetRaftId() {
-		return refuse(CodeStale, "%s is another incarnation by now", c.GetNode())
+		return refuse(CodeStale, "%s has restarted meanwhile", c.GetNode())
 	}
 	if a.s.Standings == nil {
 		a.s.Standings = map[string]*pb.Standing{}

@@ -42,7 +42,8 @@ func (a *applier) setSignal(c *pb.SetSignal) *Refused {
 	}
 	if sig == nil {
 		if len(a.s.Signals) >= MostSignals {
-			return refuse(CodeConflict, "there are %d signals: take some out with holdfast signal clear NAME", len(a.s.Signals))
+			return refuse(CodeConflict, "there are %d signals: remove some with holdfast signal clear NAME",
+				len(a.s.Signals))
 		}
 		if a.s.Signals == nil {
 			a.s.Signals = map[string]*pb.Signal{}
@@ -139,7 +140,7 @@ func (a *applier) notified(c *pb.Notified) *Refused {
 	case c.GetEvent() > a.s.GetNextEvent():
 		return refuse(CodeInvalid, "there is no event %d yet", c.GetEvent())
 	case c.GetEvent() <= have:
-		return refuse(CodeStale, "notifier %s has told of event %d already", c.GetNotifier(), have)
+		return refuse(CodeStale, "notifier %s has delivered event %d already", c.GetNotifier(), have)
 	}
 	if a.s.Notified == nil {
 		a.s.Notified = map[string]uint64{}

@@ -41,7 +41,7 @@ func (a *applier) endSession(c *pb.EndSession) *Refused {
 		}
 	}
 	if len(kept) > mostEndedSessions {
-		return refuse(CodeConflict, "the cluster remembers %d ended sessions, more are not possible", mostEndedSessions)
+		return refuse(CodeConflict, "the cluster remembers %d ended sessions, which is the limit", mostEndedSessions)
 	}
 	a.s.EndedSessions = kept
 	return nil

@@ -125,7 +125,7 @@ func (a *applier) forgetGroups(node string) {
 func (a *applier) clusterStarted(c *pb.ClusterStarted) *Refused {
 	m := MemberOf(a.s, c.GetNode())
 	if m == nil || m.GetRaftId() != c.GetRaftId() || m.GetGuardIncarnation() != c.GetGuardIncarnation() {
-		return refuse(CodeStale, "node %s is another incarnation by now", c.GetNode())
+		return refuse(CodeStale, "node %s has restarted meanwhile", c.GetNode())
 	}
 	st := a.status(c.GetNode())
 	if st.GetColdGuard() == c.GetGuardIncarnation() {
@@ -356,7 +356,8 @@ func (a *applier) join(c *pb.Join) *Refused {
 		return refuse(CodeStale, "the next raft id is %d, not %d", a.s.NextRaftId, c.GetRaftId())
 	}
 	if f := a.s.NodeStatus[c.GetNode()].GetFence(); f != nil && f.GetRaftId() != c.GetEndedRaftId() {
-		return refuse(CodeConflict, "node %s has not said that its evicted raft id %d has ended", c.GetNode(), f.GetRaftId())
+		return refuse(CodeConflict, "node %s has not confirmed that its evicted raft id %d has ended", c.GetNode(),
+			f.GetRaftId())
 	}
 	if c.GetDetached() && len(DetachedOn(a.s, c.GetNode())) == 0 {
 		return refuse(CodeConflict, "nothing is counted as running on node %s: what it was left with has to be stopped before it joins", c.GetNode())
@@ -383,7 +384,8 @@ func (a *applier) endJoin(c *pb.EndJoin) *Refused {
 	delete(a.s.Learners, c.GetNode())
 	a.status(c.GetNode()).Phase = pb.NodePhase_NODE_PHASE_DOWN
 	a.out.ViewChanged = true
-	a.nodeEvent(v1.Severity_SEVERITY_WARNING, "node.join-ended", c.GetNode(), "%s began to join and is not there any more; it may ask again", c.GetNode())
+	a.nodeEvent(v1.Severity_SEVERITY_WARNING, "node.join-ended", c.GetNode(),
+		"%s began to join and fell silent; it may try again", c.GetNode())
 	return nil
 }
 
@@ -405,7 +407,7 @@ func (a *applier) promote(c *pb.Promote) *Refused {
 		return refuse(CodeStale, "raft id %d of node %s is not joining", c.GetRaftId(), c.GetNode())
 	}
 	if SwitchingOff(a.s, c.GetNode()) {
-		return refuse(CodeConflict, "fence agents are still at work against node %s", c.GetNode())
+		return refuse(CodeConflict, "fence agents are still fencing node %s", c.GetNode())
 	}
 	delete(a.s.Learners, c.GetNode())
 	a.nextView(nil, l)

@@ -106,7 +106,8 @@ func CheckPoints(points []*v1.CoordinationPoint) *Refused {
 func (a *applier) wantPoints(c *pb.WantPoints) *Refused {
 	w := a.s.GetWitness()
 	if c.GetBaseRaftId() != w.GetRaftId() || w.GetWanted() != nil {
-		return refuse(CodeStale, "the coordination points have changed meanwhile, or are being changed: look again with holdfast quorum show")
+		return refuse(CodeStale, "the coordination points have changed meanwhile, or are being changed: check them "+
+			"with holdfast quorum show")
 	}
 	if err := CheckPoints(c.GetPoints()); err != nil {
 		return err
@@ -131,7 +132,7 @@ func (a *applier) setPoints(c *pb.SetPoints) *Refused {
 	w := a.s.GetWitness()
 	switch {
 	case w.GetWanted() == nil:
-		return refuse(CodeStale, "no other coordination points are wanted")
+		return refuse(CodeStale, "no change of the coordination points is pending")
 	case c.GetRaftId() != a.s.NextRaftId:
 		return refuse(CodeStale, "the next raft id is %d, not %d", a.s.NextRaftId, c.GetRaftId())
 	}
@@ -160,7 +161,8 @@ func (a *applier) setPoints(c *pb.SetPoints) *Refused {
 func (a *applier) setPointPaths(c *pb.SetPointPaths) *Refused {
 	w := a.s.GetWitness()
 	if c.GetWitnessRaftId() != w.GetRaftId() || w.GetWanted() != nil {
-		return refuse(CodeStale, "the coordination points have changed meanwhile, or are being changed: look again with holdfast quorum show")
+		return refuse(CodeStale, "the coordination points have changed meanwhile, or are being changed: check them "+
+			"with holdfast quorum show")
 	}
 	i := slices.IndexFunc(w.GetPoints(), func(p *v1.CoordinationPoint) bool { return p.GetName() == c.GetPoint() && p.GetLockDisk() != nil })
 	if i < 0 {

@@ -160,7 +160,7 @@ func check(k kind, r *witnesspb.Reply) string {
 		fits = k == forLook
 	}
 	if !fits {
-		return "the coordination point answers something else than it was asked for: is it of another release?"
+		return "the coordination point gives an unexpected answer: check that it runs the same release"
 	}
 	return ""
 }

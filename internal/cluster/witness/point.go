@@ -77,7 +77,8 @@ func (p *Point) Do(now time.Duration, kept *witnesspb.Kept, r *witnesspb.Request
 	switch {
 	case k.GetAbstains() && number <= k.GetRegister():
 		reply = refuse(k, witnesspb.Refused_REASON_ABSTAINS,
-			"this coordination point has forgotten what it promised (it was restored or replaced): take it out of the cluster and add it again")
+			"this coordination point has lost its state (it was restored or replaced): remove it from the cluster, "+
+				"and add it again")
 	case look:
 		reply = &witnesspb.Reply{Body: &witnesspb.Reply_Looked{Looked: p.look(now, k, r)}}
 	default:

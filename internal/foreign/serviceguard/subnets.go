@@ -15,7 +15,7 @@ func (im *importer) subnet(object string, l line, member netip.Addr) (netip.Pref
 	}
 	addr, err := netip.ParseAddr(l.value)
 	if err != nil || addr.Zone() != "" {
-		im.Errors.Add(l.at, source.Clip(l.value)+" is no subnet", "write its address, as netstat -in shows it")
+		im.Errors.Add(l.at, source.Clip(l.value)+" is not a subnet", "write its address, as netstat -in shows it")
 		return netip.Prefix{}, false
 	}
 	fits := func(p netip.Prefix) bool {

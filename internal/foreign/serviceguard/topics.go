@@ -8,7 +8,7 @@ var note, warning, severe = foreign.Note.Topic, foreign.Warning.Topic, foreign.S
 var (
 	unknownKeyword = warning("This keyword is not known to the importer, and is left out",
 		"It may come from another version or platform",
-		"Look it up in your version's manual, and for its like in docs/reference/packages.md")
+		"Look it up in your version's manual, and for its equivalent in docs/reference/packages.md")
 	timeout = note("Holdfast chooses its own timeout for a lost node, between 300 ms and 2 s",
 		"A node that was silent for so many microseconds had failed", "Set timers.peerinact for a fixed time")
 	longTimeout = warning("This long timeout is left out: Holdfast takes a node for lost after at most 2 s",

@@ -11,7 +11,7 @@ var (
 		"Copy it beside main.cf and import again, to keep such changes")
 	unknownAttribute = warning("This attribute is not known to the importer, and is left out",
 		"It may come from another version or platform",
-		"Look it up in your version's manual, and for its like in docs/reference/attributes.md")
+		"Look it up in your version's manual, and for its equivalent in docs/reference/attributes.md")
 	outOfRange = warning("Holdfast does not take %[2]s for %[1]s, and uses its default",
 		"VCS allowed more values", "For %[3]s, %[4]s")
 	notLocal = warning("This value for one system now counts on all of them",
@@ -174,7 +174,7 @@ var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 // Topics of the way back.
 var (
 	notExported = warning("main.cf has no attribute for this, so it is left out", "",
-		"Set up its like in VCS by hand")
+		"Set up its equivalent in VCS by hand")
 	noAgentThere = severe("VCS has no agent for this type. The file defines the type, so that nothing is lost", "",
 		"Write an agent for it, or replace its resources by those of type Application")
 	rounded = note("Times are rounded up to whole seconds", "", "Nothing to do")

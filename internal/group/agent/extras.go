@@ -63,7 +63,7 @@ func (r *Runtime) refuses(x *resource, a *act) string {
 	case x.config.GetMonitorOnly():
 		return x.name + " is only monitored"
 	case !slices.Contains(x.typ.GetSupportedActions(), a.name):
-		return fmt.Sprintf("resources of type %s know no action %q (supportedActions of the type)", x.config.GetType(), a.name)
+		return fmt.Sprintf("type %s has no action %q (supportedActions of the type)", x.config.GetType(), a.name)
 	case len(a.arguments) > maxArguments:
 		return fmt.Sprintf("an action takes at most %d arguments", maxArguments)
 	case slices.ContainsFunc(a.arguments, func(s string) bool { return len(s) > maxArgument }):
@@ -164,7 +164,8 @@ func (r *Runtime) tell(now time.Duration, x *resource, code, message string) {
 	}
 	if n := len(r.out.Events); n == maxEvents {
 		r.untold++
-		e.Group, e.Resource, e.Message = "", "", fmt.Sprintf("the same of %d more resources on %s", r.untold, r.node)
+		e.Group, e.Resource, e.Message = "", "",
+			fmt.Sprintf("the same goes for %d more resources on %s", r.untold, r.node)
 		r.out.Events[n-1] = e
 		return
 	}

@@ -119,7 +119,7 @@ func (r *Runtime) landed(now time.Duration, g *group, before statepb.MigrationSt
 // recallMigration: the runtime was started anew while the resource was moved, or awaited. Migrate is not called again.
 func (r *Runtime) recallMigration(x *resource) {
 	if x.g.Migration.GetStep() == statepb.MigrationStep_MIGRATION_STEP_SEND {
-		x.phase, x.sentBy, x.failure = sent, x.g.Intent, "the engine was started anew meanwhile"
+		x.phase, x.sentBy, x.failure = sent, x.g.Intent, "the engine has restarted meanwhile"
 		return
 	}
 	if x.g.Migration.GetHandOver() && (x.g.adrift() || x.g.Migration.GetStep() == stepReceive) {

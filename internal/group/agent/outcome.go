@@ -104,7 +104,7 @@ func (r *Runtime) unfinished(x *resource, now time.Duration, u *underWay) {
 		}
 	case Migrate:
 		if x.phase == sending {
-			r.wasSent(x, now, 0, "moving it was broken off")
+			r.wasSent(x, now, 0, "its migration was interrupted")
 		} else {
 			x.urgent, x.due = true, now
 		}
@@ -488,7 +488,7 @@ func (r *Runtime) foundOffline(x *resource, now time.Duration, res Result) {
 		x.message = x.detail(res)
 		r.becomeOffline(x, now)
 	case res.Intentional && x.typ.GetIntentionalOffline() && !x.persistent():
-		x.message = cmp.Or(res.Message, "taken offline on purpose, by somebody else than the cluster")
+		x.message = cmp.Or(res.Message, "taken offline on purpose, outside of the cluster")
 		r.becomeOffline(x, now)
 		x.intentional, x.leftAt = true, x.g.Intent
 	case x.tolerated < x.limits.tolerance:

@@ -91,8 +91,8 @@ func New(o Options) (*Host, error) {
 	}
 	var why string
 	if h.Cgroup, why = findCgroup(o.Node, o.CgroupRoot); h.Cgroup == "" {
-		h.Log.Warn("services run without control groups: what leaves its session and clears its environment can't be "+
-			"found", "reason", why)
+		h.Log.Warn("services run without control groups: a process that leaves its session and clears its "+
+			"environment can't be found", "reason", why)
 	}
 	h.CgroupTop = findCgroupTop()
 	h.fresh.dirs = map[string]bool{}

@@ -264,7 +264,7 @@ func (p Place) FromPidFile(name string) (Process, string, bool) {
 			return Process{}, err.Error(), false
 		}
 		if !slices.ContainsFunc(members, func(m ProcStat) bool { return m.Process == st.Process }) {
-			return Process{}, fmt.Sprintf("process %d is younger than %s: it is another one", pid, name), false
+			return Process{}, fmt.Sprintf("process %d is younger than %s, so it is another process", pid, name), false
 		}
 	}
 	p.Host.named.set(name, names)

@@ -90,7 +90,8 @@ func (b *between) dependency(p *v1.Package, d *v1.PackageDependency, other *v1.P
 	}
 	switch {
 	case many(p) && !many(other):
-		b.fault(at, fmt.Sprintf("%s is a failover package: a multi-node package can depend on multi-node packages only", other.GetName()), "remove the dependency, or let it be the other way round")
+		b.fault(at, fmt.Sprintf("%s is a failover package: a multi-node package can depend on multi-node packages only",
+			other.GetName()), "remove the dependency, or reverse it")
 	case many(p) && location != "same_node":
 		b.fault(where, fmt.Sprintf("is %s: a multi-node package depends on what runs on the same node", location), "write same_node, or remove the line")
 	case p.GetFailoverPolicy() == "min_package_node" && !many(other):
@@ -134,7 +135,8 @@ func (b *between) exclusion(p *v1.Package, d *v1.PackageDependency, other *v1.Pa
 	case theirs != location:
 		b.fault(at, fmt.Sprintf("%s excludes %s with location %s, and this is %s", other.GetName(), p.GetName(), theirs, location), "write the same location in both")
 	case p.GetPriority() == 0 && other.GetPriority() == 0:
-		b.fault(at, fmt.Sprintf("neither %s nor %s has a priority: nobody would know which one runs", p.GetName(), other.GetName()), "write priority: in at least one of them")
+		b.fault(at, fmt.Sprintf("neither %s nor %s has a priority: the cluster can't decide which one runs",
+			p.GetName(), other.GetName()), "write priority: in at least one of them")
 	}
 }
 

@@ -154,7 +154,8 @@ func (t *translation) nodes(all []string) {
 		if n == "*" {
 			star = true
 			if len(list) > 1 {
-				t.fault(at.Index(i), `"*" is all nodes and can't stand beside others`, "write nodeName: [\"*\"], or only names")
+				t.fault(at.Index(i), `"*" means all nodes, and can't be combined with names`,
+					"write nodeName: [\"*\"], or only names")
 			}
 		}
 	}
@@ -190,7 +191,8 @@ func (t *translation) policies() {
 			field string
 		}{{p.GetFailoverPolicy() != "", "failoverPolicy"}, {p.GetFailbackPolicy() != "", "failbackPolicy"}, {p.GetPriority() != 0, "priority"}} {
 			if f.set {
-				t.fault(at(f.field), "is of failover packages only: this one runs on several nodes at once", "remove the line")
+				t.fault(at(f.field), "is only for failover packages: this one runs on several nodes at once",
+					"remove the line")
 			}
 		}
 		if len(p.GetIpAddress()) > 0 {
@@ -206,11 +208,12 @@ func (t *translation) policies() {
 		if p.GetFailbackPolicy() == "automatic" {
 			t.g.Failback = v1.Failback_FAILBACK_AUTOMATIC
 			if p.GetFailoverPolicy() == "min_package_node" {
-				t.note(at("failbackPolicy"), "is automatic, to the first node of nodeName: with min_package_node what was spread goes back there", "write failbackPolicy: manual for a rotating standby")
+				t.note(at("failbackPolicy"), "is automatic, to the first node of nodeName: failback undoes the "+
+					"placement by min_package_node", "write failbackPolicy: manual for a rotating standby")
 			}
 		}
 		if p.GetPriority() != 0 && !byOrder(p) {
-			t.fault(at("priority"), "is of packages with failoverPolicy configured_node only", "remove one of the two")
+			t.fault(at("priority"), "is only for packages with failoverPolicy configured_node", "remove one of the two")
 		}
 	}
 	if n := p.GetPriority(); n > 0 && n < dragBase {
@@ -277,10 +280,12 @@ func (t *translation) dependencies() {
 		case d.GetDown() && location == "all_nodes":
 			g.Category, g.Location = v1.GroupDependency_OFFLINE, v1.GroupDependency_GLOBAL
 		case d.GetDown():
-			t.fault(at.Field("location"), fmt.Sprintf("is %s: what must be down must be so on the same node or on all", location), "write same_node or all_nodes")
+			t.fault(at.Field("location"), fmt.Sprintf("is %s: a package must be down on the same node or on all nodes",
+				location), "write same_node or all_nodes")
 			continue
 		default:
-			t.fault(at.Field("location"), fmt.Sprintf("is %s: what must be up can't be so on all nodes", location), "write same_node, different_node or any_node")
+			t.fault(at.Field("location"), fmt.Sprintf("is %s: a package can't be required to be up on all nodes",
+				location), "write same_node, different_node or any_node")
 			continue
 		}
 		t.g.DependsOn = append(t.g.DependsOn, g)
@@ -296,7 +301,7 @@ func (t *translation) name(at protoyaml.Path, name, what string, seen map[string
 	case seen[name]:
 		t.fault(at.Field("name"), "is the name of two "+what, "rename one")
 	case plain(name) != name:
-		t.fault(at.Field("name"), fmt.Sprintf("%q is no plain name", name), "use letters, digits, '-', '_' and '.'")
+		t.fault(at.Field("name"), fmt.Sprintf("%q is not a plain name", name), "use letters, digits, '-', '_' and '.'")
 	}
 	seen[name] = true
 }

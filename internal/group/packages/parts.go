@@ -38,7 +38,8 @@ func (t *translation) variables() {
 		upper := strings.ToUpper(k)
 		switch {
 		case k == "" || strings.Trim(upper, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != "":
-			t.fault(at, fmt.Sprintf("%q is no name of a variable", k), "use letters, digits and '_'; PEV_ is put before it")
+			t.fault(at, fmt.Sprintf("%q is not a valid variable name", k),
+				"use letters, digits and '_'; PEV_ is put before it")
 		case seen[upper] != "":
 			t.fault(at, fmt.Sprintf("is the same variable as %s: PEV_%s", seen[upper], upper), "remove one")
 		case strings.ContainsRune(t.p.GetPev()[k], 0):
@@ -58,7 +59,8 @@ func (t *translation) subnets() {
 		case s.GetSubnet() == "":
 			t.fault(at, "is missing", "write a subnet such as 10.1.2.0/24")
 		case err != nil || p.Bits() == 0:
-			t.fault(at, fmt.Sprintf("%q is no subnet", s.GetSubnet()), "write it like 10.1.2.0/24 or 2001:db8:7::/64")
+			t.fault(at, fmt.Sprintf("%q is not a subnet", s.GetSubnet()),
+				"write it like 10.1.2.0/24 or 2001:db8:7::/64")
 		case p.Masked() != p:
 			t.fault(at, fmt.Sprintf("%s is an address in a subnet", p), "write "+p.Masked().String())
 		case seen[p.String()]:
@@ -117,7 +119,8 @@ func (t *translation) criteria(at protoyaml.Path, text string) {
 	op := strings.TrimSpace(text[:len(text)-len(rest)])
 	n, err := strconv.ParseInt(strings.TrimSpace(rest), 10, 64)
 	if !slices.Contains([]string{"==", "!=", "<", ">", "<=", ">="}, op) || err != nil || n < 1 || n > math.MaxInt32 {
-		t.fault(at, fmt.Sprintf("%q is no criterion", text), `write one of == != < > <= >= and a number from 1 to 2147483647: ">= 10"`)
+		t.fault(at, fmt.Sprintf("%q is not a valid criterion", text),
+			`write one of == != < > <= >= and a number from 1 to 2147483647: ">= 10"`)
 		return
 	}
 	never := op == "<" && n == 1 || op == ">" && n == math.MaxInt32

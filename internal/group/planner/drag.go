@@ -132,7 +132,7 @@ func (w *work) together(r ranking) ranking {
 		}
 		order := ""
 		if d.leads() {
-			order = ", in the order of that one, which is more important"
+			order = ", in the node order of that more important group"
 			list := p.systemList()
 			slices.SortStableFunc(r.nodes, func(a, b ranked) int { return rankIn(list, a.node) - rankIn(list, b.node) })
 		}

@@ -165,7 +165,7 @@ func (w *work) summary() string {
 		}
 	}
 	if w.book.IntentOnline {
-		return g + " shall be online and is offline everywhere"
+		return g + " should be online, and is offline everywhere"
 	}
 	return g + " is offline"
 }
@@ -234,7 +234,7 @@ func whyOffline(g *v1.Group, b *statepb.Instance) string {
 	case g.GetFrozen():
 		return group + " is frozen"
 	}
-	return group + " is about to be decided on"
+	return group + " waits for the planner's next decision"
 }
 
 func whatIf(s *statepb.State, env Env, group, node string) string {

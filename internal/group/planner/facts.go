@@ -234,9 +234,10 @@ func (w *work) notProven(sp *spot) string {
 // detached says that the group goes on there without the cluster.
 func (w *work) detached(sp *spot) string {
 	if sp.member {
-		return fmt.Sprintf("%s is back and has yet to look at %s, which it was left running", sp.node, w.g.GetName())
+		return fmt.Sprintf("%s is back, and has not yet probed its detached group %s", sp.node, w.g.GetName())
 	}
-	return fmt.Sprintf("%s goes on on %s, which was detached: start it again, or if you are sure that it is off: holdfast node confirm-down %s", w.g.GetName(), sp.node, sp.node)
+	return fmt.Sprintf("%s still runs on %s, which was detached: start it again, or if you are sure that it is off: "+
+		"holdfast node confirm-down %s", w.g.GetName(), sp.node, sp.node)
 }
 
 func (w *work) stuckSentence(sp *spot) string {
@@ -245,7 +246,7 @@ func (w *work) stuckSentence(sp *spot) string {
 		because = " (" + m + ")"
 	}
 	return fmt.Sprintf("%s on %s could not be taken offline%s; something of it may still run: "+
-		"see to it on %s that nothing of it runs, then holdfast resource clear %s --node %s",
+		"make sure on %s that nothing of it runs, then holdfast resource clear %s --node %s",
 		r, sp.node, because, sp.node, r, sp.node)
 }
 

@@ -94,7 +94,7 @@ func (w *work) discardCopies() {
 			w.order(sp, wantOffline, nil, nil)
 			w.ledger.changed(sp)
 			w.decided("discard the paused copy of "+w.g.GetName()+" on "+sp.node, sp.node, nil,
-				"nothing can return to that copy any more")
+				"that copy can no longer resume")
 		}
 	}
 }
@@ -146,7 +146,7 @@ func (w *work) decideHandOver(h *spot) {
 	case w.transit(h) == held && awaits && w.transit(to) == held:
 		w.move(h, wantNothing, sent, peer)
 		w.ledger.changed(h)
-		w.receive(to, h, fmt.Sprintf("%s stands still on %s, and %s has all of it", g, h.node, peer))
+		w.receive(to, h, fmt.Sprintf("%s is paused on %s, and %s has all of its memory", g, h.node, peer))
 		b.MigratesTo, b.FailedOver = "", false
 	case w.transit(h) == held && awaits && w.inFlight(to): // its report is on its way
 	case w.transit(h) == held:

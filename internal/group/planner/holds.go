@@ -133,7 +133,8 @@ func (w *work) mustWait(sp *spot) string {
 		return fmt.Sprintf("%s on %s waits for an administrator (%s): holdfast resource clear-admin-wait %s --node %s",
 			r, sp.node, adminWaits[w.status(sp, sp.waiting[0]).GetAdminWait()], r, sp.node)
 	case len(sp.aborted) > 0 && sp.confirmed():
-		return fmt.Sprintf("taking %s offline on %s stopped half-way at %s: see to it, then repeat it with holdfast group offline %s --node %s (--force: whatever still fails)",
+		return fmt.Sprintf("taking %s offline on %s stopped half-way at %s: repair that, then repeat it with "+
+			"holdfast group offline %s --node %s (--force: whatever still fails)",
 			w.g.GetName(), sp.node, w.res[sp.aborted[0]].name, w.g.GetName(), sp.node)
 	}
 	return ""

@@ -76,14 +76,14 @@ func (w *work) refuseMigrate(op *v1.Operation) string {
 	h, to := w.home(), w.spot(op.GetNode())
 	switch {
 	case to == nil:
-		return "say where it shall go, with --to"
+		return "name the target with --to"
 	case w.book.GetMigratesTo() != "":
 		return fmt.Sprintf("%s is being moved to %s: wait until that has ended, or run holdfast group "+
 			"cancel-migration %[1]s", w.g.GetName(), w.book.GetMigratesTo())
 	case op.GetBandwidth() != 0 && w.immovable(to) == "" && !w.handsOver():
 		return fmt.Sprintf("the agent of %s takes no bandwidth: leave out --bandwidth", w.res[w.mover()].name)
 	case !w.complete(h) || h.takes(send):
-		return fmt.Sprintf("%s is not wholly online on %s: only what runs can be moved so", w.g.GetName(), h.node)
+		return fmt.Sprintf("%s is not wholly online on %s: only a running group can migrate", w.g.GetName(), h.node)
 	case w.immovable(to) != "":
 		return w.immovable(to)
 	}
@@ -136,7 +136,8 @@ func (w *work) operateMigrate() bool {
 		if w.book.Cause == "" {
 			w.book.Cause = w.loss(w.book.GetActive())
 		}
-		w.end(failed, fmt.Sprintf("%s: what has come to %s of it goes on there, and what has not is started there", w.book.GetCause(), to.node))
+		w.end(failed, fmt.Sprintf("%s: what has arrived on %s keeps running, and the rest starts there",
+			w.book.GetCause(), to.node))
 	case h.takes(send):
 		w.progress(w.book.GetWaiting())
 		return false
@@ -300,7 +301,8 @@ func (w *work) inherit() bool {
 		w.book.FailedOver = false
 		return true
 	}
-	w.bring(to, nil, or(w.book.GetCause(), g+" shall be online and is online nowhere"), "it was on its way there from "+from)
+	w.bring(to, nil, or(w.book.GetCause(), g+" should be online, and is online nowhere"),
+		"it was on its way there from "+from)
 	return true
 }
 

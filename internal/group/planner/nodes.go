@@ -192,7 +192,8 @@ func (p *pass) endNodeStops() {
 			p.endOperation(stop.op, running, "waiting: "+state.AwaitsCopy(p.s, node)+"; see holdfast task list")
 		case len(stop.busy) == 0 && len(stop.left) > 0:
 			slices.Sort(stop.left)
-			p.endOperation(stop.op, running, fmt.Sprintf("%s goes on on %s, and nothing else runs there: it leaves the cluster", list(stop.left), node))
+			p.endOperation(stop.op, running, fmt.Sprintf("%s stays running on %s, and nothing else runs there: it "+
+				"leaves the cluster", list(stop.left), node))
 		case len(stop.busy) == 0:
 			p.endOperation(stop.op, running, fmt.Sprintf("nothing runs on %s any more: it leaves the cluster", node))
 		default:

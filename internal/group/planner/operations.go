@@ -67,7 +67,7 @@ func (w *work) refuse(op *v1.Operation) string {
 // refuseManual: what no operation on the group gets past.
 func (w *work) refuseManual(op *v1.Operation) string {
 	if g := w.g.GetName(); !w.attr.manualOps {
-		return fmt.Sprintf("manualOps of %s is off: it is brought online and offline by itself only", g)
+		return fmt.Sprintf("manualOps of %s is off: only the cluster brings it online and offline", g)
 	}
 	if op.GetKind() == opOffline && !w.personWaits() { // a halt that stopped half-way is repeated
 		return ""
@@ -126,7 +126,7 @@ func (w *work) refuseSwitch(op *v1.Operation) string {
 	case op.GetNode() == h.node:
 		return fmt.Sprintf("%s is wanted online on %s already", g, h.node)
 	case op.GetPropagate() && op.GetNode() == "":
-		return "say where all of it shall go, with --to"
+		return "name the target with --to"
 	case len(h.stuck) > 0:
 		return w.stuckSentence(h)
 	}
@@ -242,7 +242,7 @@ func (w *work) begin() {
 				what = "go on, whatever fails"
 				w.clear(sp) // its agents repeat what is only ordered
 			}
-			w.takeOff(sp, "an administrator had the halt that had stopped half-way "+what)
+			w.takeOff(sp, "an administrator let the interrupted halt "+what)
 		}
 	case opSwitch:
 		b.Tried = nil

@@ -59,7 +59,7 @@ func (gr *group) takeOperation(op *v1.Operation) {
 				continue
 			}
 			if what = gr.describe(other); other.GetKind() == opOffline {
-				out = "have it forgotten with holdfast group flush "
+				out = "abandon it with holdfast group flush "
 			}
 		}
 		gr.endOperation(op, failed, fmt.Sprintf("operation %d (%s) is being carried out: wait until it has ended, or %s%s", id, what, out, gr.g.GetName()))

@@ -76,7 +76,7 @@ func (w *work) found() bool {
 	}
 	second := "a group that runs already is kept where it is"
 	if w.attr.pulledUp && !b.IntentOnline {
-		second = "externalStateChange has the rest of " + g + " follow"
+		second = "externalStateChange makes the rest of " + g + " follow"
 	}
 	switch {
 	case w.leaderless(best) != "":
@@ -179,7 +179,7 @@ func (w *work) relax() (relaxed *spot) {
 	starts := w.startsItself() && !b.AutoStarted && !b.HeldOffline && b.WaitsForNode == ""
 	why := w.byPeople()
 	if w.attr.pulledUp && !b.IntentOnline && !starts {
-		why = "externalStateChange has " + w.g.GetName() + " follow when something of it is started there"
+		why = "externalStateChange makes " + w.g.GetName() + " follow when something of it is started there"
 	}
 	if why == "" || w.held != "" || w.home() != nil || w.bestFound() != nil {
 		return nil
@@ -283,7 +283,7 @@ func (w *work) place() {
 		cause = fmt.Sprintf("%s had made room for %s", g, b.GivesWayTo)
 	}
 	if cause == "" {
-		cause = g + " shall be online and is online nowhere"
+		cause = g + " should be online, and is online nowhere"
 		if !search.wanted {
 			cause = g + " starts by itself when the cluster has started"
 		}

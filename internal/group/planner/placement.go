@@ -120,7 +120,8 @@ func (w *work) boundWhy(sp *spot) string {
 	case w.retrying(sp) && w.election != nil && b.GetRetries() > w.attr.onlineRetryLimit:
 		return fmt.Sprintf("%s has restarted on %s with its data, and leads again", w.election.Promotes, sp.node)
 	case w.retrying(sp):
-		return fmt.Sprintf("onlineRetryLimit has it tried on %s again (%d of %d)", sp.node, b.GetRetries(), w.attr.onlineRetryLimit)
+		return fmt.Sprintf("onlineRetryLimit allows another try on %s (%d of %d)", sp.node, b.GetRetries(),
+			w.attr.onlineRetryLimit)
 	case w.op != nil:
 		return sp.node + " was chosen when the switch began"
 	case w.election != nil && sp.node == b.GetLead().GetNode():

@@ -315,7 +315,7 @@ func (w *work) takenDown(h *spot) bool {
 			return true
 		}
 		w.unwant(why)
-		w.takeOff(h, why, "externalStateChange has the rest of "+w.g.GetName()+" follow")
+		w.takeOff(h, why, "externalStateChange makes the rest of "+w.g.GetName()+" follow")
 	case w.nothingLeft(wants):
 		w.unwant(why)
 		w.takeOff(h, why, "nothing of "+w.g.GetName()+" is left to be online")

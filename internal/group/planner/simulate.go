@@ -22,7 +22,7 @@ import (
 // stopped. Source is left to the caller.
 func Simulate(s *statepb.State, env Env, req *v1.SimulateRequest) *v1.SimulateResponse {
 	refuse := func(_, _ *v1.Configuration, _ bool) (*v1.Configuration, error) {
-		return nil, errors.New("this simulation does not know how documents are checked")
+		return nil, errors.New("this simulation can't check documents")
 	}
 	return SimulateWith(context.Background(), s, env, req, refuse)
 }

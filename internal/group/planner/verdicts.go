@@ -36,7 +36,7 @@ func (w *work) heed(sp *spot) v1.Verdict {
 		w.disable(sp, why)
 		w.switchOff(why + ", and took so long that it is not tried elsewhere")
 	case v1.Verdict_VERDICT_NOWHERE:
-		w.switchOff(why + ", and by the word of its script may not start elsewhere")
+		w.switchOff(why + ", and its script forbids a start elsewhere")
 	case v1.Verdict_VERDICT_NOT_HERE:
 		w.disable(sp, why)
 	case v1.Verdict_VERDICT_RESET:
@@ -124,7 +124,8 @@ func (w *work) clearFaults() {
 			w.book.ClearedMs = w.nowMs
 			w.again(sp)
 			w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil,
-				fmt.Sprintf("autoClearLimit has faults of %s cleared, for the %s of %d times", w.g.GetName(), ordinal(int(w.book.GetClears())), w.attr.autoClearLimit))
+				fmt.Sprintf("autoClearLimit clears the faults of %s, for the %s of %d times", w.g.GetName(),
+					ordinal(int(w.book.GetClears())), w.attr.autoClearLimit))
 		}
 	}
 	if retried {

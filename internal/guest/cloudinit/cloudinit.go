@@ -54,7 +54,7 @@ func (s Seed) files() (map[string][]byte, error) {
 			continue
 		}
 		if keys = append(keys, line); !publicKey.MatchString(line) {
-			return nil, errors.New("the key file has a line that is no public key; name the file that ends in .pub")
+			return nil, errors.New("the key file has a line that is not a public key; name the file that ends in .pub")
 		}
 	}
 	// A new instance id has cloud-init treat the clone as a new machine. JSON is YAML, too.

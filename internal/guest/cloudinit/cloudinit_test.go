@@ -11,7 +11,7 @@ func TestBadSeeds(t *testing.T) {
 		"would ignore":          {UserData: []byte("packages: [nginx]")},
 		"user data: yaml":       {UserData: []byte("#cloud-config\npackages: [nginx")},
 		"network configuration": {NetworkConfig: []byte("eth0")},
-		"no public key":         {Keys: []byte("ssh-ed25519 AAAAC3 a\nsomething else")},
+		"not a public key":      {Keys: []byte("ssh-ed25519 AAAAC3 a\nsomething else")},
 		"more than 4 MiB":       {UserData: make([]byte, maxSeed+1)},
 	} {
 		if _, err := s.Image(t.Context()); !strings.Contains(fmt.Sprint(err), want) {

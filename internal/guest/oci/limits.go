@@ -48,7 +48,7 @@ func ParseCapabilities(text string) (all []string, err error) {
 	}
 	for name := range strings.FieldsSeq(text) {
 		if name = strings.TrimPrefix(name, "CAP_"); !slices.Contains(capabilityNames, name) {
-			return nil, fmt.Errorf("%q is no capability; write names such as NET_RAW and SYS_NICE, or none", name)
+			return nil, fmt.Errorf("%q is not a capability; write names such as NET_RAW and SYS_NICE, or none", name)
 		}
 		all = append(all, "CAP_"+name)
 	}

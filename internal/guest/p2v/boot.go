@@ -150,7 +150,7 @@ func (s *system) adaptRoot(ctx context.Context, fstab string) (err error) {
 		}
 		dir := s.dir + e.point
 		if st, err := os.Lstat(dir); err != nil || !st.IsDir() {
-			return fmt.Errorf("%s of the copy is no directory", e.point)
+			return fmt.Errorf("%s of the copy is not a directory", e.point)
 		}
 		if err := p.mount(ctx, dir); err != nil {
 			return err

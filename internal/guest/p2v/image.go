@@ -49,7 +49,7 @@ func (s *Source) examineImage(ctx context.Context) error {
 		return fmt.Errorf("it refers to %q; if that is right, merge both with qemu-img convert", other)
 	case info.Format == raw:
 		if _, err := s.Machine.Run(ctx, `blkid -p "$1"`, s.path); err != nil {
-			return errors.New("it is no disk image: it has no known format, partition table or file system")
+			return errors.New("it is not a disk image: it has no known format, partition table or file system")
 		}
 		return nil
 	case info.Encrypted || !slices.Contains([]string{"qcow2", "vmdk", "vhdx", "vpc", "vdi"}, info.Format):

@@ -35,7 +35,7 @@ func Locate(text string, options []string) (m Machine, path string, err error) {
 	m.Host, path, _ = strings.Cut(strings.TrimPrefix(text, "ssh://"), "/")
 	u, err := url.Parse("ssh://" + m.Host)
 	if err != nil || !sshHost.MatchString(m.Host) || path == "" {
-		return m, "", fmt.Errorf("%q is no source; write a path, or ssh://[USER@]HOST[:PORT]/dev/DISK", text)
+		return m, "", fmt.Errorf("%q is not a source; write a path, or ssh://[USER@]HOST[:PORT]/dev/DISK", text)
 	}
 	m.ssh = []string{"ssh", "-T"}
 	for _, o := range slices.Concat(options, []string{"BatchMode=yes", "ConnectTimeout=20", "ServerAliveInterval=20"}) {

@@ -151,9 +151,9 @@ func TestBadSources(t *testing.T) {
 		qemu-img create -f qcow2 -b text -F raw overlay`)
 	remote := y.sshd()
 	for source, want := range map[string]string{
-		y.dir + "/text": "no disk image", y.dir + "/empty": "no disk image", y.dir + "/cut": "damaged",
+		y.dir + "/text": "not a disk image", y.dir + "/empty": "not a disk image", y.dir + "/cut": "damaged",
 		y.dir + "/overlay": `refers to "text"`, y.dir + "/gone": "does not exist", y.dir: "no disk",
-		remote + y.dir + "/it's gone": "does not exist", remote + y.dir + "/text": "no disk", remote: "no source",
+		remote + y.dir + "/it's gone": "does not exist", remote + y.dir + "/text": "no disk", remote: "not a source",
 	} {
 		if _, err := Open(t.Context(), source, y.sshOptions); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %s", source, err, want)

@@ -162,9 +162,9 @@ func (d Disk) Check(ctx context.Context) error {
 	case d.Guessed && is != "raw":
 		return fmt.Errorf("%s looks like an image of format %s: add ,format=%[2]s or ,format=raw", d.Path, is)
 	case d.Format != "raw" && is != d.Format:
-		return fmt.Errorf("%s is no image of format %s", d.Path, d.Format)
+		return fmt.Errorf("%s is not an image of format %s", d.Path, d.Format)
 	case d.Format == "raw" && size%512 != 0:
-		return fmt.Errorf("%s is no disk image: its %d bytes are not whole sectors", d.Path, size)
+		return fmt.Errorf("%s is not a disk image: its %d bytes are not whole sectors", d.Path, size)
 	}
 	return nil
 }
@@ -173,7 +173,7 @@ func checkISO(path string) error {
 	b, _, err := head(path)
 	// The first descriptor of ISO 9660, or of UDF, is in sector 16.
 	if err == nil && !slices.Contains([]string{"CD001", "BEA01"}, string(b[0x8001:0x8006])) {
-		return fmt.Errorf("%s is no image of a CD or DVD", path)
+		return fmt.Errorf("%s is not an image of a CD or DVD", path)
 	}
 	return err
 }

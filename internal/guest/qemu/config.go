@@ -168,7 +168,8 @@ func (c Config) conflicts() (errs []error) {
 	}
 	for _, word := range c.Extra {
 		refuse(slices.Contains([]string{"daemonize", "incoming", "no-shutdown", "preconfig"},
-			strings.TrimLeft(word, "-")) && word[0] == '-', "Arguments: %s takes the guest from the cluster's control",
+			strings.TrimLeft(word, "-")) && word[0] == '-',
+			"Arguments: %s would take the guest out of the cluster's control",
 			word)
 	}
 	return errs
@@ -224,7 +225,8 @@ func parseDisk(text string) (Disk, error) {
 	case err == nil && u.Scheme == "nbd+unix" && filepath.IsAbs(u.Query().Get("socket")):
 		d.Network, d.Server = "unix", u.Query().Get("socket")
 	default:
-		return d, fmt.Errorf("%q is no absolute path, nbd://HOST[:PORT]/NAME or nbd+unix:///NAME?socket=PATH", d.Path)
+		return d, fmt.Errorf("%q is not an absolute path, nbd://HOST[:PORT]/NAME or nbd+unix:///NAME?socket=PATH",
+			d.Path)
 	}
 	d.Export = strings.TrimPrefix(u.Path, "/")
 	return d, nil

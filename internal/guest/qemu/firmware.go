@@ -87,7 +87,7 @@ func (c Config) FindFirmware() (Firmware, error) {
 		switch {
 		case err != nil || !d.suits(machine):
 		case ownErr == nil && own.Mode().IsRegular() && own.Size() != template.Size():
-			missing = fmt.Errorf("%s is for a firmware of another size than this node's, whose variables are like %s",
+			missing = fmt.Errorf("%s does not fit this node's firmware, whose variables have the size of %s",
 				c.FirmwareVariables, f.Variables)
 		default:
 			return f, nil

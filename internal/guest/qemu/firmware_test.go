@@ -31,7 +31,7 @@ func TestFindFirmware(t *testing.T) {
 	for _, c := range []struct{ machine, variables, want string }{
 		{"q35", "", "60-large"},
 		{"pc-q35-7.2", write("own.fd", "xx"), "70-small"},
-		{"q35", write("odd.fd", "x"), "another size"},
+		{"q35", write("odd.fd", "x"), "does not fit"},
 		{"pc", "", "install ovmf"},
 	} {
 		f, err := Config{Firmware: UEFI, Machine: c.machine, FirmwareVariables: c.variables}.FindFirmware()

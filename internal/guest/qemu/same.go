@@ -103,7 +103,8 @@ func (c Config) MarkDisks() (tokens []string, remove func(), err error) {
 			err = os.WriteFile(mark, nil, 0o600)
 		}
 		if err != nil {
-			return nil, remove, fmt.Errorf("no mark can be put beside %s to see who shares it: %w", path, err)
+			return nil, remove, fmt.Errorf("can't write a file beside %s to check that both nodes share it: %w", path,
+				err)
 		}
 		tokens, marks = append(tokens, token), append(marks, mark)
 	}

@@ -112,7 +112,7 @@ func Dial(ctx context.Context, socket string) (*Client, error) {
 	case <-c.done:
 		err = ErrClosed
 	case <-ctx.Done():
-		err = fmt.Errorf("QEMU does not greet: %w", ctx.Err())
+		err = fmt.Errorf("QEMU's monitor sends no greeting: %w", ctx.Err())
 	}
 	if err != nil {
 		c.Close()

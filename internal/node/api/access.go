@@ -310,7 +310,7 @@ func allowed(st *statepb.State, caller Caller, need permission, request any) err
 	u := st.GetUsers()[caller.User]
 	if u == nil {
 		return fail(CodeNotAllowed, "an administrator adds users with: holdfast user add NAME --role ROLE",
-			"%s is no user of this cluster", cmp.Or(caller.Who, "the caller"))
+			"%s is not a user of this cluster", cmp.Or(caller.Who, "the caller"))
 	}
 	if may(st, u, need, request) {
 		return nil

@@ -66,7 +66,7 @@ func (l *look) gainsAction(r *v1.Resource, action string) bool {
 // renewTypes commits the configuration as it is, with the bundled types of this program.
 func (s *server) renewTypes(ctx context.Context, l *look) error {
 	if len(l.versionConditions()) > 0 {
-		return fail(CodeConflict, "upgrade all nodes; holdfast cluster security shows who runs what",
+		return fail(CodeConflict, "upgrade all nodes; holdfast cluster security shows their versions",
 			"the action is new, and the members run different versions")
 	}
 	cfg := config.Complete(state.Configuration(l.State), catalog.Types())
@@ -79,11 +79,13 @@ func (l *look) knowsAction(r *v1.Resource, action string) error {
 	known := l.GetTypes()[r.GetType()].GetSupportedActions()
 	switch {
 	case action == "":
-		return fail(CodeBadRequest, "holdfast type show "+r.GetType()+" lists those that it knows", "name an action")
+		return fail(CodeBadRequest, "holdfast type show "+r.GetType()+" lists its actions", "name an action")
 	case slices.Contains(known, action):
 		return nil
 	case len(known) == 0:
-		return fail(CodeConflict, "a type of scripts names its actions in supportedActions", "resource %s is of type %s, which knows no actions", r.GetName(), r.GetType())
+		return fail(CodeConflict, "a type of scripts names its actions in supportedActions",
+			"resource %s is of type %s, which has no actions", r.GetName(), r.GetType())
 	}
-	return fail(CodeNotFound, protoyaml.DidYouMean(action, known, "actions"), "resource %s is of type %s, which knows no action %q", r.GetName(), r.GetType(), printable(action))
+	return fail(CodeNotFound, protoyaml.DidYouMean(action, known, "actions"),
+		"resource %s is of type %s, which has no action %q", r.GetName(), r.GetType(), printable(action))
 }

@@ -111,8 +111,8 @@ func (l *look) tooNew(cl *v1.Cluster) (faults []config.Fault) {
 	check := func(path, value string, has func(*v1.Cluster) bool) {
 		if has(cl) && !has(l.GetCluster()) && l.GetProtocol() < state.AutoProtocol {
 			faults = append(faults, config.Fault{Path: path,
-				Problem: "can't " + value + " while a member runs a program that does not know that",
-				Fix:     "upgrade all nodes; holdfast cluster security shows who runs what"})
+				Problem: "can't " + value + " while a member runs an older release",
+				Fix:     "upgrade all nodes; holdfast cluster security shows their versions"})
 		}
 	}
 	check("cluster, timers.peerinact", "be auto", func(c *v1.Cluster) bool { return c.GetTimers().GetPeerinactAuto() })
@@ -149,7 +149,7 @@ func atNextStart(s *statepb.State, cfg *v1.Configuration) (out []*v1.Fault) {
 			out = append(out, &v1.Fault{
 				Note: true, Path: fmt.Sprintf("group %s, resource %s", k.Group, k.Resource),
 				Problem: fmt.Sprintf("runs on %s and keeps %s as it was started with until it is offline", k.Node, strings.Join(k.Changed, ", ")),
-				Fix:     "for the new values to take effect take it offline and online again",
+				Fix:     "to apply the new values, take it offline and online again",
 			})
 		}
 	}

@@ -16,8 +16,8 @@ func (l *look) unknownContainers(cfg *v1.Configuration) (faults []config.Fault) 
 	for _, g := range cfg.GetGroups() {
 		if l.GetProtocol() < containerProtocol && slices.ContainsFunc(g.GetResources(), isContainer) {
 			faults = append(faults, config.Fault{Path: "group " + g.GetName(),
-				Problem: "a member runs a program that does not know containers",
-				Fix:     "upgrade all nodes; holdfast cluster security shows who runs what"})
+				Problem: "a member runs an older release without containers",
+				Fix:     "upgrade all nodes; holdfast cluster security shows their versions"})
 		}
 	}
 	return faults

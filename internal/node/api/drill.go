@@ -140,13 +140,14 @@ func (d *drill) placement(env planner.Env) {
 	}
 }
 
-var errNotThere = errors.New("nothing can be asked there")
+var errNotThere = errors.New("no check can run there")
 
 // probed: the agents of the node know the group.
 func (d *drill) probed() error {
 	on := d.GetGroupStatus()[d.g.GetName()].GetNodes()[d.node]
 	if !d.anyMember([]string{d.node}) || on == nil {
-		d.found("probed", "", "", v1.DrillResult_DRILL_RESULT_FAILED, d.node+" is not in the cluster: nothing can be looked at there")
+		d.found("probed", "", "", v1.DrillResult_DRILL_RESULT_FAILED,
+			d.node+" is not in the cluster: no check can run there")
 		return errNotThere
 	}
 	if !on.GetProbed() {
@@ -187,7 +188,9 @@ func (d *drill) resources(ctx context.Context, limit time.Duration) error {
 		case online(st):
 			d.found("monitor", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_PASSED, "it is online there already")
 		case len(actions) == 0:
-			d.found("", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_NONE, "its type knows no check (an action called "+strings.Join(drillActions, " or ")+", or ending in "+drillSuffix+")")
+			d.found("", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_NONE,
+				"its type has no check (an action called "+strings.Join(drillActions,
+					" or ")+", or ending in "+drillSuffix+")")
 		}
 		if d.operations(r) == v1.Operations_OPERATIONS_NONE || online(st) || r.Enabled != nil && !r.GetEnabled() {
 			continue
@@ -206,7 +209,8 @@ func (d *drill) resources(ctx context.Context, limit time.Duration) error {
 				if ctx.Err() == nil {
 					return err
 				}
-				d.found(one.action, one.r.GetName(), one.r.GetType(), v1.DrillResult_DRILL_RESULT_UNKNOWN, "the time was over before it was run")
+				d.found(one.action, one.r.GetName(), one.r.GetType(), v1.DrillResult_DRILL_RESULT_UNKNOWN,
+					"the drill timed out before this check")
 				continue
 			}
 			begun[op.GetId()] = one
@@ -270,7 +274,7 @@ func (d *drill) report() *v1.DrillGroupResponse {
 	resp := &v1.DrillGroupResponse{Source: d.source(), Group: d.g.GetName(), Node: d.node, Checks: d.checks, Would: failed == 0 && unknown == 0}
 	rest := ""
 	if none > 0 {
-		rest = fmt.Sprintf("; %s could not be looked at", human.Count(none, "resource"))
+		rest = fmt.Sprintf("; %s could not be checked", human.Count(none, "resource"))
 	}
 	switch {
 	case failed > 0:

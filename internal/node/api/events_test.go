@@ -120,7 +120,8 @@ func TestExplainEventOfLongAgo(t *testing.T) {
 		s.Decisions = []*v1.Decision{{Number: 400, TimeMs: 90_000, Group: "web", Action: "online web on n3", Reasons: []string{"ip faulted on n1"}, WouldChange: []string{"a restart"}}}
 	})
 	c := v1.NewExplainServiceClient(client, url)
-	for number, want := range map[uint64]string{11: "it came of decision 7: online web on n2", 12: "it led to decision 9: offline web on n1", 90: "it led to decision 400: online web on n3"} {
+	for number, want := range map[uint64]string{11: "it was caused by decision 7: online web on n2",
+		12: "it led to decision 9: offline web on n1", 90: "it led to decision 400: online web on n3"} {
 		r, err := c.Event(t.Context(), connect.NewRequest(&v1.ExplainEventRequest{Number: number}))
 		if err != nil {
 			t.Fatal(err)
@@ -166,12 +167,12 @@ func TestExplainEventAlone(t *testing.T) {
 		number                 uint64
 		summary, before, after string
 	}{
-		{1, "nothing was decided because of it, as far as it is kept", "", "6"},
-		{2, "it came of decision 1: online web on n1", "", "3"},
-		{5, "it came of decision 2: online all on n2", "", ""},
+		{1, "no stored decision followed from it", "", "6"},
+		{2, "it was caused by decision 1: online web on n1", "", "3"},
+		{5, "it was caused by decision 2: online all on n2", "", ""},
 		{6, "it led to decision 3: online web on n2", "1", "7-8"},
-		{7, "it came of decision 3: online web on n2", "2-3 6", "8"},
-		{12, "it came of decision 4: offline web on n2", "2-3 7-11", "13"},
+		{7, "it was caused by decision 3: online web on n2", "2-3 6", "8"},
+		{12, "it was caused by decision 4: offline web on n2", "2-3 7-11", "13"},
 		{13, "the agent of ip on n2 reported it; nothing was decided because of it", "2-3 7-12", ""},
 	} {
 		r, err := c.Event(t.Context(), connect.NewRequest(&v1.ExplainEventRequest{Number: test.number}))

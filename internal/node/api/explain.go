@@ -115,7 +115,7 @@ func (x *explanation) resource(r *v1.Resource, node string) *v1.ExplainedResourc
 	}
 	switch {
 	case on.GetDetached():
-		out.Reasons = []string{node + " left the cluster and let it go on: nobody looks at it"}
+		out.Reasons = []string{node + " left the cluster and kept it running: nobody monitors it"}
 		return out
 	case state.MemberOf(x.State, node) == nil || on == nil:
 		out.Reasons = []string{node + " is not in the cluster, so nothing is known of it there"}
@@ -166,7 +166,8 @@ func (x *explanation) reasons(r *v1.Resource, node string, st *v1.ResourceStatus
 		for _, name := range state.Differ(started, now) {
 			changed = append(changed, fmt.Sprintf("%s %q (configured is %q)", name, started[name], now[name]))
 		}
-		said("it was started with other attributes than it has in the configuration by now, and keeps them until it is offline: %s", strings.Join(changed, ", "))
+		said("its attributes have changed, and it keeps the old ones until it is offline: %s",
+			strings.Join(changed, ", "))
 	}
 	if busy := x.busyWith(st); busy != "" {
 		said("its agent %s", busy)
@@ -178,7 +179,8 @@ func (x *explanation) reasons(r *v1.Resource, node string, st *v1.ResourceStatus
 		said("it could not be taken offline: something of it may still run, so its group starts nowhere else")
 	}
 	if st.GetMonitorTimedOut() {
-		said("its last monitor did not end in its time (monitorTimeout %s)", protoyaml.Duration(x.limits(r).GetMonitorTimeout().AsDuration()))
+		said("its last monitor timed out (monitorTimeout %s)",
+			protoyaml.Duration(x.limits(r).GetMonitorTimeout().AsDuration()))
 	}
 	if st.GetMonitorUnsure() {
 		said("its last monitors could not tell: it was online before, and nobody knows whether it still is")
@@ -213,12 +215,15 @@ func (x *explanation) afterFault(r *v1.Resource, st *v1.ResourceStatus) (out []s
 		out = append(out, "it is critical: its fault takes the group off the node")
 	}
 	if v := map[v1.Verdict]string{
-		v1.Verdict_VERDICT_NOWHERE:      "its script says that it would fail everywhere: the group is not started elsewhere by itself",
-		v1.Verdict_VERDICT_NOT_HERE:     "its script says that this node is not to be used for the group until an administrator enables it",
-		v1.Verdict_VERDICT_RESET:        "its failure demands that the node is reset (fail-fast)",
-		v1.Verdict_VERDICT_NEITHER:      "its script did not end in time: the group is started neither here nor elsewhere until an administrator enables it",
+		v1.Verdict_VERDICT_NOWHERE: "its script says that it would fail everywhere: the group is not started " +
+			"elsewhere by itself",
+		v1.Verdict_VERDICT_NOT_HERE: "its script says that this node is not to be used for the group until an " +
+			"administrator enables it",
+		v1.Verdict_VERDICT_RESET: "its failure demands that the node is reset (fail-fast)",
+		v1.Verdict_VERDICT_NEITHER: "its script timed out: the group starts nowhere until an administrator " +
+			"enables it",
 		v1.Verdict_VERDICT_PASSING:      "its volumes or its address were not available: Holdfast clears the fault",
-		v1.Verdict_VERDICT_HALT_ABORTED: "its halt stopped half-way: a person has to look",
+		v1.Verdict_VERDICT_HALT_ABORTED: "its halt stopped half-way: an administrator must check it",
 	}[st.GetVerdict()]; v != "" {
 		out = append(out, v)
 	}
@@ -247,7 +252,7 @@ func (x *explanation) whyWanted(r *v1.Resource, node string) []string {
 	case want == v1.Want_WANT_OFFLINE:
 		return append([]string{fmt.Sprintf("%s is not wanted online on %s", g, node)}, x.whyNot(node)...)
 	}
-	return []string{fmt.Sprintf("nothing is wanted of %s on %s: it is left as it is and watched", g, node)}
+	return []string{fmt.Sprintf("%s has no order on %s: Holdfast only monitors it", g, node)}
 }
 
 // broughtTo is the newest decision that brought the group to a node.

@@ -118,7 +118,7 @@ func (l *look) whyHere(g *v1.Group, node string) string {
 	case on.GetWant() == v1.Want_WANT_OFFLINE:
 		return "it is being taken offline there"
 	}
-	return "it was found running there, and nothing is wanted of it"
+	return "it was found running there, and has no order"
 }
 
 // ifLost says what the loss of a node would do to the groups that run there.
@@ -355,15 +355,15 @@ func summaryOf(e *v1.Event, d *v1.Decision, led bool) string {
 	case strings.HasPrefix(e.GetCode(), "audit."):
 		return "somebody asked for it: " + e.GetMessage()
 	case d != nil && !led:
-		return fmt.Sprintf("it came of decision %d: %s", d.GetNumber(), d.GetAction())
+		return fmt.Sprintf("it was caused by decision %d: %s", d.GetNumber(), d.GetAction())
 	case d != nil:
 		return fmt.Sprintf("it led to decision %d: %s", d.GetNumber(), d.GetAction())
 	case e.GetDecision() != 0:
-		return fmt.Sprintf("it came of decision %d, which is not kept any more", e.GetDecision())
+		return fmt.Sprintf("it was caused by decision %d, which is not kept any more", e.GetDecision())
 	case e.GetResource() != "":
 		return fmt.Sprintf("the agent of %s on %s reported it; nothing was decided because of it", e.GetResource(), e.GetNode())
 	}
-	return "nothing was decided because of it, as far as it is kept"
+	return "no stored decision followed from it"
 }
 
 // wouldChange says what would have led to something else.
@@ -390,13 +390,13 @@ func (l *look) otherFault(e *v1.Event) (out []string) {
 	limits := x.limits(r)
 	out = append(out, fmt.Sprintf("with restartLimit above %d it would have been restarted on %s once more", limits.GetRestartLimit(), e.GetNode()))
 	if limits.GetToleranceLimit() == 0 {
-		out = append(out, "with toleranceLimit above 0 the first unexpected offline monitors would have been forgiven")
+		out = append(out, "with toleranceLimit above 0 the first unexpected offline monitors would have been tolerated")
 	}
 	if r.Critical == nil || r.GetCritical() {
 		out = append(out, "with critical: false, and no critical resource that requires it, "+g.GetName()+" would have stayed")
 	}
 	if l.faultsManaged(g, r) {
-		out = append(out, "with manageFaults: none nothing would have been done before an administrator looked")
+		out = append(out, "with manageFaults: none, Holdfast would have waited for an administrator")
 	}
 	return out
 }

@@ -197,9 +197,10 @@ func (s *resourceServer) ClearAdminWait(ctx context.Context, req *connect.Reques
 			if c.GetNode() != "" {
 				what += " on " + c.GetNode()
 			}
-			return nil, fail(CodeConflict, "holdfast resource show "+c.GetResource()+" shows how it is", "%s", what)
+			return nil, fail(CodeConflict, "holdfast resource show "+c.GetResource()+" shows its state", "%s", what)
 		}
-		return nil, fail(CodeConflict, "holdfast group show "+g.GetName()+" shows how it is", "%s waits for an administrator", what)
+		return nil, fail(CodeConflict, "holdfast group show "+g.GetName()+" shows its state",
+			"%s waits for an administrator", what)
 	}
 	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_ClearAdminWait{ClearAdminWait: c}}); err != nil {
 		return nil, err

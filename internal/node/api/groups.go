@@ -56,7 +56,7 @@ func (s *server) begin(ctx context.Context, op *v1.Operation) (*v1.Operation, er
 	}
 	if op.GetKind() == v1.OperationKind_OPERATION_KIND_GROUP_SWITCH && g.GetParallel() && !g.GetHybrid() {
 		return nil, fail(CodeConflict, "take one instance offline and another online: holdfast group offline "+g.GetName()+" --node NODE",
-			"group %s is parallel: it runs on all of its nodes, so that there is nowhere to move it", g.GetName())
+			"group %s is parallel: it runs on all of its nodes, so it can't be moved", g.GetName())
 	}
 	return s.operate(ctx, op)
 }

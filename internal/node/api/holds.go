@@ -109,7 +109,7 @@ func (l *look) holdsOn(g *v1.Group, node string) (out []*v1.Hold) {
 	at := " --node " + node
 	if text := cmp.Or(on.GetDisabled(), l.GetGroupStatus()[name].GetDisabled()[node]); text != "" || slices.Contains(g.GetDisabledNodes(), node) {
 		if text == "" {
-			text = "the configuration says so (disabledNodes)"
+			text = "it is in disabledNodes of the configuration"
 		}
 		l.told(hold(v1.HoldKind_HOLD_KIND_DISABLED, "", "holdfast group enable "+name+at), text, "GroupService/Disable", "group "+name)
 	}
@@ -168,9 +168,9 @@ func (l *look) resourceHolds(r *v1.Resource, on *statepb.GroupOnNode, node strin
 // adminWait says in words what a resource waits for a person with.
 func adminWait(w v1.AdminWait) string {
 	return map[v1.AdminWait]string{
-		v1.AdminWait_ADMIN_WAIT_OFFLINE_HUNG:        "did not go offline in its time",
+		v1.AdminWait_ADMIN_WAIT_OFFLINE_HUNG:        "did not go offline in time",
 		v1.AdminWait_ADMIN_WAIT_OFFLINE_INEFFECTIVE: "is still online after it was taken offline",
-		v1.AdminWait_ADMIN_WAIT_ONLINE_HUNG:         "did not come online in its time",
+		v1.AdminWait_ADMIN_WAIT_ONLINE_HUNG:         "did not come online in time",
 		v1.AdminWait_ADMIN_WAIT_ONLINE_INEFFECTIVE:  "is not online after it was brought online",
 		v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE:  "went offline by itself",
 		v1.AdminWait_ADMIN_WAIT_MONITOR_HUNG:        "does not answer its monitor",

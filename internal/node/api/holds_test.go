@@ -243,7 +243,7 @@ func TestSnapshots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Users = map[string]*v1.User{"ann": {Name: "ann"}}
+	s.Users = map[string]*v1.User{"annika": {Name: "annika"}}
 	s.Invitations = map[string]*statepb.Invitation{"x": {Id: "x", SecretHash: []byte("secret")}}
 	s.HeartbeatKey = &statepb.Rotation{Current: &statepb.Secret{Generation: 3, Fingerprint: []byte("thumbprint")}}
 	s.Events = []*v1.Event{{Number: 1, Message: "past"}}
@@ -253,7 +253,7 @@ func TestSnapshots(t *testing.T) {
 	s.GroupStatus["g"].Freeze = &statepb.Freeze{By: "root", Reason: `quo"tes: and # more`}
 	s.Signals = map[string]*statepb.Signal{"disk": {Nodes: map[string]*statepb.SignalValue{"n1": {Value: 12}}}}
 	text := Snapshot(s)
-	for _, secret := range []string{"hunter2", "ann", "secret", "thumbprint", "past"} {
+	for _, secret := range []string{"hunter2", "annika", "secret", "thumbprint", "past"} {
 		if strings.Contains(string(text), secret) {
 			t.Errorf("the snapshot has %q:\n%s", secret, text)
 		}

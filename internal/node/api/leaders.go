@@ -65,8 +65,8 @@ func (l *look) unknownReplication(cfg *v1.Configuration) (faults []config.Fault)
 		e := state.ElectionOf(g)
 		if e != nil && (e.Replication != 0 || e.HasLossLimit) && l.GetProtocol() < state.LeadProtocol {
 			faults = append(faults, config.Fault{Path: "group " + g.GetName(),
-				Problem: "a member runs a program that knows neither Replication nor LossLimit",
-				Fix:     "upgrade all nodes; holdfast cluster security shows who runs what"})
+				Problem: "a member runs an older release without Replication and LossLimit",
+				Fix:     "upgrade all nodes; holdfast cluster security shows their versions"})
 		}
 	}
 	return faults

@@ -60,7 +60,8 @@ func (s *nodeServer) Invite(ctx context.Context, req *connect.Request[v1.InviteN
 		valid = defaultTokenLife
 	}
 	if valid < MinTokenLife || valid > MaxTokenLife {
-		return nil, fail(CodeBadRequest, "", "a token is good for %s to %s, not for %s", MinTokenLife, MaxTokenLife, valid)
+		return nil, fail(CodeBadRequest, "", "a token is valid for %s to %s, not for %s", MinTokenLife, MaxTokenLife,
+			valid)
 	}
 	if node, err = l.invited(node); err != nil {
 		return nil, err
@@ -247,7 +248,8 @@ func (s *clusterServer) Rotate(ctx context.Context, req *connect.Request[v1.Rota
 	c := &statepb.Rotate{What: what, Node: l.local.Node}
 	if r := rotationOf(l.State, what); what != statepb.Rotate_WHAT_CERTIFICATES {
 		if r.GetPhase() != statepb.RotationPhase_ROTATION_PHASE_UNSPECIFIED {
-			return nil, fail(CodeConflict, "holdfast cluster security shows how far it is", "a rotation is under way already")
+			return nil, fail(CodeConflict, "holdfast cluster security shows its progress",
+				"a rotation is under way already")
 		}
 		if !l.quorum() {
 			return nil, fail(CodeNoQuorum, "", "no quorum: %s can't change anything now", l.local.Node)

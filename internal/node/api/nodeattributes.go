@@ -55,8 +55,8 @@ func (s *nodeAttributeServer) Set(ctx context.Context, req *connect.Request[v1.S
 		return nil, err
 	}
 	if l.GetProtocol() < state.CloneProtocol {
-		return nil, fail(CodeConflict, "upgrade all nodes; holdfast cluster security shows who runs what",
-			"a member runs a program that knows no node attributes")
+		return nil, fail(CodeConflict, "upgrade all nodes; holdfast cluster security shows their versions",
+			"a member runs an older release without node attributes")
 	}
 	if fromAgent(ctx, req) {
 		// Without a lease an agent can only be stopping, and some repeat a failed call for ever. What they say about

@@ -150,7 +150,8 @@ func (s *server) newest(ctx context.Context, kind v1.OperationKind, node string)
 			return op, nil
 		}
 	}
-	return nil, fail(CodeInternal, "holdfast status shows whether it runs", "the operation was committed, but is not in the log of operations")
+	return nil, fail(CodeInternal, "holdfast status shows whether it runs",
+		"the operation was committed, but is not in the list of operations")
 }
 
 const (
@@ -175,13 +176,13 @@ func (s *nodeServer) SetLoad(ctx context.Context, req *connect.Request[v1.SetNod
 	}
 	for _, dim := range state.SortedKeys(m.GetLoad()) {
 		if dim == "" || m.GetLoad()[dim] < 0 {
-			return nil, fail(CodeBadRequest, "", "a load has a name, and is 0 or more")
+			return nil, fail(CodeBadRequest, "", "a load needs a name, and a value of 0 or more")
 		}
 	}
 	life := defaultLoadLife
 	if ttl := m.GetTimeToLive(); ttl != nil {
 		if life = ttl.AsDuration(); ttl.CheckValid() != nil || life < time.Second || life > maxLoadLife {
-			return nil, fail(CodeBadRequest, "", "a load counts for 1s to %v", maxLoadLife)
+			return nil, fail(CodeBadRequest, "", "a load is valid for 1s to %v", maxLoadLife)
 		}
 	}
 	c := &statepb.SetLoad{Node: m.GetNode(), Load: m.GetLoad(), UntilMs: l.clockMs() + life.Milliseconds()}
@@ -215,7 +216,8 @@ func (s *nodeServer) Stop(ctx context.Context, req *connect.Request[v1.StopNodeR
 		return nil, err
 	}
 	if req.Msg.GetEvacuate() && req.Msg.GetDetach() {
-		return nil, fail(CodeBadRequest, "choose one of them", "what is detached goes on where it is: it can't move away, too")
+		return nil, fail(CodeBadRequest, "choose one of them",
+			"detached groups stay on their node, so they can't also be evacuated")
 	}
 	op, err := s.operate(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: req.Msg.GetNode(),
 		Evacuate: req.Msg.GetEvacuate(), Detach: req.Msg.GetDetach()})

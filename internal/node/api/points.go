@@ -175,7 +175,8 @@ func (l *look) quorumConditions() (out []*v1.Condition) {
 		switch {
 		case st == nil:
 		case st.Abstains:
-			add(warning, "point-abstains", "coordination point %s has forgotten what it promised and does nothing until it is added anew: holdfast quorum replace %s NAME, with a new token or another disk",
+			add(warning, "point-abstains", "coordination point %s has lost its state, and does not vote until it is "+
+				"replaced: holdfast quorum replace %s NAME, with a new token or another disk",
 				p.GetName(), p.GetName())
 		case st.Known && !st.Reachable && st.For >= PointGrace:
 			why := ""

@@ -155,7 +155,8 @@ func (c *pointChange) check() error {
 	for _, spec := range c.req.GetAdd() {
 		name := spec.GetName()
 		if !isName(name) {
-			bad(name, "name", fmt.Sprintf("%q is no name", name), "use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them")
+			bad(name, "name", fmt.Sprintf("%q is not a valid name", name),
+				"use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them")
 		}
 		if adds[name] {
 			bad(name, "", "is named twice", "give each point a name of its own")
@@ -199,7 +200,8 @@ func (c *pointChange) checkPaths(d *v1.LockDiskSpec, bad func(problem, fix strin
 			}
 		}
 		if p := paths[node]; !filepath.IsAbs(p) {
-			bad(fmt.Sprintf("%s, %q, is not absolute", where, p), "write it from / on; names that stay the same after a restart are under /dev/disk/by-id")
+			bad(fmt.Sprintf("%s, %q, is not absolute", where, p),
+				"begin it with /; stable names are under /dev/disk/by-id")
 		}
 	}
 }
@@ -303,7 +305,8 @@ func (c *pointChange) checkResult() error {
 		case n > 3:
 			next = "to put one in the place of another: holdfast quorum replace OLD NEW"
 		}
-		return fail(CodeConflict, next, "this would make %d coordination points (%s): one or three are possible, since of an even number the loss of half would be the loss of all", n, strings.Join(names, ", "))
+		return fail(CodeConflict, next, "this would make %d coordination points (%s): use one or three, because an "+
+			"even number tolerates no more failures than one point less", n, strings.Join(names, ", "))
 	}
 	return nil
 }
@@ -329,7 +332,7 @@ func (s *quorumServer) prepare(ctx context.Context, c *pointChange) (points []*v
 		for _, used := range c.GetWitness().GetPoints() {
 			if d := p.GetLockDisk().GetDisk(); d != "" && d == used.GetLockDisk().GetDisk() {
 				faults = append(faults, &v1.Fault{Path: protoyaml.Object("point", p.GetName()).String(), Problem: fmt.Sprintf("it is the disk of %s, which is in use", used.GetName()),
-					Fix: "if it shall be used anew, take it out and format it first"})
+					Fix: "to use it again, remove it and format it first"})
 			}
 		}
 	}
@@ -403,7 +406,8 @@ func (s *quorumServer) tryFrom(ctx context.Context, c *pointChange, points []*v1
 				notAsked = append(notAsked, a.node)
 			}
 		case a.err != nil:
-			faults = append(faults, &v1.Fault{Path: path, Problem: "the node can't be asked whether it reaches the point: " + a.err.Error(), Fix: "start it, or go on without its word with --force"})
+			faults = append(faults, &v1.Fault{Path: path, Problem: "the node can't be asked whether it reaches the " +
+				"point: " + a.err.Error(), Fix: "start it, or skip it with --force"})
 		case a.resp.GetProblem() != "":
 			faults = append(faults, &v1.Fault{Path: path, Problem: a.resp.GetProblem(), Fix: c.fixFor(a.node, a.point, a.resp)})
 		}
@@ -422,7 +426,7 @@ func (c *pointChange) fixFor(node, point string, r *v1.TryPointResponse) string 
 	_, isArbiter := c.tokens[point]
 	switch {
 	case isArbiter && r.GetOther():
-		return "look what answers at that address from this node"
+		return "check from this node what answers at that address"
 	case isArbiter || node == c.local.Node:
 		return ""
 	}
@@ -445,7 +449,8 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 	case i < 0:
 		return nil, fail(CodeNotFound, "holdfast quorum show lists them", "there is no coordination point %s", q.GetPoint())
 	case w.Points[i].GetLockDisk() == nil:
-		return nil, fail(CodeBadRequest, "an arbiter that has moved is put in its own place: holdfast quorum replace "+q.GetPoint()+" "+q.GetPoint(), "%s is an arbiter, and has no path", q.GetPoint())
+		return nil, fail(CodeBadRequest, "if the arbiter has moved, replace it by itself: holdfast quorum "+
+			"replace "+q.GetPoint()+" "+q.GetPoint(), "%s is an arbiter, and has no path", q.GetPoint())
 	case w.GetWanted() != nil:
 		return nil, fail(CodeConflict, "follow it with: holdfast quorum show", "the coordination points are being changed to %s; wait until that is done", pointNames(w.GetWanted().GetPoints()))
 	}
@@ -456,7 +461,7 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 	}
 	for _, node := range slices.Sorted(maps.Keys(q.GetPaths())) {
 		if !isName(node) {
-			return nil, fail(CodeBadRequest, "", "%q is no name of a node", node)
+			return nil, fail(CodeBadRequest, "", "%q is not a valid node name", node)
 		}
 		if d.Paths == nil {
 			d.Paths = map[string]string{}
@@ -467,7 +472,8 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 	}
 	for _, path := range append(slices.Collect(maps.Values(d.GetPaths())), d.GetPath()) {
 		if !filepath.IsAbs(path) {
-			return nil, fail(CodeBadRequest, "write it from / on; names that stay the same after a restart are under /dev/disk/by-id", "the path %q is not absolute", path)
+			return nil, fail(CodeBadRequest, "begin it with /; stable names are under /dev/disk/by-id",
+				"the path %q is not absolute", path)
 		}
 	}
 	resp := &v1.SetPointPathsResponse{Point: p}
@@ -517,7 +523,7 @@ func (s *quorumServer) Watch(ctx context.Context, req *connect.Request[v1.WatchQ
 		msg := &v1.WatchQuorumResponse{Points: w.GetPoints(), Votes: state.WitnessID(l.State) != 0, Done: w.GetWanted() == nil && !l.local.Joint}
 		switch {
 		case !msg.Done && w.GetWanted() == nil:
-			msg.Progress = "the points before are still asked"
+			msg.Progress = "the previous points are still in use"
 		case !msg.Done && l.local.Leader == "":
 			msg.Progress = "waiting for a leader"
 		case !msg.Done:

@@ -198,16 +198,17 @@ func TestBadChangesOfPoints(t *testing.T) {
 			code:   errcode.Point,
 			faults: []string{"points: a and b are the same arbiter 01000000000000000000000000000000: points must fail independently"}},
 		"the same disk": {have: []*v1.PointSpec{diskSpec("a", "/dev/sdb")},
-			ask:    &v1.ChangeQuorumRequest{Remove: []string{"a"}, Add: []*v1.PointSpec{diskSpec("b", "/dev/sdb")}},
-			code:   errcode.Point,
-			faults: []string{"point b: it is the disk of a, which is in use; if it shall be used anew, take it out and format it first"}},
+			ask:  &v1.ChangeQuorumRequest{Remove: []string{"a"}, Add: []*v1.PointSpec{diskSpec("b", "/dev/sdb")}},
+			code: errcode.Point,
+			faults: []string{"point b: it is the disk of a, which is in use; to use it again, remove it and format " +
+				"it first"}},
 		"a cut token": {ask: cut, code: errcode.BadRequest},
 		"everything": {ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{
 			{Name: "a b", Kind: &v1.PointSpec_LockDisk{LockDisk: &v1.LockDiskSpec{Path: "lock", Paths: map[string]string{"n9": "/dev/sdb", "n2": "sdc"}}}}, {Name: "x"}, diskSpec("x", "/dev/sdd")}},
 			code: errcode.BadRequest, faults: []string{
-				`point a b, name: "a b" is no name; use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them`,
-				`point a b, lock disk: the path, "lock", is not absolute; write it from / on; names that stay the same after a restart are under /dev/disk/by-id`,
-				`point a b, lock disk: the path on n2, "sdc", is not absolute; write it from / on; names that stay the same after a restart are under /dev/disk/by-id`,
+				`point a b, name: "a b" is not a valid name; use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them`,
+				`point a b, lock disk: the path, "lock", is not absolute; begin it with /; stable names are under /dev/disk/by-id`,
+				`point a b, lock disk: the path on n2, "sdc", is not absolute; begin it with /; stable names are under /dev/disk/by-id`,
 				`point a b, lock disk: there is no node "n9"; did you mean n1?`,
 				`point x: is neither an arbiter nor a lock disk; give a token of an arbiter, or the path of a formatted lock disk`,
 				`point x: is named twice; give each point a name of its own`}},
@@ -265,7 +266,8 @@ func TestPointsThatNotAllReach(t *testing.T) {
 			"node n2, point disk1: /dev/sdb is another disk than on n1; if this node has the disk under another path: --path disk1:n2=PATH",
 		}
 		if !force {
-			want = append(want, "node n3, point arb1: the node can't be asked whether it reaches the point: n3 does not answer; start it, or go on without its word with --force")
+			want = append(want, "node n3, point arb1: the node can't be asked whether it reaches the point: n3 does "+
+				"not answer; start it, or skip it with --force")
 		}
 		_, err = ask(force, arbiterSpec("arb1", 1), diskSpec("disk1", "/dev/sdb"), arbiterSpec("arb2", 2))
 		if got := faultsOf(t, err); codeOf(t, err) != errcode.Point || got != strings.Join(want, "\n") {
@@ -323,7 +325,8 @@ func TestWatchPoints(t *testing.T) {
 			n.Change(func(_ *statepb.State, l *api.Local) { l.Joint = false })
 		}
 	}
-	want := []string{"false waiting for n1 to begin a view with arb1", "false waiting for a leader", "false the points before are still asked", "true in use: arb1"}
+	want := []string{"false waiting for n1 to begin a view with arb1", "false waiting for a leader",
+		"false the previous points are still in use", "true in use: arb1"}
 	if err := stream.Err(); err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v\n%s", err, strings.Join(got, "\n"))
 	}

@@ -220,7 +220,7 @@ audit.done root from n1: UserService/Set user ops, role operator
 audit.secret root from n1: ClusterService/Backup handed out configuration and users, and the authority's key, encrypted
 audit.done ops from n1: VolumeService/Delete volume dg/v
 audit.failed root from n1: GroupService/Offline group mail, force failed: there is no group "mail"
-audit.refused nobody from n1 was refused ClusterService/Backup: nobody is no user of this cluster`
+audit.refused nobody from n1 was refused ClusterService/Backup: nobody is not a user of this cluster`
 	if got := strings.Join(s.audits(), "\n"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}

@@ -91,7 +91,8 @@ func (s *server) setSignal(ctx context.Context, name, node string, v *statepb.Si
 // checkSignal: a signal is simple everywhere, or extended everywhere.
 func (l *look) checkSignal(m *v1.SetSignalRequest, node string) error {
 	if !signalName.MatchString(m.GetName()) {
-		return fail(CodeBadRequest, "", "%q is no name of a signal: it has %s", printable(m.GetName()), signalNameWords)
+		return fail(CodeBadRequest, "", "%q is not a valid signal name: use %s", printable(m.GetName()),
+			signalNameWords)
 	}
 	if _, err := l.node(node); err != nil {
 		return err
@@ -103,7 +104,8 @@ func (l *look) checkSignal(m *v1.SetSignalRequest, node string) error {
 	case m.GetValue() < 0 || m.GetValue() > maxSignal:
 		return fail(CodeBadRequest, "", "the value of a signal is 1 to %d", maxSignal)
 	case m.GetTimeToLive() != nil && (life < minSignalLife || life > maxSignalLife):
-		return fail(CodeBadRequest, "", "a signal lives %s to %s, not %s", protoyaml.Duration(minSignalLife), protoyaml.Duration(maxSignalLife), protoyaml.Duration(life))
+		return fail(CodeBadRequest, "", "a signal is valid for %s to %s, not %s", protoyaml.Duration(minSignalLife),
+			protoyaml.Duration(maxSignalLife), protoyaml.Duration(life))
 	}
 	was := l.GetSignals()[m.GetName()]
 	for _, n := range state.SortedKeys(was.GetNodes()) {

@@ -65,7 +65,8 @@ func (s *signInServer) Ticket(ctx context.Context, _ *connect.Request[v1.TicketR
 	case !ok || l.GetCluster().GetConsole().GetDisabled():
 		return nil, fail(CodeConflict, "remove console.disabled from the cluster's document", "the console is off")
 	case callerOf(ctx).Session:
-		return nil, fail(CodeNotAllowed, "run holdfast console in a shell", "a session can't begin another one")
+		return nil, fail(CodeNotAllowed, "run holdfast console in a shell",
+			"a console session can't create another session")
 	}
 	ticket, expires, err := b.Ticket(ctx, callerOf(ctx))
 	if err != nil {
@@ -92,8 +93,8 @@ func (s *signInServer) SetPassword(ctx context.Context, req *connect.Request[v1.
 	case n > 0 && n < passwordLeast || n > passwordMost:
 		return nil, fail(CodeBadRequest, "", "a password has %d to %d characters", passwordLeast, passwordMost)
 	case l.GetProtocol() < state.ConsoleProtocol:
-		return nil, fail(CodeConflict, "upgrade all nodes; holdfast cluster security shows who runs what",
-			"a member runs a program that knows no passwords")
+		return nil, fail(CodeConflict, "upgrade all nodes; holdfast cluster security shows their versions",
+			"a member runs an older release without passwords")
 	}
 	c := &statepb.SetPassword{User: name}
 	if password != "" {

@@ -67,7 +67,7 @@ func (l *look) operation(id uint64) (*v1.Operation, error) {
 		}
 	}
 	if id > 0 && id <= l.GetNextOperation() {
-		return nil, fail(CodeNotFound, "", "operation %d ended long ago and is forgotten", id)
+		return nil, fail(CodeNotFound, "", "operation %d ended long ago, and is no longer stored", id)
 	}
 	return nil, fail(CodeNotFound, "holdfast operation list --all lists those that are kept", "there is no operation %d", id)
 }

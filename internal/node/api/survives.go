@@ -77,7 +77,7 @@ func Survives(s *statepb.State, reachable, live []string) []string {
 		all := tolerates(len(v.members)+len(silent), v.points(), len(v.here))
 		left := all.atOnce - len(silent)
 		if len(v.members) == 0 {
-			return []string{fmt.Sprintf("Nothing can be decided here: this node is no member, and does not hear %s.",
+			return []string{fmt.Sprintf("Nothing can be decided here: this node is not a member, and does not hear %s.",
 				human.List(silent))}
 		}
 		if left < 0 {
@@ -183,7 +183,8 @@ func (v *outlook) pointsLine() string {
 	case !t.usable && n == 2:
 		return "Nothing stops as long as both nodes see each other."
 	case !t.usable:
-		return fmt.Sprintf("Nothing stops for want of %s, but without a majority of the points %s. Repair %s, or put another in place (holdfast quorum replace).",
+		return fmt.Sprintf("Nothing stops because of %s, but without a majority of the points %s. Repair %s, or put "+
+			"another in place (holdfast quorum replace).",
 			v.awayPoints(), less, plural(v.away, "it", "them"))
 	case v.points() == 1 && n == 2:
 		return fmt.Sprintf("While %s is away nothing stops, but %s.", v.here[0], less)

@@ -11,8 +11,9 @@ import (
 func (l *look) unknownTriggerSettings(cfg *v1.Configuration) (faults []config.Fault) {
 	refuse := func(set bool, path string) {
 		if set && l.GetProtocol() < state.TriggerProtocol {
-			faults = append(faults, config.Fault{Path: path, Problem: "a member runs a program that does not know this",
-				Fix: "upgrade all nodes; holdfast cluster security shows who runs what"})
+			faults = append(faults, config.Fault{Path: path,
+				Problem: "a member runs an older release without this setting",
+				Fix:     "upgrade all nodes; holdfast cluster security shows their versions"})
 		}
 	}
 	refuse(cfg.GetCluster().GetTriggerArguments() == "vcs", "cluster, triggerArguments")

@@ -35,9 +35,10 @@ func (s *userServer) Set(ctx context.Context, req *connect.Request[v1.SetUserReq
 	u := proto.CloneOf(req.Msg.GetUser())
 	switch {
 	case !userName.MatchString(u.GetName()):
-		return nil, fail(CodeBadRequest, "", "%q can't be a user's name: take up to 32 letters, digits, hyphens, underscores and dots", u.GetName())
+		return nil, fail(CodeBadRequest, "", "%q can't be a user's name: use up to 32 letters, digits, hyphens, "+
+			"underscores and dots", u.GetName())
 	case u.GetName() == "root":
-		return nil, fail(CodeBadRequest, "", "root of a node is an administrator always, and nobody else can be called so")
+		return nil, fail(CodeBadRequest, "", "the name root is reserved: root on a node is always an administrator")
 	case !known(u.GetRole()):
 		return nil, fail(CodeBadRequest, "", "there is no role %d", u.GetRole())
 	}

@@ -341,8 +341,8 @@ var holdConditions = map[v1.HoldKind]struct{ code, format string }{
 	v1.HoldKind_HOLD_KIND_SWITCHING_OFF: {"switching-off", "group %s neither starts nor moves by itself: %s"},
 	v1.HoldKind_HOLD_KIND_MAINTENANCE:   {"maintenance", "faults of group %s are ignored: it is %s"},
 	v1.HoldKind_HOLD_KIND_AUTO_DISABLED: {"auto-disabled", "group %s is started nowhere: it is %s"},
-	v1.HoldKind_HOLD_KIND_ADMIN_WAIT:    {"admin-wait", "group %s needs a person: it is %s"},
-	v1.HoldKind_HOLD_KIND_DETACHED:      {"detached", "group %s is not looked after: it is %s"},
+	v1.HoldKind_HOLD_KIND_ADMIN_WAIT:    {"admin-wait", "group %s needs an administrator: it is %s"},
+	v1.HoldKind_HOLD_KIND_DETACHED:      {"detached", "group %s is not managed: it is %s"},
 }
 
 // conditions of this node and of what it sees.

@@ -238,7 +238,8 @@ func (d *Device) keep() error {
 	}
 	err = d.manager.o.Keeper.Keep(i)
 	if errors.Is(err, keeper.ErrAlone) {
-		d.manager.o.Log.Warn("a block device has nobody to keep it", "device", d.kept.File, "error", err)
+		d.manager.o.Log.Warn("no keeper holds a block device, so it fails if iod ends", "device", d.kept.File, "error",
+			err)
 		return nil
 	}
 	return err
@@ -348,7 +349,7 @@ func (d *Device) released() {
 	if d.exists() {
 		return
 	}
-	d.manager.o.Log.Warn("a block device was taken away by somebody else", "device", d.kept.Device, "link", d.kept.Link)
+	d.manager.o.Log.Warn("another program has removed a block device", "device", d.kept.Device, "link", d.kept.Link)
 	if err := errors.Join(blockdev.Unlink(d.kept.Link, d.kept.Device), d.drop()); err != nil {
 		d.manager.o.Log.Warn("what is left of it", "error", err)
 	}
@@ -429,7 +430,7 @@ func (m *Manager) Resume(ctx context.Context, i keeper.Item, device block.Device
 	defer cancel()
 	d := &Device{manager: m, Why: "it was before", kept: Attached(i)}
 	if d.kept == nil {
-		return nil, fmt.Errorf("attach: %q is no block device", i.Name)
+		return nil, fmt.Errorf("attach: %q is not a block device", i.Name)
 	}
 	if d.kept.Driver == keeperpb.Driver_DRIVER_NBD {
 		d.export = &nbd.Export{Name: d.kept.File, Device: device, ReadOnly: d.kept.ReadOnly}
@@ -467,7 +468,7 @@ func (m *Manager) Abandon(ctx context.Context, i keeper.Item) error {
 	defer i.Close()
 	kept := Attached(i)
 	if kept == nil {
-		return fmt.Errorf("attach: %q is no block device", i.Name)
+		return fmt.Errorf("attach: %q is not a block device", i.Name)
 	}
 	var err error
 	if kept.Driver == keeperpb.Driver_DRIVER_NBD {

@@ -114,7 +114,7 @@ func help(args []string, out io.Writer) (string, error) {
 	case "remove-nbd":
 		return name, blockdev.RemoveNBD(name, force)
 	}
-	return "", fmt.Errorf("%q is nothing that can be done to a device", arg(0))
+	return "", fmt.Errorf("%q is not an operation on a device", arg(0))
 }
 
 // state of the session of a file, which is given by its absolute path.

@@ -45,7 +45,7 @@ func runDirOf(l blockdev.Loop) string {
 func sweep(log *slog.Logger, leftover func(blockdev.Loop) bool) (used []string) {
 	all, err := blockdev.Loops()
 	if err != nil {
-		log.Warn("leftover loop devices can't be looked for", "error", err)
+		log.Warn("the search for leftover loop devices has failed", "error", err)
 	}
 	for _, l := range all {
 		if !leftover(l) {
@@ -53,10 +53,10 @@ func sweep(log *slog.Logger, leftover func(blockdev.Loop) bool) (used []string) 
 		}
 		users := blockdev.Users(l.Device)
 		if err := l.Remove(true); err != nil {
-			log.Warn("a leftover loop device can't be given back", "device", l.Device, "volume", l.Backing, "error", err)
+			log.Warn("a leftover loop device can't be released", "device", l.Device, "volume", l.Backing, "error", err)
 			continue
 		}
-		log.Info("a leftover loop device was given back", "device", l.Device, "volume", l.Backing, "used", users)
+		log.Info("a leftover loop device was released", "device", l.Device, "volume", l.Backing, "used", users)
 		for _, u := range users {
 			used = append(used, fmt.Sprintf("%s, once %s: %s", l.Device, l.Backing, u))
 		}

@@ -308,7 +308,7 @@ func (n *node) protectFound(group string, p *guardpb.Protect, idle bool, err err
 	}
 	switch {
 	case err != nil:
-		n.log.Error("what a group runs can't be found out", "group", group, "error", err)
+		n.log.Error("the processes of a group can't be determined", "group", group, "error", err)
 	case idle && g.link != nil && !g.lease.GetHeld():
 		err = errors.New("this node has no lease")
 	case !g.send(f):

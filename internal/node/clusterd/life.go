@@ -178,7 +178,7 @@ func (b *backend) enrolled(ctx context.Context, own *x509.Certificate, r *peerpb
 		return nil, refused
 	case n.wall().UnixMilli() > inv.GetExpiresMs():
 		return nil, &api.Refusal{Code: errcode.Conflict,
-			Message: fmt.Sprintf("this token was good until %s; make a new one with holdfast node token",
+			Message: fmt.Sprintf("this token was valid until %s; make a new one with holdfast node token",
 				time.UnixMilli(inv.GetExpiresMs()).UTC().Format(time.RFC3339))}
 	case r.GetProtocolMax() < s.GetProtocol() || r.GetProtocolMin() > max(s.GetProtocol(), peer.ProtocolMax):
 		return nil, &api.Refusal{Code: errcode.Conflict,

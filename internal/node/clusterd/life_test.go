@@ -145,7 +145,7 @@ func TestJoinRemoveAndJoinAgain(t *testing.T) {
 	ask(t, n1.nodes().Remove, &v1.RemoveNodeRequest{Node: node.Name})
 	n1.until("it to be gone", func(s *v1.StatusResponse) bool { return len(s.GetNodes()) == 2 })
 	third.start()
-	n1.until("the removed node to be told that it is refused", func(*v1.StatusResponse) bool { return strings.Contains(third.log.String(), "taken back") })
+	n1.until("the removed node to be told that it is refused", func(*v1.StatusResponse) bool { return strings.Contains(third.log.String(), "revoked") })
 	_ = third.guard.Process.Kill()
 	for _, pid := range third.clusterd() {
 		_ = exec.Command("kill", "-9", fmt.Sprint(pid)).Run()
@@ -379,7 +379,8 @@ func TestUsersOnSocketAndByCertificate(t *testing.T) {
 			t.Errorf("%s is allowed: %s", procedure, out)
 		}
 	}
-	if out, _ := curlAs(t, "nobody", m, "ClusterService/Status", "{}"); !strings.Contains(out, "is no user of this cluster") {
+	if out, _ := curlAs(t, "nobody", m, "ClusterService/Status", "{}"); !strings.Contains(out,
+		"is not a user of this cluster") {
 		t.Errorf("nobody is somebody: %s", out)
 	}
 	m.until("the refusals to be noted", func(*v1.StatusResponse) bool { return len(events(t, m, "audit.refused")) > 0 })
@@ -503,7 +504,7 @@ func TestNewLineage(t *testing.T) {
 	n2.start()
 	n1.until("the old node to be told", func(*v1.StatusResponse) bool {
 		log := n2.log.String()
-		return strings.Contains(log, "taken back") || strings.Contains(log, "lineage")
+		return strings.Contains(log, "revoked") || strings.Contains(log, "lineage")
 	})
 	_ = n2.guard.Process.Kill()
 	for _, pid := range n2.clusterd() {

@@ -164,7 +164,7 @@ func (n *node) measure() {
 			_, err := b.Submit(limit, &statepb.Command{Change: &statepb.Command_SetLoad{SetLoad: load}})
 			cancel()
 			if err != nil {
-				n.log.Debug("the load of this node was not told; the next one will be", "error", err)
+				n.log.Debug("the load of this node was not reported; the next measurement will be", "error", err)
 			}
 		}
 	}

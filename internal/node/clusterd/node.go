@@ -201,7 +201,7 @@ func (n *node) run(ctx context.Context) error {
 		case <-timer.C:
 			n.tick()
 		case <-ctx.Done():
-			n.log.Info("clusterd ends as told; services go on")
+			n.log.Info("clusterd exits on request; services keep running")
 			return nil
 		}
 	}

@@ -213,7 +213,8 @@ func (n *node) deliver(d notify.Delivery) {
 		if err != nil {
 			ended.Err = err.Error()
 			if ctx.Err() == nil {
-				n.log.Warn("a notifier could not tell an event", "notifier", d.Notifier.GetName(), "event", d.Event.GetNumber(), "error", err)
+				n.log.Warn("a notifier could not deliver an event", "notifier", d.Notifier.GetName(), "event",
+					d.Event.GetNumber(), "error", err)
 			}
 		}
 		n.post(func() {
@@ -253,7 +254,7 @@ func (n *node) fetchEvents(f notify.Fetch) {
 				return len(in.Events) < notify.FetchMax
 			})
 			if err != nil {
-				n.log.Warn("events that notifiers have yet to tell can't be read", "error", err)
+				n.log.Warn("events that wait for notifiers can't be read", "error", err)
 			}
 		}
 		n.post(func() { n.notifyStep(in) })

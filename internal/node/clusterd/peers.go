@@ -135,7 +135,7 @@ func (n *node) keepNodes() {
 		select {
 		case c := <-n.toKeep:
 			if err := n.id.SaveNodes(c.GetNodes()); err != nil {
-				n.log.Error("the nodes' addresses are not kept for a start without a log", "error", err)
+				n.log.Error("the nodes' addresses can't be saved; a start without a log needs them", "error", err)
 			}
 		case <-n.done:
 			return

@@ -283,7 +283,7 @@ func lookAt(ctx context.Context, p points.Point, look *witnesspb.Request) *v1.Tr
 	case reply.GetLooked() == nil && reply.GetRefused() != nil:
 		return &v1.TryPointResponse{Problem: reply.GetRefused().GetMessage()}
 	case reply.GetLooked() == nil:
-		return &v1.TryPointResponse{Problem: fmt.Sprintf("it answers with something else than a look: %T", reply.GetBody())}
+		return &v1.TryPointResponse{Problem: fmt.Sprintf("it gives an unexpected answer: %T", reply.GetBody())}
 	}
 	return &v1.TryPointResponse{RoundTrip: durationpb.New(took)}
 }

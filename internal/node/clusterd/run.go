@@ -236,7 +236,7 @@ func usualScheduling() error {
 			return fmt.Errorf("waiting for new threads: %w", err)
 		}
 	}
-	return errors.New("threads keep coming with guard's priority")
+	return errors.New("new threads still get guard's priority")
 }
 
 func usualThreads() (changed bool, err error) {

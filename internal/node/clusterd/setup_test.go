@@ -130,7 +130,7 @@ func TestSetup(t *testing.T) {
 	if info, err := os.Stat(token); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the token's file: %v, %v", info.Mode(), err)
 	}
-	run(0, []string{"it runs", "there is nothing to change", "alice is there", "is there, good until"}, "-r", r1, "--no-wait")
+	run(0, []string{"it runs", "there is nothing to change", "alice is there", "exists, valid until"}, "-r", r1, "--no-wait")
 	if again, err := os.ReadFile(token); err != nil || string(again) != string(made) {
 		t.Errorf("another token was made: %v", err)
 	}
@@ -189,7 +189,8 @@ func TestSetup(t *testing.T) {
 	run(0, []string{"note: " + n2.name + " is configured with other links"}, "-r", moved)
 	ask(t, n1.nodes().Stop, &v1.StopNodeRequest{Node: n2.name})
 	n2.gone()
-	run(5, []string{"waited 1s in vain: the daemon does not answer yet [HF3004]", "repeat the command"}, "-r", write("brief.yaml", strings.Replace(own(n2), "wait: 1m", "wait: 1s", 1)+"join: {token-file: x}\n"))
+	run(5, []string{"timed out after 1s: the daemon does not answer yet [HF3004]", "repeat the command"}, "-r",
+		write("brief.yaml", strings.Replace(own(n2), "wait: 1m", "wait: 1s", 1)+"join: {token-file: x}\n"))
 	// The same file is no good for another cluster.
 	run(2, []string{"is shed, but the state directory", "is that of a node of cluster shop"}, "-r", write("shed.yaml", strings.Replace(own(n2), "shop", "shed", 1)+"join: {token-file: x}\n"))
 }

@@ -42,7 +42,7 @@ func (n *node) takeDown(groups []string) {
 			continue
 		}
 		n.guard.taking[group] = ""
-		n.log.Warn("taking down what is up without a process", "group", group)
+		n.log.Warn("taking down resources that have no process", "group", group)
 		n.tryTakeDown(group, takeDownRetryMin)
 	}
 }

@@ -141,7 +141,7 @@ func (c *Console) fromProvider(w http.ResponseWriter, r *http.Request) {
 	if st.GetUsers()[user] == nil {
 		if c.guesses.worthAnEvent(c.Now()) {
 			c.record(&statepb.Audit{Who: audit.Line(fmt.Sprintf("%q of the provider", name)), From: from(r),
-				Procedure: "Console/SignIn"}, "that is no user of this cluster")
+				Procedure: "Console/SignIn"}, "that is not a user of this cluster")
 		}
 		backToPage(w, r, "problem="+badUser)
 		return
@@ -157,7 +157,7 @@ func (c *Console) vouchedFor(r *http.Request, settings *v1.OpenId) (string, erro
 	cookie, err := r.Cookie(attemptCookie)
 	if err != nil || c.unseal(forProvider, cookie.Value, &a) != nil || c.Now().UnixMilli() > a.Expires ||
 		a.State != answer.Get("state") {
-		return "", errors.New("this browser has not begun it, or too long ago")
+		return "", errors.New("this browser has not begun the sign-in, or it has expired")
 	}
 	if refusal := answer.Get("error"); refusal != "" {
 		return "", fmt.Errorf("the provider says: %s %s", refusal, answer.Get("error_description"))
@@ -181,7 +181,7 @@ func (c *Console) vouchedFor(r *http.Request, settings *v1.OpenId) (string, erro
 		return "", err
 	}
 	if token.Nonce != a.Nonce {
-		return "", errors.New("the token is of another sign-in")
+		return "", errors.New("the token belongs to another sign-in")
 	}
 	claim := cmp.Or(settings.GetUserClaim(), "sub")
 	if claims[claim] == nil && d.UserInfoEndpoint() != "" {
@@ -191,7 +191,7 @@ func (c *Console) vouchedFor(r *http.Request, settings *v1.OpenId) (string, erro
 	}
 	switch name, _ := claims[claim].(string); {
 	case name == "":
-		return "", fmt.Errorf("the provider tells no claim %s", claim)
+		return "", fmt.Errorf("the provider sends no claim %s", claim)
 	case claim == "email" && !verifiedEmail(claims):
 		return "", fmt.Errorf("the provider has not verified the address %s", name)
 	default:

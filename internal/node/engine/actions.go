@@ -39,7 +39,9 @@ func (e *Engine) actionsOn() {
 		switch {
 		case a.asked[op.GetId()]:
 		case found:
-			e.actionEnded(agent.Acted{Token: op.GetId(), Err: "clusterd of " + e.node + " was started again meanwhile: it is not known whether " + op.GetAction() + " was carried out; look, and repeat it if not"})
+			e.actionEnded(agent.Acted{Token: op.GetId(), Err: "clusterd of " + e.node + " was started again " +
+				"meanwhile: it is not known whether " + op.GetAction() +
+				" was carried out; check that, and repeat it if not"})
 		default:
 			g.runtime.Act(e.now, op.GetId(), op.GetGroup(), op.GetResource(), op.GetAction(), op.GetArguments())
 		}
@@ -119,7 +121,8 @@ func (e *Engine) flapping(was, is *guardpb.Peers) {
 		for _, name := range p.GetFlapping() {
 			if !before[link{p.GetNode(), name}] {
 				e.tell(&v1.Event{Severity: v1.Severity_SEVERITY_WARNING, Code: "link.flapping", Node: e.node, TimeMs: e.wall,
-					Message: "link " + name + " from " + e.node + " to " + p.GetNode() + " comes and goes: it is told as in trouble until it has held for a while"})
+					Message: "link " + name + " from " + e.node + " to " + p.GetNode() +
+						" fails repeatedly: it shows as in trouble until it is stable"})
 			}
 		}
 	}

@@ -81,7 +81,7 @@ func (e *Engine) apartOn() {
 	a.stopping = true
 	why := "the cluster does not count it as running here any more"
 	if e.raft == nil {
-		why = "this node has lost its log, and with it what it was left with"
+		why = "this node has lost its log, and with it the list of its detached groups"
 	}
 	e.logf("engine: what goes on here since this node was detached is stopped: %s", why)
 	e.toGuard(&guardpb.ToGuard{Body: &guardpb.ToGuard_StopDetached{StopDetached: &guardpb.StopDetached{Reason: why}}})

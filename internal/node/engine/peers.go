@@ -60,7 +60,8 @@ func (e *Engine) fromPeer(node string, m *peerpb.Message) {
 	switch b := m.GetBody().(type) {
 	case *peerpb.Message_Hello:
 		if !e.mayBe(node, b.Hello.GetRaftId()) {
-			e.logf("engine: %s says that it is raft id %d, which is another's: it is not heard", node, b.Hello.GetRaftId())
+			e.logf("engine: %s says that it is raft id %d, which belongs to another node: it is ignored", node,
+				b.Hello.GetRaftId())
 			return
 		}
 		anew := e.peer(node).hello.GetRaftId() != b.Hello.GetRaftId()

@@ -30,7 +30,8 @@ const (
 
 // ErrForgotten ends a proposal of an incarnation that has ended, or whose answer this node has missed: it is not
 // known whether it was or will be applied.
-var ErrForgotten = errors.New("this node had lost touch with the cluster while the command was on its way: look whether it was applied, and repeat it if not")
+var ErrForgotten = errors.New("this node had lost touch with the cluster while the command was on its way: check " +
+	"whether it was applied, and repeat it if not")
 
 type proposals struct {
 	next      uint64
@@ -106,7 +107,7 @@ func (e *Engine) propose(token uint64, c *statepb.Command) {
 	if n, bytes := e.waiting.asked(); n >= maxAsked || bytes+proto.Size(c) > maxAskedBytes && n > 0 {
 		e.out.Results = append(e.out.Results,
 			Result{Token: token, Err: &state.Refused{Code: errcode.Conflict, Message: fmt.Sprintf(
-				"%d commands of this node wait already, so that this one was not even begun: "+
+				"%d commands of this node are waiting already, so this one was not sent: "+
 					"holdfast status shows whether there is a quorum; repeat it later", n)}})
 		return
 	}

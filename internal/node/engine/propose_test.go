@@ -34,7 +34,7 @@ func TestOpenCommandsAreBounded(t *testing.T) {
 				for _, r := range e.Take().Results {
 					var no *state.Refused
 					if !errors.As(r.Err, &no) || no.Code != errcode.Conflict ||
-						!strings.Contains(no.Message, "not even begun") {
+						!strings.Contains(no.Message, "was not sent") {
 						t.Fatalf("command %d: %v", r.Token, r.Err)
 					}
 					refused = append(refused, r.Token)

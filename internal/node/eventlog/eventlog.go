@@ -159,7 +159,8 @@ func (l *Log) Fault() string {
 	}
 	for _, s := range slices.Concat(l.useless, l.segments) {
 		if s.damage != "" {
-			return fmt.Sprintf("%s %s: what followed is lost here, other nodes may have it; when the file is removed, or old, this ends", s.path, s.damage)
+			return fmt.Sprintf("%s %s: what followed is lost here, other nodes may have it; this warning ends when "+
+				"the file is removed or expires", s.path, s.damage)
 		}
 	}
 	return ""

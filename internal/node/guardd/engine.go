@@ -146,7 +146,8 @@ func (s *engineServer) take(e *engineConn) error {
 	}
 	if old := s.current; old != nil {
 		if old.pid != e.pid && old.alive() {
-			return fmt.Errorf("process %d asks to be the engine, but process %d is it and lives", e.pid, old.pid)
+			return fmt.Errorf("process %d asks to be the engine, but process %d is the engine and still runs", e.pid,
+				old.pid)
 		}
 		old.close()
 		if old.pid != e.pid {
@@ -260,7 +261,7 @@ func (s *engineServer) send(f *guardpb.FromGuard) {
 	select {
 	case e.out <- f:
 	default:
-		s.l.log.Error("clusterd does not read what guard says: it is disconnected", "pid", e.pid)
+		s.l.log.Error("clusterd does not read guard's messages: it is disconnected", "pid", e.pid)
 		e.close()
 	}
 }

@@ -109,7 +109,7 @@ func (s *stopper) stop(what *guard.Stop) (ended time.Duration, err error) {
 // killCgroup ends every process in a control group and below. sent is called when all have been sent the signal.
 func killCgroup(dir string, deadline time.Time, sent func()) error {
 	if !filepath.IsAbs(dir) {
-		return fmt.Errorf("control group %q is no absolute path", dir)
+		return fmt.Errorf("control group %q is not an absolute path", dir)
 	}
 	for first := true; ; first = false {
 		// All at once, where the kernel can (5.14); who forks meanwhile dies too.

@@ -31,7 +31,7 @@ func (d *daemon) outlives(asker int) {
 	ended := func() {
 		delete(d.askers, asker)
 		if names := d.Died(asker); len(names) > 0 {
-			d.log.Info("volumes go on with their old tables: who was to decide about new ones has ended", "volumes",
+			d.log.Info("volumes keep their old tables: the process that prepared new ones has ended", "volumes",
 				names)
 		}
 	}

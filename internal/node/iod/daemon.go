@@ -180,7 +180,7 @@ func (d *daemon) Remove(ctx context.Context, q *connect.Request[iodpb.RemoveRequ
 	}
 	for _, i := range left {
 		if err := d.devices.Abandon(ctx, i); err != nil {
-			d.log.Error("a block device that nobody serves is not gone", "was", i.Name, "error", err)
+			d.log.Error("a block device without a volume can't be removed", "was", i.Name, "error", err)
 		}
 	}
 	if err := <-removed; err != nil {
@@ -257,7 +257,7 @@ func (d *daemon) stop(successor bool) {
 		end(ctx)
 		stopped.Wait()
 	} else if err := d.devices.Close(ctx); err != nil {
-		d.log.Error("not all block devices are gone", "error", err)
+		d.log.Error("some block devices can't be removed", "error", err)
 	}
 	for _, v := range all {
 		stopped.Go(func() {

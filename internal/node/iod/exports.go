@@ -69,7 +69,7 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 	case *iodpb.ExportRequest_NbdSocket:
 		e.kind, e.address = "nbd", h.NbdSocket.GetPath()
 		if !filepath.IsAbs(e.address) {
-			return nil, refuse(connect.CodeInvalidArgument, "the path of a socket begins with /: %q", e.address)
+			return nil, refuse(connect.CodeInvalidArgument, "the path of a socket must be absolute: %q", e.address)
 		}
 		listen = func(c serve.Config) (*serve.Server, error) { return serve.Unix(e.address, c) }
 	case *iodpb.ExportRequest_NbdListener:
@@ -84,7 +84,7 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 	case *iodpb.ExportRequest_BlockDevice:
 		e.kind, e.address = "block device", h.BlockDevice.GetLink()
 		if !filepath.IsAbs(e.address) {
-			return nil, refuse(connect.CodeInvalidArgument, "the path of a link begins with /: %q", e.address)
+			return nil, refuse(connect.CodeInvalidArgument, "the path of a link must be absolute: %q", e.address)
 		}
 	case *iodpb.ExportRequest_Lending:
 		return d.lend(ctx, q.Msg.Volume, h.Lending)

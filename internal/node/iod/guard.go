@@ -78,7 +78,7 @@ func (d *daemon) lapse(ctx context.Context, over bool) {
 	for _, i := range left {
 		go func() {
 			if err := d.devices.Abandon(ctx, i); err != nil {
-				d.log.Error("a block device that nobody serves is not gone", "was", i.Name, "error", err)
+				d.log.Error("a block device without a volume can't be removed", "was", i.Name, "error", err)
 			}
 		}()
 	}

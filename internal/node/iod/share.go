@@ -176,7 +176,7 @@ func closeServer(s *serve.Server) {
 // serverTLS reads the node's papers anew for each connection: they are renewed while iod runs. Only nodes of the view get through the
 // handshake: whoever does can read the disks, and users have certificates of the cluster, too.
 func (d *daemon) serverTLS(stateDir string) *tls.Config {
-	c := refusing(errors.New("this node has no papers"))
+	c := refusing(errors.New("this node has no certificate"))
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		id, err := identity.Papers(stateDir)
 		if err != nil {

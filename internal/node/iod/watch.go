@@ -40,7 +40,7 @@ func (d *daemon) Watch(ctx context.Context, _ *connect.Request[iodpb.WatchReques
 		case e, ok := <-w.events:
 			if !ok {
 				return refuse(connect.CodeResourceExhausted,
-					"something else has changed, or events come faster than they are taken: watch again")
+					"something else has changed, or events come faster than they are read: watch again")
 			}
 			if err := s.Send(e); err != nil {
 				return err

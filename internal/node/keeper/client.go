@@ -41,7 +41,7 @@ func Connect(runDir string, log *slog.Logger) (*Client, []Item, error) {
 		items, err = l.ask(&keeperpb.Request{Kind: &keeperpb.Request_Take{Take: &keeperpb.Take{}}}, nil)
 	}
 	if err != nil {
-		log.Warn("nothing is kept for the time after a crash", "error", err)
+		log.Warn("there is no keeper, so block devices fail after a crash", "error", err)
 	} else {
 		c.link = l
 	}
@@ -95,13 +95,13 @@ func (c *Client) offer() {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.items)) {
 		if err := l.keep(c.items[name]); err != nil {
-			c.log.Warn("a new keeper does not take what it should", "item", name, "error", err)
+			c.log.Warn("a new keeper refuses the descriptors", "item", name, "error", err)
 			l.Close()
 			return
 		}
 	}
 	c.link = l
-	c.log.Info("a new keeper has everything", "items", len(c.items))
+	c.log.Info("a new keeper has all descriptors", "items", len(c.items))
 }
 
 // ErrAlone: no keeper has the item yet. It gets it when there is one.

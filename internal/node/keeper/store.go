@@ -79,7 +79,7 @@ func (s *store) serve(p packets) {
 		p.Close()
 	}()
 	if !sameUser(p.UnixConn) {
-		s.log.Warn("another user's process wanted something of the keeper")
+		s.log.Warn("the keeper has refused another user's process")
 		return
 	}
 	for {

@@ -208,9 +208,9 @@ func remembersEnough(l *witnesspb.Looked, memory time.Duration) error {
 	case len(l.GetSeen()) > 0:
 		return nil
 	case have == nil || memory == 0:
-		return errors.New("it does not say since when it remembers who was there: it is of an earlier release")
+		return errors.New("it runs an earlier release, which does not say how long it has watched the nodes")
 	case have.AsDuration() < memory:
-		return fmt.Errorf("it was started %v ago, and does not know yet who lives: ask it again in %v",
+		return fmt.Errorf("it was started %v ago, and does not know yet which nodes run: ask it again in %v",
 			have.AsDuration().Round(time.Second), (memory-have.AsDuration()).Round(time.Second)+time.Second)
 	}
 	return nil
@@ -226,7 +226,7 @@ func lookOnce(ctx context.Context, p Point, look *witnesspb.Request) (*witnesspb
 	case reply.GetRefused() != nil:
 		return nil, fmt.Errorf("it refuses: %s", reply.GetRefused().GetMessage())
 	case reply.GetLooked() == nil:
-		return nil, fmt.Errorf("it answers with something else than a look: %T", reply.GetBody())
+		return nil, fmt.Errorf("it gives an unexpected answer: %T", reply.GetBody())
 	}
 	return reply.GetLooked(), nil
 }

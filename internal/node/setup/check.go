@@ -120,13 +120,15 @@ func (f *File) how(p *Plan) {
 		f.at("join", "does not go with init: true", "keep init on the node that makes the cluster, and join on the others")
 	case f.faulty(protoyaml.Path{}.Field("init")), f.faulty(protoyaml.Path{}.Field("join")): // it was said, somehow
 	case !r.GetInit() && r.GetJoin() == nil:
-		f.at("init", "it is not said how this node comes in", "write init: true on the first node, and join: {token-file: PATH} on the others")
+		f.at("init", "init or join is missing", "write init: true on the first node, and join: {token-file: PATH} on "+
+			"the others")
 	case r.GetJoin() != nil:
 		f.join(p)
 	case into["tokens-into"] != "" && into["directories-into"] != "":
 		f.at("directories-into", "does not go with tokens-into", "keep one of them")
 	case len(others(r)) > 0 && into["tokens-into"] == "" && into["directories-into"] == "":
-		f.at("init", "it is not said how the other nodes come in", "add tokens-into: DIR, or directories-into: DIR for state directories that you copy")
+		f.at("init", "tokens-into or directories-into is missing",
+			"add tokens-into: DIR, or directories-into: DIR for state directories that you copy")
 	default:
 		f.directories(into)
 	}
@@ -143,7 +145,7 @@ func (f *File) directories(into map[string]string) {
 			f.at(key, "there is no other node", "list it among the nodes, or remove this")
 		}
 		if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-			f.at(key, dir+" is no directory", "name another")
+			f.at(key, dir+" is not a directory", "name another")
 		}
 		if dir == f.Response.GetStateDir() {
 			f.at(key, "is the state directory of this node", "name another")
@@ -154,7 +156,8 @@ func (f *File) directories(into map[string]string) {
 		for _, n := range others(f.Response) {
 			// Of a cluster that this node does not know: it may be somewhere already.
 			if at := filepath.Join(dir, n.GetName()); n.GetName() != "" && exists(at) {
-				f.at(key, at+" exists already, but this node is in no cluster", "move it away; if it was begun to be used, destroy that cluster first")
+				f.at(key, at+" exists already, but this node is in no cluster",
+					"move it away; if a node has used it, destroy that cluster first")
 			}
 		}
 	}
@@ -230,7 +233,7 @@ func (f *File) configuration(p *Plan, base *v1.Configuration) []config.Fault {
 			continue
 		}
 		faults = append(faults, docs.Locate([]config.Fault{{Path: protoyaml.Object("node", n.GetName()).Field("links").String(),
-			Problem: "are others than in " + f.name, Fix: "write the same in both, or remove the node here"}})...)
+			Problem: "differ from those in " + f.name, Fix: "write the same in both, or remove the node here"}})...)
 	}
 	return faults
 }
@@ -241,7 +244,7 @@ func readSome(path string, most int64) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is no file", path)
+		return nil, fmt.Errorf("%s is not a file", path)
 	case info.Size() > most:
 		return nil, fmt.Errorf("%s has %d bytes, more than %d", path, info.Size(), most)
 	}
@@ -251,7 +254,8 @@ func readSome(path string, most int64) ([]byte, error) {
 func (f *File) points(p *Plan, known Known) {
 	r := f.Response
 	if n := len(r.GetPoints()); n != 0 && n != 1 && n != 3 {
-		f.at("points", fmt.Sprintf("are %d", n), "write one or three: of an even number the loss of half would be the loss of all")
+		f.at("points", fmt.Sprintf("are %d", n),
+			"write one or three: an even number tolerates no more failures than one point less")
 	}
 	for i, point := range r.GetPoints() {
 		at := protoyaml.Object("point", point.GetName())
@@ -259,7 +263,8 @@ func (f *File) points(p *Plan, known Known) {
 			at = protoyaml.Object("point", fmt.Sprintf("number %d", i+1))
 			f.in(at.Field("name"), "is missing", "give it a name")
 		} else if !pointName.MatchString(point.GetName()) {
-			f.in(at.Field("name"), fmt.Sprintf("%q is no name", point.GetName()), "use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them")
+			f.in(at.Field("name"), fmt.Sprintf("%q is not a valid name", point.GetName()),
+				"use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them")
 		}
 		spec := &v1.PointSpec{Name: point.GetName()}
 		switch {
@@ -298,7 +303,7 @@ func (f *File) arbiter(point *setuppb.Point, at protoyaml.Path) string {
 func (f *File) lockDisk(point *setuppb.Point, at protoyaml.Path) *v1.LockDiskSpec {
 	absolute := func(p protoyaml.Path, path string) {
 		if !filepath.IsAbs(path) {
-			f.in(p, fmt.Sprintf("%q is not absolute", path), "write it from / on; names that stay the same after a restart are under /dev/disk/by-id")
+			f.in(p, fmt.Sprintf("%q is not absolute", path), "begin it with /; stable names are under /dev/disk/by-id")
 		}
 	}
 	absolute(at.Field("lock-disk"), point.GetLockDisk())
@@ -334,9 +339,10 @@ func (f *File) users(p *Plan, base *v1.Configuration) {
 			at = protoyaml.Object("user", fmt.Sprintf("number %d", i+1))
 			f.in(at.Field("name"), "is missing", "give the name of a system user, or of the holder of a certificate")
 		case u.GetName() == "root":
-			f.in(at.Field("name"), "root of a node is an administrator always", "remove this user")
+			f.in(at.Field("name"), "root on a node is always an administrator", "remove this user")
 		case !userName.MatchString(u.GetName()):
-			f.in(at.Field("name"), fmt.Sprintf("%q can't be a user's name", u.GetName()), "take up to 32 letters, digits, hyphens, underscores and dots")
+			f.in(at.Field("name"), fmt.Sprintf("%q can't be a user's name", u.GetName()),
+				"use up to 32 letters, digits, hyphens, underscores and dots")
 		}
 		if u.GetRole() == v1.Role_ROLE_UNSPECIFIED && !f.faulty(at.Field("role")) {
 			f.in(at.Field("role"), "is missing", "write role: guest, operator or administrator")

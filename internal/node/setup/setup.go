@@ -124,7 +124,8 @@ func Read(name string, text []byte, dir, hostName string) *File {
 		f.unread = true
 		f.fill(dir, hostName)
 		if !f.dec.Lost() {
-			f.dec.Add(config.Fault{File: name, Line: 1, Column: 1, Problem: "says nothing", Fix: "holdfast setup --example prints what it can say"})
+			f.dec.Add(config.Fault{File: name, Line: 1, Column: 1, Problem: "says nothing",
+				Fix: "holdfast setup --example prints all keys"})
 		}
 		return f
 	case len(docs) > 1:
@@ -184,7 +185,8 @@ func (f *File) own() {
 	o := &Own{}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.at("state-dir", dir+" is not empty, and no node's state directory", "move away what is there, or name another directory")
+		f.at("state-dir", dir+" is not empty, and is not a node's state directory",
+			"move away what is there, or name another directory")
 	case err != nil:
 		f.at("state-dir", err.Error(), "")
 	case json.Unmarshal(raw, o) != nil || o.Node == "":

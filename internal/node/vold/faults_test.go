@@ -298,7 +298,7 @@ func TestRestoredDisks(t *testing.T) {
 		h.move(path+".copy", path)
 	}
 	refuses(h, "--adopt", h.groups.Import, &v1.ImportDiskGroupRequest{Group: "data"})
-	refuses(h, "no copy of another disk", h.disks.Identify, &v1.IdentifyDiskRequest{Path: paths[0]})
+	refuses(h, "not a copy of another disk", h.disks.Identify, &v1.IdentifyDiskRequest{Path: paths[0]})
 	do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: "data", Adopt: true})
 	h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
 	h.io("v", "read -P 1 0 8M")

@@ -88,7 +88,7 @@ func TestSpareTakesOver(t *testing.T) {
 	if !told {
 		t.Error("the group's history does not say it")
 	}
-	refuses(h, "no spare has anything", h.groups.SetDisk,
+	refuses(h, "no spare holds data", h.groups.SetDisk,
 		&v1.SetDiskRequest{Group: "data", Disk: "left", TakeBack: true})
 	do(h, h.groups.ReplaceDisk, &v1.ReplaceDiskRequest{Group: "data", Disk: "right", Path: paths[3]})
 	do(h, h.groups.SetDisk, &v1.SetDiskRequest{Group: "data", Disk: "right", TakeBack: true})

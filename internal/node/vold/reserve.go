@@ -87,7 +87,7 @@ func (c *reservations) shield(path string, disk ondisk.ID, several bool) error {
 		return several || len(keys.Keys) > 0, err
 	}()
 	if err != nil && several {
-		return fmt.Errorf("several nodes reach it by themselves, and none could be kept away: %w", err)
+		return fmt.Errorf("several nodes reach it directly, and it can't fence them: %w", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *reservations) reserve(cluster ondisk.ID, path string, disk ondisk.ID) e
 				continue // of an NVMe host that has given its key back: see FenceDisk
 			}
 			if !k.Of(cluster.String()) {
-				return fmt.Errorf("%s is reserved by something else than this cluster (key %v): if that is gone for "+
+				return fmt.Errorf("%s is reserved by something other than this cluster (key %v): if that is gone for "+
 					"good, clear the key with sg_persist --out --clear", path, k)
 			}
 			if k != own {

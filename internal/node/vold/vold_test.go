@@ -247,7 +247,7 @@ func TestRefusals(t *testing.T) {
 	refuses(h, "is not imported here", h.volumes.Create, &v1.CreateVolumeRequest{Group: "x", Name: "v", Size: 1 << 20})
 	refuses(h, "there is no task", h.tasks.Set, &v1.SetTaskRequest{Id: "copy:g/v:0"})
 	refuses(h, "it belongs to a disk group", h.disks.Clear, &v1.ClearDiskRequest{Path: paths[0]})
-	refuses(h, "no copy of another disk", h.disks.Identify, &v1.IdentifyDiskRequest{Path: paths[0]})
+	refuses(h, "not a copy of another disk", h.disks.Identify, &v1.IdentifyDiskRequest{Path: paths[0]})
 	refuses(h, "has no plex 1", h.volumes.Create, &v1.CreateVolumeRequest{Group: "g", Name: "w", Size: 1 << 20, ReadPolicy: "prefer:1"})
 	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "g", Name: "v"})
 	refuses(h, "has no plex 7", h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", ReadPolicy: proto.String("prefer:7")})

@@ -60,7 +60,7 @@ func headerOf(cells []string) (*header, error) {
 		return nil, nil
 	}
 	if twice != "" {
-		return nil, fmt.Errorf("column %q says what another one says: keep one for the time and one for the amount",
+		return nil, fmt.Errorf("column %q repeats another one: keep one for the time and one for the amount",
 			twice)
 	}
 	return h, nil
@@ -238,7 +238,7 @@ func samplesOf(rows []*row, totals, timed bool) (r Record, _ error) {
 		steps = append(steps, rows[i].end.Sub(rows[i-1].end))
 	}
 	if len(steps) == 0 && (totals || !timed) {
-		return nil, errors.New("one row has no length: give at least two")
+		return nil, errors.New("one row covers no time: give at least two")
 	}
 	usual := slices.Sorted(slices.Values(steps))
 	for i, now := range rows {

@@ -13,7 +13,7 @@ import (
 // Link makes path a symbolic link to a device, in place of a link that was there.
 func Link(path, device string) error {
 	if s, err := os.Lstat(path); err == nil && s.Mode()&os.ModeSymlink == 0 {
-		return fmt.Errorf("%s is there and no link: remove it, or choose another name", path)
+		return fmt.Errorf("%s exists and is not a link: remove it, or choose another name", path)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err

@@ -116,7 +116,7 @@ func nbdDevice(answer [][]byte) (string, error) {
 			}
 		}
 	}
-	return "", errors.New("the kernel has not said which it is")
+	return "", errors.New("the kernel has not reported the device's number")
 }
 
 // ReconnectNBD gives a device whose server has ended a new one, and returns the
@@ -213,7 +213,7 @@ func FindNBD(backend string) string {
 func nbdNumber(device string) (*nl.RtAttr, error) {
 	var number uint32
 	if _, err := fmt.Sscanf(device, "/dev/nbd%d", &number); err != nil {
-		return nil, fmt.Errorf("%s is no nbd device", device)
+		return nil, fmt.Errorf("%s is not an nbd device", device)
 	}
 	return nl.NewRtAttr(nbdIndex, binary.NativeEndian.AppendUint32(nil, number)), nil
 }

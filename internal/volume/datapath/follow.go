@@ -75,7 +75,7 @@ func Follow(loop block.Loop, asked *iodpb.Disk, open OpenWay) (*Followed, error)
 
 func checkWay(asked *iodpb.Disk) error {
 	if w := asked.GetWay(); len(w.GetVolume()) != 16 || w.Size <= 0 || w.BlockSize == 0 {
-		return refuse(Invalid, "a way names a volume and its size")
+		return refuse(Invalid, "a route needs a volume and its size")
 	}
 	return nil
 }

@@ -164,7 +164,7 @@ func (p *Path) supersede(id target.ID, path string, done func(error)) {
 	}
 	p.shut(gone, func(waits map[target.ID]string) {
 		if len(waits) > 0 {
-			done(fmt.Errorf("%s: requests to the disk that it was have not ended", path))
+			done(fmt.Errorf("%s: requests to its previous disk have not ended", path))
 			return
 		}
 		done(nil)

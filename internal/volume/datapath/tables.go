@@ -68,7 +68,7 @@ func (p *Path) Prepare(q *iodpb.PrepareRequest, asker int, done func(error)) err
 			b.end(fmt.Errorf("disks have not answered within %v", limit))
 			return
 		}
-		p.Note("volumes go on with their old tables: nobody has said otherwise in time", "volumes", b.names(), "limit",
+		p.Note("volumes keep their old tables: the new ones were not committed in time", "volumes", b.names(), "limit",
 			limit)
 		b.end(nil)
 	}
@@ -244,7 +244,7 @@ func (p *Path) renew(old Disk, volumes []*Volume) {
 	}
 	ready := func(err error) {
 		if err != nil {
-			p.Note("volumes do not go on with a disk that is back yet", "path", old.Path(), "error", err)
+			p.Note("volumes can't use a returned disk yet", "path", old.Path(), "error", err)
 			for _, v := range all {
 				p.renewLater(old, v)
 			}

@@ -21,7 +21,7 @@ var (
 	// ErrMissing: fewer than a majority of the copies are here. ImportOptions.Force goes on with these.
 	ErrMissing = errors.New("too many disks are missing")
 	// ErrParted: the group was changed in several places apart. ImportOptions.Choose names the side that stays.
-	ErrParted = errors.New("the group was changed in several places apart")
+	ErrParted = errors.New("the group was changed separately in several places")
 	// ErrClone: a device is a copy of another one. ImportOptions.Adopt takes the devices that are here for the disks.
 	ErrClone = errors.New("a device is a copy of a disk")
 	// ErrDouble: two devices have one identity. One of them must go, or be given another identity.
@@ -135,7 +135,8 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 	parted := f.Sides
 	if len(parted) > 0 {
 		if o.Choose.IsZero() {
-			return nil, &RefusedError{ErrParted, f.describeSides(), "choose the side that stays by a disk of it: --side DISK; what only the others know is given up"}
+			return nil, &RefusedError{ErrParted, f.describeSides(),
+				"name a disk of the side to keep with --side DISK; changes of the other sides are lost"}
 		}
 		f = f.choose(o.Choose)
 		if f == nil {
@@ -181,7 +182,8 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 			return nil, err
 		}
 	case state == recordpb.LockState_LOCK_STATE_DESTROYED:
-		if err := override(o.Destroyed, ErrDestroyed, "destroyed "+l.GetSince().AsTime().Format("2006-01-02 15:04:05"), "named by its identity it is brought back: holdfast dg import "+f.Group.String()); err != nil {
+		if err := override(o.Destroyed, ErrDestroyed, "destroyed "+l.GetSince().AsTime().Format("2006-01-02 15:04:05"),
+			"to bring it back, import it by its identity: holdfast dg import "+f.Group.String()); err != nil {
 			return nil, err
 		}
 	case state == recordpb.LockState_LOCK_STATE_HELD && c.GetEpoch() >= l.GetEpoch() && ondisk.IDOf(c.GetImport()) != ondisk.IDOf(l.GetImport()):

@@ -314,7 +314,9 @@ func (m *Machine) Appeared(f *Found) ([]*IO, error) {
 		return nil, &RefusedError{ErrDouble, fmt.Sprintf("%s is disk %v, and so is %s, which is in use", f.Path, f.Disk, d.path), "give the copy an identity of its own: holdfast disk identify PATH"}
 	}
 	if f.Clone() {
-		return nil, &RefusedError{ErrClone, f.Path + " is on another device than the disk was", "nobody knows how old it is. To use the device in the disk's place: holdfast disk clear PATH --force, then holdfast dg replace-disk"}
+		return nil, &RefusedError{ErrClone, f.Path + " is on another device than before", "nobody knows how old it " +
+			"is. To use the device in the disk's place: holdfast disk clear PATH --force, then holdfast dg " +
+			"replace-disk"}
 	}
 	foreign := f.GroupID() != ondisk.IDOf(m.config.GetId())
 	if foreign && f.Taken() && !m.inherits(f) {

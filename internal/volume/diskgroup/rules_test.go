@@ -284,7 +284,7 @@ func TestNamesAndLocks(t *testing.T) {
 	auto(restarted, false, "until the host restarts")
 	w.release(m, recordpb.LockState_LOCK_STATE_DESTROYED, Host{}, &recordpb.Cause{})
 	_, err = w.importGroup(a, ImportOptions{Force: true, Clear: true})
-	mustRefuse(t, err, ErrDestroyed, "brought back")
+	mustRefuse(t, err, ErrDestroyed, "to bring it back")
 	m, err = w.importGroup(a, ImportOptions{Destroyed: true, Rename: "renamed"})
 	if err != nil || m.Config().GetName() != "renamed" || w.find(a).Name != "renamed" {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func Helper(args []string, in io.Reader, out io.Writer) error {
 	case len(args) == 3 && args[0] == "protect":
 		return blockdev.Protect(args[1], args[2] == "ro")
 	}
-	return fmt.Errorf("%q is nothing that can be done to file systems", args)
+	return fmt.Errorf("%q is not an operation on file systems", args)
 }
 
 // A freezer carries out a job.

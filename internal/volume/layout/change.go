@@ -73,7 +73,8 @@ func (s *space) resize(g *recordpb.Group, whole, part *recordpb.Volume, delta in
 	columns := int64(len(part.Plexes[0].Columns))
 	length := (columnLength(part.Plexes[0].Columns[0]) + delta) * columns
 	if most := int64(part.Region) * target.MaxRegions; part.Region != 0 && length > most {
-		return fmt.Errorf("%w: the maps of %s reach to %s, as long as it was when it was made: make a new volume for more", ErrInvalid, part.Name, Bytes(most))
+		return fmt.Errorf("%w: the maps of %s cover only %s: create a new volume for more", ErrInvalid, part.Name,
+			Bytes(most))
 	}
 	for _, p := range part.Plexes {
 		if delta < 0 {
@@ -220,7 +221,7 @@ func AddMirror(g *recordpb.Group, name string, disks, apart []string) (*recordpb
 	}
 	parts := below(v)
 	if n := len(parts[0].Plexes); n == MaxMirrors {
-		return nil, fmt.Errorf("%w: volume %s has %d mirrors, and no volume has more", ErrInvalid, name, n)
+		return nil, fmt.Errorf("%w: volume %s has %d mirrors, which is the limit", ErrInvalid, name, n)
 	}
 	v.Rules.Mirrors++
 	switch v.Rules.Layout {

@@ -111,7 +111,7 @@ func (c *checker) plex(whole, v *recordpb.Volume, p *recordpb.Plex, depth int) {
 			case piece.GetSubdisk() != nil:
 				n += piece.GetSubdisk().Length
 			default:
-				c.errorf("%s has a piece that is nothing", by)
+				c.errorf("%s has an empty piece", by)
 			}
 		}
 		if i == 0 {

@@ -72,7 +72,8 @@ func (e Evacuation) Plan(g *recordpb.Group, here func(disk []byte) bool) (*recor
 func (e Evacuation) check(g *recordpb.Group) error {
 	for _, name := range slices.Concat(e.From, e.To) {
 		if !slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return among(d, name) }) {
-			return fmt.Errorf("%w: %q is no disk of group %s and no domain of one; holdfast dg show %[3]s lists them",
+			return fmt.Errorf("%w: %q is neither a disk of group %s nor a domain of its disks; holdfast dg show "+
+				"%[3]s lists them",
 				ErrInvalid, name, g.Name)
 		}
 	}

@@ -97,7 +97,8 @@ func Complete(r *recordpb.Rules) (*recordpb.Rules, error) {
 	case mirrored && (r.Mirrors < 2 || r.Mirrors > MaxMirrors):
 		return nil, fmt.Errorf("%w: %d mirrors; a mirrored volume has 2 to %d copies", ErrInvalid, r.Mirrors, MaxMirrors)
 	case striped && (r.StripeUnit&(r.StripeUnit-1) != 0 || r.StripeUnit < 4096 || r.StripeUnit > maxStripeUnit):
-		return nil, fmt.Errorf("%w: stripe unit of %d bytes; it is a power of two from 4 KiB to 16 MiB", ErrInvalid, r.StripeUnit)
+		return nil, fmt.Errorf("%w: stripe unit of %d bytes; use a power of two from 4 KiB to 16 MiB", ErrInvalid,
+			r.StripeUnit)
 	}
 	r.Columns, r.Mirrors = max(r.Columns, 1), max(r.Mirrors, 1)
 	return r, nil
@@ -110,7 +111,8 @@ func (s *space) eligible(g *recordpb.Group, rules []string) ([]*disk, error) {
 	for _, r := range rules {
 		name, excluded := strings.CutPrefix(r, "!")
 		if !slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return d.Name == name || slices.Contains(d.Domains, name) }) {
-			return nil, fmt.Errorf("%w: %q is no disk of group %s and no domain of one", ErrInvalid, name, g.Name)
+			return nil, fmt.Errorf("%w: %q is neither a disk of group %s nor a domain of its disks", ErrInvalid, name,
+				g.Name)
 		}
 		if excluded {
 			not = append(not, name)

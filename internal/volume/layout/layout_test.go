@@ -134,7 +134,7 @@ func TestRefusals(t *testing.T) {
 			"2 times 1 GiB on one disk, each on disks of its own and with another host (--apart disk: only with another disk), and 4 MiB beside it for checksums and maps; free: host=n1 (a 10 GiB, b 10 GiB)"},
 		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Layout: "raid5"}}, `layout "raid5"; there are concat, stripe, mirror, mirror-stripe, stripe-mirror`},
 		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Layout: Concat, Mirrors: 2}}, "layout concat has one copy"},
-		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Columns: 2, StripeUnit: 5000}}, "stripe unit of 5000 bytes; it is a power of two"},
+		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Columns: 2, StripeUnit: 5000}}, "stripe unit of 5000 bytes; use a power of two"},
 		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Disks: []string{"x"}}}, `"x" is no disk of group dg`},
 		{Spec{Name: "../v", Length: gib}, `volume "../v": a name has`},
 		{Spec{Name: "v", Length: -1}, "a length of -1 bytes"},
@@ -407,7 +407,7 @@ func TestMostGrowth(t *testing.T) {
 	if _, err := Resize(g, "v", 4<<40); err != nil {
 		t.Error(err)
 	}
-	if _, err := Resize(g, "v", 4<<40+gib); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "reach to 4 TiB") {
+	if _, err := Resize(g, "v", 4<<40+gib); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "cover only 4 TiB") {
 		t.Errorf("beyond its maps: %v", err)
 	}
 }

@@ -264,7 +264,7 @@ func GoHome(g *recordpb.Group, name string) (*recordpb.Group, error) {
 		}
 	}
 	if !found {
-		return nil, fmt.Errorf("%w: no spare has anything that was on disk %s", ErrInvalid, name)
+		return nil, fmt.Errorf("%w: no spare holds data from disk %s", ErrInvalid, name)
 	}
 	return next, nil
 }

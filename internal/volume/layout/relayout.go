@@ -28,7 +28,7 @@ func Relayout(
 		return nil, err
 	}
 	if step < 0 || step%4096 != 0 {
-		return nil, fmt.Errorf("%w: a step of %d bytes; it is a multiple of 4 KiB", ErrInvalid, step)
+		return nil, fmt.Errorf("%w: a step of %d bytes; use a multiple of 4 KiB", ErrInvalid, step)
 	}
 	rules, err := Complete(inherit(v.Rules, wish))
 	if err != nil {

@@ -75,11 +75,11 @@ func TestEvacuateHost(t *testing.T) {
 	g := group("a:4:n1", "b:4:n1", "c:4:n2", "d:4:n2", "e:2:n3", "f:2:n3")
 	create(t, g, "v", 1<<30, &recordpb.Rules{Mirrors: 2, Columns: 2, Disks: []string{"host=n1", "host=n2"}})
 	for want, e := range map[string]Evacuation{
-		"no disk may be used": {From: []string{"host=n1"}, To: []string{"host=n2"}},
-		"is no disk of group": {From: []string{"host=n9"}},
-		"has no other disk":   {From: []string{"host=n1", "host=n2", "host=n3"}},
-		"has no volume w":     {From: []string{"a"}, Volumes: []string{"w"}},
-		"name the disks":      {},
+		"no disk may be used":        {From: []string{"host=n1"}, To: []string{"host=n2"}},
+		"is neither a disk of group": {From: []string{"host=n9"}},
+		"has no other disk":          {From: []string{"host=n1", "host=n2", "host=n3"}},
+		"has no volume w":            {From: []string{"a"}, Volumes: []string{"w"}},
+		"name the disks":             {},
 	} {
 		if _, _, err := e.Plan(g, always); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", e, err, want)

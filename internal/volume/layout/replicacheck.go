@@ -29,9 +29,9 @@ func (c *checker) config(r *replicapb.Config) {
 	case len(r.Volumes) == 0:
 		c.errorf("replica %s needs a volume: holdfast replica delete GROUP/%[1]s ends it", r.Name)
 	case len(r.Volumes) > MaxReplicated:
-		c.errorf("replica %s: no replica has more than %d volumes", r.Name, MaxReplicated)
+		c.errorf("replica %s: the limit is %d volumes", r.Name, MaxReplicated)
 	case len(r.Members) > MaxSecondaries+1:
-		c.errorf("replica %s: no replica has more than %d Secondaries", r.Name, MaxSecondaries)
+		c.errorf("replica %s: the limit is %d Secondaries", r.Name, MaxSecondaries)
 	case r.LogSize < MinLog(r.MapPages):
 		c.errorf("the log of replica %s needs at least %s", r.Name, Bytes(MinLog(r.MapPages)))
 	}
@@ -69,14 +69,14 @@ func (c *checker) replica(v *recordpb.Volume) {
 		c.errorf("volume %s needs the log of its replica, which goes with holdfast replica delete", v.Name)
 		return
 	case v.Snapshot != nil || v.Cache != nil || v.Log || v.Replica != nil && (v.Binding != nil || v.Tracking != nil):
-		c.errorf("volume %s can't be part of a replica: it is no ordinary volume", v.Name)
+		c.errorf("volume %s can't be part of a replica: it is not an ordinary volume", v.Name)
 	}
 	if v.Replica == nil {
 		return
 	}
 	config := v.Replica.Config
 	if c.config(config); g.Site == nil || MemberNamed(config, g.Site.Name) == nil {
-		c.errorf("group %s is no member of replica %s", g.Name, config.GetName())
+		c.errorf("group %s is not a member of replica %s", g.Name, config.GetName())
 		return
 	}
 	for _, other := range ReplicaLogs(g) {

@@ -95,10 +95,10 @@ func (c *checker) site() {
 	c.contact(s.Name, s.Key, s.Addresses, highest)
 	if host, port := SplitAddress(s.Listen); s.Listen != "" &&
 		(port == 0 || port > highest || host != "" && !hostPattern.MatchString(host)) {
-		c.errorf("%q is no address to listen on: write HOST:PORT or :PORT, with a port below 65535", s.Listen)
+		c.errorf("%q is not an address to listen on: write HOST:PORT or :PORT, with a port below 65535", s.Listen)
 	}
 	if len(s.Peers) > MaxPeers {
-		c.errorf("site %s has %d peers, and no site has more: unpair one", s.Name, MaxPeers)
+		c.errorf("site %s has %d peers, which is the limit: unpair one", s.Name, MaxPeers)
 	}
 	names := []string{s.Name}
 	for _, p := range s.Peers {
@@ -126,7 +126,7 @@ func (c *checker) contact(name string, key []byte, addresses []string, highestPo
 	}
 	for _, a := range addresses {
 		if host, port := SplitAddress(a); port == 0 || port > highestPort || !hostPattern.MatchString(host) {
-			c.errorf("%q is no address of a site: write HOST or HOST:PORT, with a port below 65535", a)
+			c.errorf("%q is not the address of a site: write HOST or HOST:PORT, with a port below 65535", a)
 		}
 	}
 }

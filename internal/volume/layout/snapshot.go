@@ -116,12 +116,12 @@ func Withheld(g *recordpb.Group, v *recordpb.Volume) string {
 	case phase == Deleted:
 		return "it is deleted, and goes with the last of its own snapshots"
 	case Rewriting(v):
-		return "it is being restored; holdfast task watch shows how far that is"
+		return "it is being restored; holdfast task watch shows the progress"
 	case Restoring(g, v) && v.Snapshot.Kind != SpaceOptimised:
-		return "its source is being restored from it; holdfast task watch shows how far that is. Only if it " +
+		return "its source is being restored from it; holdfast task watch shows the progress. Only if it " +
 			"shows that the restore is stuck, holdfast snapshot dissociate gives the restore up"
 	case Restoring(g, v):
-		return "its source is being restored from it; holdfast task watch shows how far that is"
+		return "its source is being restored from it; holdfast task watch shows the progress"
 	}
 	return ""
 }

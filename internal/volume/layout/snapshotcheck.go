@@ -34,14 +34,14 @@ func (c *checker) snapshots(v *recordpb.Volume) {
 			c.errorf("the snapshots of %s need their cache: delete them first (holdfast snapshot list)", v.Name)
 		}
 		if len(SnapshotsOf(g, v)) > MaxSnapshots {
-			c.errorf("volume %s has %d snapshots, and no volume has more: delete one", v.Name, MaxSnapshots)
+			c.errorf("volume %s has %d snapshots, which is the limit: delete one", v.Name, MaxSnapshots)
 		}
 	}
 	if v.Cache != nil && (v.Length < MinCache || v.Length > MaxCache) {
 		c.errorf("cache %s: a cache has %s to %s", v.Name, Bytes(MinCache), Bytes(MaxCache))
 	}
 	if v.Cache != nil && len(Cached(g, v)) > MaxCached {
-		c.errorf("cache %s has %d snapshots, and no cache has more: delete one", v.Name, MaxCached)
+		c.errorf("cache %s has %d snapshots, which is the limit: delete one", v.Name, MaxCached)
 	}
 	if v.Snapshot == nil {
 		return

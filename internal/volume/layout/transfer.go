@@ -187,7 +187,7 @@ func (c *checker) transfer() {
 	switch g, t := c.group, c.group.Transfer; {
 	case t == nil:
 	case t.Cargo == nil:
-		c.errorf("the transfer of group %s has no cargo", g.Name)
+		c.errorf("the transfer of group %s names nothing to move", g.Name)
 	case bytes.Equal(t.Target, g.Id):
 		c.say(Fits(g, t.Cargo))
 	case t.Join && (len(g.Volumes) > 0 || len(g.Disks) != len(t.Cargo.Disks)):

@@ -40,7 +40,7 @@ type unzeroed struct {
 }
 
 func (u *unzeroed) Error() string {
-	return fmt.Sprintf("the new space of volume %s is being zeroed; holdfast task list shows how far that is", u.volume)
+	return fmt.Sprintf("the new space of volume %s is being zeroed; holdfast task list shows the progress", u.volume)
 }
 
 // A zeroing is the task that ends an [unzeroed].

@@ -45,7 +45,7 @@ func TestPairing(t *testing.T) {
 	east, west, north := c.site("east", false, 1), c.site("west", false, 1), c.site("north", false, 1)
 	for _, address := range []string{"a b", "east:0", "east:65535", "east:x", ":1", "[::1"} {
 		west.refuses(&v1.InviteSiteRequest{Group: "data", Site: &v1.SiteIdentity{Addresses: []string{address}}},
-			"no address of a site")
+			"not the address of a site")
 	}
 	west.refuses(&v1.InviteSiteRequest{Group: "data", Valid: durationpb.New(0)}, "at most a week")
 

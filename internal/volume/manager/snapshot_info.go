@@ -189,7 +189,7 @@ func (g *group) unavailable(v *recordpb.Volume, state *iodpb.StateResponse) stri
 // unfitSnapshot is the refusal of a command that needs a snapshot in another state.
 func unfitSnapshot(v *recordpb.Volume, verdict snapshot.Verdict) error {
 	return refused("snapshot %s is %s: %s", v.Name, verdict.State,
-		cmp.Or(verdict.Reason, "holdfast task watch shows how far that is"))
+		cmp.Or(verdict.Reason, "holdfast task watch shows the progress"))
 }
 
 // judgeSnapshots adds what snapshots mean for the health of a volume, and says why it fails, or returns "".

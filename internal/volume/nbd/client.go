@@ -129,7 +129,7 @@ func StartTLS(rw io.ReadWriter) error {
 
 func greeted(b []byte) error {
 	if be.Uint64(b) != magicGreeting || be.Uint64(b[8:]) != magicOption || be.Uint16(b[16:])&flagFixedNewstyle == 0 {
-		return errors.New("this is no NBD server of the fixed newstyle")
+		return errors.New("the server does not speak NBD's fixed newstyle protocol")
 	}
 	return nil
 }
@@ -419,7 +419,7 @@ func (c *Client) option(b []byte) (int, error) {
 	}
 	kind, length := be.Uint32(b[12:]), be.Uint32(b[16:])
 	if be.Uint64(b) != magicReply || be.Uint32(b[8:]) != optGo || length > mostOption {
-		return 0, errors.New("the server's answer makes no sense")
+		return 0, errors.New("the server's answer is invalid")
 	}
 	if len(b) < header+int(length) {
 		return 0, nil
@@ -433,7 +433,7 @@ func (c *Client) option(b []byte) (int, error) {
 	case kind&repError != 0:
 		return 0, fmt.Errorf("%w: %.200q", ErrRefused, data)
 	case kind != repInfo || len(data) < 2:
-		return 0, errors.New("the server's answer makes no sense")
+		return 0, errors.New("the server's answer is invalid")
 	}
 	switch kind, data := be.Uint16(data), data[2:]; {
 	case kind == infoExport && len(data) == 10:
@@ -491,7 +491,7 @@ func (c *Client) reply(b []byte) (int, error) {
 	}
 	e, slot := be.Uint32(b[4:]), be.Uint64(b[8:])
 	if be.Uint32(b) != magicSimple || slot >= uint64(len(c.slots)) || c.slots[slot].r == nil {
-		return 0, errors.New("the server answers what nobody has asked")
+		return 0, errors.New("the server answers an unknown request")
 	}
 	a := &c.slots[slot]
 	switch {

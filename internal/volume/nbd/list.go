@@ -21,7 +21,7 @@ func List(rw io.ReadWriter) (list []Listed, err error) {
 		}
 		kind, length := be.Uint32(head[12:]), be.Uint32(head[16:])
 		if be.Uint64(head) != magicReply || be.Uint32(head[8:]) != optList || length > mostOption {
-			return nil, errors.New("the server's answer makes no sense")
+			return nil, errors.New("the server's answer is invalid")
 		}
 		data := make([]byte, length)
 		if _, err := io.ReadFull(rw, data); err != nil {
@@ -34,7 +34,7 @@ func List(rw io.ReadWriter) (list []Listed, err error) {
 		case repServer:
 			name, rest, ok := text(data)
 			if !ok {
-				return nil, errors.New("the server's answer makes no sense")
+				return nil, errors.New("the server's answer is invalid")
 			}
 			list = append(list, Listed{name, string(rest)})
 		default:

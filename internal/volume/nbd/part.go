@@ -49,7 +49,7 @@ func (s *Session) State() []byte {
 func Resume(config Config, export *Export, state []byte) (*Session, error) {
 	const header = 10
 	if len(state) < header || state[0] != stateVersion || len(state)-header > inputSize {
-		return nil, errors.New("this client was left by a program that does it in another way")
+		return nil, errors.New("this client was handed over by an incompatible release")
 	}
 	s := Kernel(config, export)
 	s.structured, s.extended = state[1]&stateStructured != 0, state[1]&stateExtended != 0

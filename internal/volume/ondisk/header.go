@@ -62,7 +62,7 @@ func DecodeHeader(b []byte, copy int) (*Header, error) {
 	case max(h.GetSequence(), l.GetEpoch()) > maxCount:
 		return nil, fmt.Errorf("%w: sequence %d, epoch %d", ErrContents, h.GetSequence(), l.GetEpoch())
 	case !id(h.GetGroup()) || !id(l.GetHost()) || !id(l.GetCluster()) || !id(l.GetImport()):
-		return nil, fmt.Errorf("%w: an identity has not 16 bytes", ErrContents)
+		return nil, fmt.Errorf("%w: an identity must have 16 bytes", ErrContents)
 	}
 	if h.Layout, err = layoutOf(h.GetRegions(), h.GetSize()); err != nil {
 		return nil, err

@@ -96,7 +96,8 @@ func Plan(size, private int64) (Layout, error) {
 	case size < MinSize:
 		return Layout{}, fmt.Errorf("%w: %d bytes; a disk has %d at least", ErrSize, size, int64(MinSize))
 	case private < MinPrivate || private%ObjectAlign != 0 || private > size-ObjectAlign:
-		return Layout{}, fmt.Errorf("%w: a private region of %d bytes is not possible on %d: a multiple of 1 MiB from 4 MiB on that leaves 1 MiB", ErrSize, private, size)
+		return Layout{}, fmt.Errorf("%w: a private region of %d bytes does not fit %d: it must be a multiple of 1 "+
+			"MiB, have at least 4 MiB, and leave 1 MiB", ErrSize, private, size)
 	}
 	slot := private / 8 &^ (PageSize - 1)
 	l := Layout{Slots: slotsOf(slot)}

@@ -28,7 +28,7 @@ var (
 	// ErrForeign: it is of another disk or another group.
 	ErrForeign = errors.New("belongs to another disk or group")
 	// ErrContents: the sum is right and the contents make no sense.
-	ErrContents = errors.New("has contents that make no sense")
+	ErrContents = errors.New("has invalid contents")
 )
 
 // Every page:

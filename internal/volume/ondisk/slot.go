@@ -131,7 +131,7 @@ func decodeConfig(head *recordpb.SlotHeader, stored []byte) (*Config, error) {
 	}
 	raw, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(stored)), int64(head.GetLength())+1))
 	if err != nil || len(raw) != int(head.GetLength()) || sha256.Sum256(raw) != [sha256.Size]byte(head.GetDigest()) {
-		return nil, fmt.Errorf("%w: what it holds is not what its head says", ErrContents)
+		return nil, fmt.Errorf("%w: its contents do not match its header", ErrContents)
 	}
 	g := &recordpb.Group{}
 	if err := proto.Unmarshal(raw, g); err != nil {

@@ -165,7 +165,7 @@ func parseVolume(name string) (volume [16]byte, epoch uint64, ok bool) {
 func parse(name string) (disk [16]byte, by Import, role string, err error) {
 	part := strings.Split(name, "/")
 	if len(part) != 5 || part[0] != "disk" || hex.DecodedLen(len(part[1])) != 16 || hex.DecodedLen(len(part[3])) != 16 {
-		return disk, by, "", errors.New("this is no name of a disk and an import")
+		return disk, by, "", errors.New("this does not name a disk and an import")
 	}
 	_, err1 := hex.Decode(disk[:], []byte(part[1]))
 	_, err2 := hex.Decode(by.Host[:], []byte(part[3]))

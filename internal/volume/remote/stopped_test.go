@@ -43,7 +43,7 @@ func (b *balky) Submit(r *block.Request) {
 	}
 }
 
-// plainServer is one that is no node of the cluster.
+// plainServer is one that is not a node of the cluster.
 func plainServer(t *testing.T) (d *Disk, l *ring.Loop, b *balky) {
 	t.Helper()
 	l = loop(t)

@@ -103,11 +103,11 @@ func removeStale(path string) error {
 		return err
 	}
 	if info.Mode().Type() != os.ModeSocket {
-		return fmt.Errorf("%s exists and is no socket", path)
+		return fmt.Errorf("%s exists and is not a socket", path)
 	}
 	if c, err := net.Dial("unix", path); err == nil {
 		_ = c.Close()
-		return fmt.Errorf("%s: somebody serves there already", path)
+		return fmt.Errorf("%s: another server listens there already", path)
 	}
 	return os.Remove(path)
 }

@@ -109,7 +109,7 @@ func (d *Driver) accept(ctx context.Context, l net.Listener) {
 			defer c.Close()
 			defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 			if err := d.answer(c, config); err != nil {
-				d.Log.Debug("a call has not become a link", "from", host, "error", err)
+				d.Log.Debug("a connection has not completed its handshake", "from", host, "error", err)
 			}
 		})
 	}

@@ -167,7 +167,8 @@ func (t *table) checkToken(token *arbiterpb.Token, id uuid, old *arbiterpb.Regis
 	const next = "run holdfast arbiter token on the arbiter's machine"
 	switch {
 	case token == nil:
-		return false, refuse(arbiterpb.Refusal_CODE_TOKEN, "it is not known here: it has expired, or is of another arbiter; %s", next)
+		return false, refuse(arbiterpb.Refusal_CODE_TOKEN,
+			"it is unknown: it has expired, or belongs to another arbiter; %s", next)
 	case time.Now().UnixMilli() > token.GetExpires():
 		return false, refuse(arbiterpb.Refusal_CODE_TOKEN, "it has expired at %s; %s", when(token.GetExpires()), next)
 	case token.GetUsed() != 0:
@@ -290,7 +291,7 @@ func (t *table) find(name string) (*cluster, error) {
 		match := c.name == name
 		c.mu.Unlock()
 		if match && found != nil {
-			return nil, fmt.Errorf("several clusters are named %q: say the uuid (holdfast arbiter list)", name)
+			return nil, fmt.Errorf("several clusters are named %q: name it by its uuid (holdfast arbiter list)", name)
 		}
 		if match {
 			found = c

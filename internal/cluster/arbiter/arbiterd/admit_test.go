@@ -40,7 +40,7 @@ func TestTokens(t *testing.T) {
 	expired := parsed
 	parsed.Secret[0] ^= 1
 	_, err = w.register(b, idb, parsed.String(), 1)
-	wantErr(t, "unknown", err, arbiter.ErrToken, "not known here")
+	wantErr(t, "unknown", err, arbiter.ErrToken, "it is unknown")
 	hash := sha256.Sum256(expired.Secret[:])
 	must(t, w.s.table.commit(func(tt *tables) error {
 		m, err := tt.token(hash[:])

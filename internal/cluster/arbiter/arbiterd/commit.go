@@ -85,7 +85,7 @@ func (c *committer) run(stop <-chan struct{}) error {
 		}
 		err := c.commit(batch)
 		if err != nil {
-			return fmt.Errorf("%w: %s: %w; see to the disk and start the arbiter again", ErrWrite, c.store.path, err)
+			return fmt.Errorf("%w: %s: %w; repair the disk, and start the arbiter again", ErrWrite, c.store.path, err)
 		}
 		c.stats(len(batch))
 		for _, ch := range batch {

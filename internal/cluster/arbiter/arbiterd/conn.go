@@ -238,7 +238,7 @@ func (k *conn) next() error {
 		select {
 		case k.slots <- struct{}{}:
 		case <-timer.C:
-			return errors.New("answers are not taken")
+			return errors.New("the node does not read its answers")
 		case <-k.s.ctx.Done():
 			return net.ErrClosed
 		}

@@ -148,7 +148,8 @@ func (s *Server) listen() (err error) {
 	}
 	host, _, err := net.SplitHostPort(s.o.Metrics)
 	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsLoopback() {
-		return fmt.Errorf("metrics on %q: a loopback address is expected (127.0.0.1:PORT), since whoever reaches it is answered", s.o.Metrics)
+		return fmt.Errorf("metrics on %q: use a loopback address (127.0.0.1:PORT), because the port has no "+
+			"authentication", s.o.Metrics)
 	}
 	if s.web, err = net.Listen("tcp", s.o.Metrics); err != nil {
 		return fmt.Errorf("arbiter: metrics: %w", err)

@@ -218,7 +218,7 @@ func (s *store) explain(err error) error {
 	case errors.Is(err, berrors.ErrTimeout), errors.Is(err, syscall.EWOULDBLOCK):
 		return fmt.Errorf("%s: %w: is another holdfast arbiter serve running with --dir %s?", s.path, ErrInUse, dir)
 	case errors.Is(err, ErrCopy):
-		return fmt.Errorf("%s: %w: what it says may be old, and a promise that is forgotten is a split brain. "+
+		return fmt.Errorf("%s: %w: it may be outdated, and a forgotten vote can cause a split brain. "+
 			"If it is a backup: move it away and run holdfast arbiter restore FILE --dir %s. "+
 			"If the directory was moved while no arbiter ran, and nothing has run from the original since: holdfast arbiter moved --dir %s --yes", s.path, err, dir, dir)
 	case errors.Is(err, ErrNewer):

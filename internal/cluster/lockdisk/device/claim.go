@@ -38,7 +38,8 @@ func claim(ctx context.Context, path string, cluster lockdisk.ID, settle time.Du
 		return h, 0, fmt.Errorf("%s: %w", path, err)
 	}
 	if need := lockdisk.Size(h.Slots); f.size < need {
-		return h, 0, fmt.Errorf("%s has %d bytes, and its header tells of %d slots, which need %d: it was made smaller, or is a copy", path, f.size, h.Slots, need)
+		return h, 0, fmt.Errorf("%s has %d bytes, and its header names %d slots, which need %d: it was made smaller, "+
+			"or is a copy", path, f.size, h.Slots, need)
 	}
 	for {
 		slot, state, err := f.findSlot(h, cluster)

@@ -212,7 +212,9 @@ func (d *Disk) lock(f *file) error {
 		case !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EACCES):
 			return fmt.Errorf("locking block %d of %s: %w", d.cfg.Number, d.path, err)
 		case boottime() >= deadline:
-			return fmt.Errorf("something on this machine still uses block %d of %s: if it is a process that has been killed, its I/O hangs in the kernel; mend the disk's path, or restart the machine", d.cfg.Number, d.path)
+			return fmt.Errorf("something on this machine still uses block %d of %s: if it is a process that has been "+
+				"killed, its I/O hangs in the kernel; repair the disk's path, or restart the machine", d.cfg.Number,
+				d.path)
 		}
 		d.at("waiting for something on this machine that uses the same block")
 		d.mu.Lock()

@@ -76,7 +76,8 @@ func wayOf(n *v1.Notifier, run RunProgram) way {
 	return nil
 }
 
-var errNoWay = errors.New("the notifier has no way that this version knows: give it program, mail, snmp or webhook, or upgrade this node")
+var errNoWay = errors.New("the notifier has no delivery method that this version knows: give it program, mail, snmp " +
+	"or webhook, or upgrade this node")
 
 // Send tells an event once. Nil: it was delivered.
 func Send(ctx context.Context, n *v1.Notifier, m *Message, run RunProgram) error {

@@ -144,7 +144,7 @@ func TestProgramThatFails(t *testing.T) {
 		"":             "no program",
 		"bin/true":     "absolute path",
 		"/no/such":     "no such file",
-		"/etc/passwd":  "can be run",
+		"/etc/passwd":  "not an executable program",
 		"/bin/true 'x": "is not closed",
 	} {
 		fails(t, send(t, context.Background(), byProgram(command, 0), message()), want)
@@ -161,8 +161,8 @@ func TestProgramThatTakesTooLong(t *testing.T) {
 }
 
 func TestUnknownWay(t *testing.T) {
-	fails(t, send(t, context.Background(), &v1.Notifier{Name: "x"}, message()), "no way")
-	fails(t, Check(&v1.Notifier{Name: "x"}), "no way")
+	fails(t, send(t, context.Background(), &v1.Notifier{Name: "x"}, message()), "no delivery method")
+	fails(t, Check(&v1.Notifier{Name: "x"}), "no delivery method")
 }
 
 func TestSecretFiles(t *testing.T) {

@@ -48,17 +48,17 @@ func (w mailer) open(secrets *[]string) (e *envelope, err error) {
 		return nil, err
 	}
 	if e.from, err = mail.ParseAddress(w.GetFrom()); err != nil {
-		return nil, fmt.Errorf("from %q is no mail address: %w", w.GetFrom(), err)
+		return nil, fmt.Errorf("from %q is not a mail address: %w", w.GetFrom(), err)
 	}
 	for _, t := range w.GetTo() {
 		a, err := mail.ParseAddress(t)
 		if err != nil {
-			return nil, fmt.Errorf("to %q is no mail address: %w", t, err)
+			return nil, fmt.Errorf("to %q is not a mail address: %w", t, err)
 		}
 		e.to = append(e.to, a)
 	}
 	if len(e.to) == 0 {
-		return nil, errors.New("nobody is named in to")
+		return nil, errors.New("to has no address")
 	}
 	if w.GetUser() != "" {
 		if e.password, err = secret(w.GetPasswordFile(), 1); err != nil {

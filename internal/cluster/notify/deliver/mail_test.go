@@ -302,8 +302,8 @@ func TestMailThatCanNotBe(t *testing.T) {
 	for want, change := range map[string]func(*v1.MailNotifier){
 		"no server":      func(m *v1.MailNotifier) { m.Server = "" },
 		"from":           func(m *v1.MailNotifier) { m.From = "x@example.com\r\nRCPT TO:<y@example.com>" },
-		"no mail addr":   func(m *v1.MailNotifier) { m.To = []string{"nobody"} },
-		"nobody":         func(m *v1.MailNotifier) { m.To = nil },
+		"not a mail ad":  func(m *v1.MailNotifier) { m.To = []string{"nobody"} },
+		"has no address": func(m *v1.MailNotifier) { m.To = nil },
 		"passwordFile":   func(m *v1.MailNotifier) { m.User, m.PasswordFile = "u", "/no/such" },
 		"no certificate": func(m *v1.MailNotifier) { m.CaFile = file(t, "ca", "x") },
 	} {

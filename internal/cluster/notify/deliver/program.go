@@ -41,7 +41,7 @@ func (p program) argv() ([]string, error) {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular() || info.Mode()&0o111 == 0:
-		return nil, fmt.Errorf("%s is no program that can be run", argv[0])
+		return nil, fmt.Errorf("%s is not an executable program", argv[0])
 	}
 	return argv, nil
 }

@@ -108,7 +108,7 @@ func (w trapper) open(m *Message, secrets *[]string) (*gosnmp.GoSNMP, error) {
 		}
 		g.SecurityParameters, g.ContextEngineID = usm, id
 	default:
-		return nil, errors.New("version is to be v2c or v3")
+		return nil, errors.New("version must be v2c or v3")
 	}
 	return g, nil
 }

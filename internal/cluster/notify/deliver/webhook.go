@@ -47,13 +47,14 @@ func (w webhook) open() (u *url.URL, header http.Header, client *http.Client, er
 	}
 	u, err = url.Parse(strings.Trim(address, " \t\ufeff"))
 	if err != nil {
-		return nil, nil, nil, errors.New("url is not one") // the error of net/url has all of it
+		return nil, nil, nil, errors.New("url is not a valid URL") // the error of net/url has all of it
 	}
 	switch {
 	case u.Host == "" || u.Hostname() == "":
 		return nil, nil, nil, errors.New("url has no host")
 	case u.Scheme == "http" && !loopback(u.Hostname()):
-		return nil, nil, nil, fmt.Errorf("url: without TLS events go to this machine only, not to %s: write https", u.Hostname())
+		return nil, nil, nil, fmt.Errorf("url: http is allowed only for this machine, not for %s: write https",
+			u.Hostname())
 	case u.Scheme != "https" && u.Scheme != "http":
 		return nil, nil, nil, fmt.Errorf("url begins with %q: write https", u.Scheme)
 	}

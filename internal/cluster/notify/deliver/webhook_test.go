@@ -125,7 +125,7 @@ func TestWebhookThatCanNotBe(t *testing.T) {
 		"no host":                 func(w *v1.WebhookNotifier) { w.Url = "https:///x" },
 		"write https":             func(w *v1.WebhookNotifier) { w.Url = "http://example.com/s3cret" },
 		`begins with "ftp"`:       func(w *v1.WebhookNotifier) { w.Url = "ftp://example.com/s3cret" },
-		"url is not one":          func(w *v1.WebhookNotifier) { w.Url = "https://example.com/s3cret\x7f" },
+		"url is not a valid URL":  func(w *v1.WebhookNotifier) { w.Url = "https://example.com/s3cret\x7f" },
 		"line 2":                  func(w *v1.WebhookNotifier) { w.HeadersFile = file(t, "h", "A: b\ns3cret\n") },
 		"line 1":                  func(w *v1.WebhookNotifier) { w.HeadersFile = file(t, "h", "A B: s3cret\n") },
 		"Content-Length can't be": func(w *v1.WebhookNotifier) { w.HeadersFile = file(t, "h", "content-length: 5\n") },

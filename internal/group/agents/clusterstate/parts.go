@@ -68,7 +68,7 @@ var coordPointSetting = host.Setting{
 var notifierSetting = host.Setting{
 	Name: "NotifierMngr", Description: "Online while the cluster's notifiers deliver their events.",
 	Notes: "It sends nothing itself: [notifiers](../tasks/notifiers.md) are part of the cluster's configuration, and " +
-		"move with its leader. Set `critical: false`, since a move mends no mail server.",
+		"move with its leader. Set `critical: false`, since a move repairs no mail server.",
 	Attributes: []*v1.Attribute{
 		{Name: "FaultTolerance", Kind: attr.Integer, Default: "2",
 			Description: "How many deliveries of a notifier may fail in a row without a fault."},

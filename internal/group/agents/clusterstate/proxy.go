@@ -116,7 +116,7 @@ func runProxy(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	}
 	switch {
 	case h.Look == nil:
-		return host.Failed(errors.New("nobody here knows the states of other resources"))
+		return host.Failed(errors.New("the states of other resources are not available here"))
 	case t.Group == c.Group && t.Node == h.Node:
 		return host.Failed(fmt.Errorf("%s is in the same group: require it instead", t.Resource))
 	}

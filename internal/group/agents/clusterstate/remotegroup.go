@@ -181,5 +181,5 @@ func (c remote) finish(ctx context.Context, op *v1.Operation) error {
 	case v1.OperationState_OPERATION_STATE_FAILED:
 		return host.Final{Err: errors.New("the other cluster says: " + op.GetMessage())}
 	}
-	return errors.Join(errors.New("the other cluster has not told how it ended"), news.Err())
+	return errors.Join(errors.New("the other cluster has not reported the result"), news.Err())
 }

@@ -286,8 +286,8 @@ func (n *companion) hear(line string) {
 		n.notice(w)
 	case line != "" && !n.strange:
 		n.strange = true
-		n.all.h.Log.Warn("a notify program has printed something else than the name of a resource that it watches; "+
-			"more of that is not logged", "type", n.typ, "line", line)
+		n.all.h.Log.Warn("a notify program has printed something other than the name of one of its resources; "+
+			"further such lines are not logged", "type", n.typ, "line", line)
 	}
 }
 
@@ -315,7 +315,8 @@ func (n *companion) complaints() func(string) {
 		case lines <= maxComplaints:
 			n.all.h.Log.Warn("a notify program says", "type", n.typ, "line", line)
 		case lines == maxComplaints+1:
-			n.all.h.Log.Warn("a notify program says more than is logged", "type", n.typ, "for", complaintTime)
+			n.all.h.Log.Warn("a notify program prints too much; the rest is not logged", "type", n.typ, "for",
+				complaintTime)
 		}
 	}
 }

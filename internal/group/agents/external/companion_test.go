@@ -197,8 +197,8 @@ exec sleep 1000`})
 	if n := r.Notice(); n.Resource != "app" {
 		t.Errorf("%+v", n)
 	}
-	agenttest.Until(t, "complaints are cut off", func() bool { return log.count("says more than is logged") == 1 })
-	if n := log.count("has printed something else"); n != 1 {
+	agenttest.Until(t, "complaints are cut off", func() bool { return log.count("prints too much") == 1 })
+	if n := log.count("has printed something other"); n != 1 {
 		t.Errorf("%d lines about strange names", n)
 	}
 	if n := log.count("line=complaint"); n != maxComplaints {

@@ -56,7 +56,7 @@ func TestImportScripts(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", prototext.Format(got), prototext.Format(want))
 	}
 	wantNotes := []string{
-		`ToleranceLimit is left out: "none" is no number that it can have`,
+		`ToleranceLimit is left out: "none" is not a valid number for it`,
 		"AgentDirectory is left out: there is nothing like it in Holdfast",
 		"Strange of IMF is left out: there is nothing like it in Holdfast",
 		"Now is temporary and left out",
@@ -106,7 +106,7 @@ func TestImportScriptsRefuses(t *testing.T) {
 		types string
 		want  string
 	}{
-		{ScriptImport{Dir: "/nowhere"}, "", "is no directory"},
+		{ScriptImport{Dir: "/nowhere"}, "", "is not a directory"},
 		{ScriptImport{Dir: fooDirectory(t, "online")}, "", "entry point offline can't be called"},
 		{ScriptImport{Dir: good, Attributes: []string{"a b"}}, "", `"a b" can't be the name of an attribute`},
 		{ScriptImport{Dir: good, TypesFile: "/nowhere"}, "", "no such file"},
@@ -176,7 +176,7 @@ trailing`))
 		attributes { name: "config" kind: ATTRIBUTE_KIND_STRING description: "By default /etc/x." unique: true }
 		attributes { name: "old" kind: ATTRIBUTE_KIND_STRING description: "Deprecated. A boolean. By default 0." }
 		attributes { name: "time" kind: ATTRIBUTE_KIND_STRING description: "By default 60s." }
-		attributes { name: "OCF_CHECK_LEVEL" kind: ATTRIBUTE_KIND_INTEGER default: "10" words: ["10", "20"] description: "How deep a monitor looks when levelTwoMonitorFreq makes it a deep one." }
+		attributes { name: "OCF_CHECK_LEVEL" kind: ATTRIBUTE_KIND_INTEGER default: "10" words: ["10", "20"] description: "Depth of the deep monitor that levelTwoMonitorFreq runs." }
 		limits { monitor_interval { seconds: 15 } online_timeout { seconds: 120 } offline_timeout { seconds: 30 } monitor_timeout { seconds: 3600 } clean_timeout { seconds: 70 } attr_changed_timeout { seconds: 7 } }
 		supported_actions: ["reload-agent", "reload"]`), want); err != nil {
 		t.Fatal(err)

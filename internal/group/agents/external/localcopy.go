@@ -130,7 +130,7 @@ func (c *localCopy) tell(ctx context.Context, t *statepb.TellClone) error {
 		return err
 	}
 	if id == 0 {
-		return errors.New("this node is no member, or a member runs an older program")
+		return errors.New("this node is not a member, or a member runs an older program")
 	}
 	t.Group, t.Resource, t.Node, t.RaftId = c.key.Group, c.key.Resource, c.h.Node, id
 	return c.h.Cluster.Submit(ctx, &statepb.Command{Change: &statepb.Command_TellClone{TellClone: t}})

@@ -82,7 +82,8 @@ func ocfAgentFor(h *host.Host, c agent.Call, cl *localCopy) ocfAgent {
 func runOCF(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	def := c.Definition.GetOcf()
 	if !plainFile(def.GetProvider()) || !plainFile(def.GetAgent()) {
-		return host.Failed(fmt.Errorf("type %s: provider %q and agent %q are no plain names", c.Type, def.GetProvider(),
+		return host.Failed(fmt.Errorf("type %s: provider %q and agent %q are not plain names", c.Type,
+			def.GetProvider(),
 			def.GetAgent()))
 	}
 	o := ocfAgentFor(h, c, localCopyOf(h, c))
@@ -438,7 +439,7 @@ func (o ocfAgent) action(ctx context.Context) agent.Result {
 			oneOf(o.call.Definition.GetSupportedActions())))
 	}
 	if slices.Contains(ocfOwnActions, name) {
-		return host.Failed(fmt.Errorf("%s is no action for people: bring the resource online or offline", name))
+		return host.Failed(fmt.Errorf("%s can't be run by hand: bring the resource online or offline", name))
 	}
 	l, err := o.prepare(name, o.call.Timeout, 0)
 	if err != nil {
@@ -485,7 +486,7 @@ func (o ocfAgent) reload(ctx context.Context) agent.Result {
 func checkOCF(t *v1.ResourceType) (errs []error) {
 	for _, name := range t.GetSupportedActions() {
 		if slices.Contains(ocfOwnActions, name) {
-			errs = append(errs, fmt.Errorf("%s is no action for people: the cluster calls it, or nobody", name))
+			errs = append(errs, fmt.Errorf("%s can't be run by hand: only the cluster may call it", name))
 		}
 	}
 	return errs

@@ -96,7 +96,7 @@ func TestImportOCFBadAgents(t *testing.T) {
 	for name, c := range map[string]struct{ script, want string }{
 		"silent":  {"#!/bin/sh\n", "printed no meta-data"},
 		"failing": {"#!/bin/sh\necho no such thing >&2\nexit 3\n", "exited with status 3: no such thing"},
-		"talking": {"#!/bin/sh\necho hello\n", `something else than meta-data: "hello"`},
+		"talking": {"#!/bin/sh\necho hello\n", `something other than meta-data: "hello"`},
 		"broken":  {"#!/bin/sh\necho '<resource-agent><parameters>'\n", "not well-formed"},
 		"endless": {"#!/bin/sh\nexec yes '<resource-agent>'\n", "prints more than 1024 KiB"},
 		"bomb": {"#!/bin/sh\necho '<!DOCTYPE x [<!ENTITY a " +

@@ -82,7 +82,7 @@ func parseOCF(b []byte) (*ocfMetadata, error) {
 	}
 	if b[0] != '<' {
 		line, _, _ := bytes.Cut(b, []byte("\n"))
-		return nil, fmt.Errorf("it printed something else than meta-data: %q",
+		return nil, fmt.Errorf("it printed something other than meta-data: %q",
 			host.Printable(line[:min(len(line), 200)]))
 	}
 	d := xml.NewDecoder(bytes.NewReader(b))
@@ -340,7 +340,7 @@ func (m *ocfMetadata) deep(t *v1.ResourceType) {
 	}
 	t.Attributes = append(t.Attributes, &v1.Attribute{
 		Name: ocfCheckLevel, Kind: v1.AttributeKind_ATTRIBUTE_KIND_INTEGER, Words: words, Default: words[0],
-		Description: "How deep a monitor looks when levelTwoMonitorFreq makes it a deep one.",
+		Description: "Depth of the deep monitor that levelTwoMonitorFreq runs.",
 	})
 }
 

@@ -286,7 +286,7 @@ func TestPackageScriptCutOff(t *testing.T) {
 		agenttest.Until(t, "it has begun", func() bool { _, err := os.Stat(begun); return err == nil })
 		r.Reopen()
 		if res := r.Do("PackageScript", agent.Monitor, a); res.State != v1.ResourceState_RESOURCE_STATE_UNKNOWN ||
-			!strings.Contains(res.Message, "cut off") {
+			!strings.Contains(res.Message, "interrupted") {
 			t.Errorf("%+v", res)
 		}
 		if err := os.Remove(filepath.Join(dir, "stop")); err != nil {

@@ -108,9 +108,9 @@ func (s packageScript) monitor(ctx context.Context) agent.Result {
 		// Only one call at a time: whoever began that start is dead.
 		if r := s.offline(ctx); r.Err != "" {
 			return agent.Result{State: v1.ResourceState_RESOURCE_STATE_UNKNOWN,
-				Message: "its start was cut off, and can't be undone: " + r.Err}
+				Message: "its start was interrupted, and can't be undone: " + r.Err}
 		}
-		return host.Found(false, false, "its start was cut off, and was undone")
+		return host.Found(false, false, "its start was interrupted, and was undone")
 	}
 	return host.Found(false, false, "")
 }
@@ -200,7 +200,7 @@ func (s packageScript) offline(ctx context.Context) agent.Result {
 
 func (s packageScript) action(ctx context.Context, name string) agent.Result {
 	if name != "validate" {
-		return host.Failed(fmt.Errorf("PackageScript knows no action %q; its only one is validate", name))
+		return host.Failed(fmt.Errorf("PackageScript has no action %q; its only one is validate", name))
 	}
 	l := s.launch("validate")
 	o, err := s.RunCall(ctx, "validate", l)

@@ -303,7 +303,7 @@ func (s scriptAgent) clean(ctx context.Context) agent.Result {
 func (s scriptAgent) action(ctx context.Context) agent.Result {
 	name := s.call.Name
 	if !plainFile(name) {
-		return host.Failed(fmt.Errorf("%q is no name of an action", name))
+		return host.Failed(fmt.Errorf("%q is not a valid action name", name))
 	}
 	if !slices.Contains(s.call.Definition.GetSupportedActions(), name) {
 		return host.Failed(fmt.Errorf("type %s has no action %s%s", s.call.Type, name,

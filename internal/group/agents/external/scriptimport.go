@@ -41,7 +41,7 @@ func ImportScripts(in ScriptImport) (t *v1.ResourceType, notes []string, err err
 		return nil, nil, err
 	}
 	if st, err := os.Stat(dir); err != nil || !st.IsDir() {
-		return nil, nil, fmt.Errorf("%s is no directory with the programs online, offline and monitor", dir)
+		return nil, nil, fmt.Errorf("%s is not a directory with the programs online, offline and monitor", dir)
 	}
 	t = scriptType(dir, in.BareValues)
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
@@ -327,7 +327,7 @@ func setLimit(l *v1.Limits, name, value string) error {
 		}
 		n, err := strconv.ParseInt(value, 10, 64)
 		if err != nil || n < 0 || n > math.MaxInt32 {
-			return fmt.Errorf("%q is no number that it can have", value)
+			return fmt.Errorf("%q is not a valid number for it", value)
 		}
 		if f.Message() != nil {
 			m.Set(f, protoreflect.ValueOfMessage(durationpb.New(time.Duration(n)*time.Second).ProtoReflect()))

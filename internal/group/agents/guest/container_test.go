@@ -294,7 +294,7 @@ func TestBadContainers(t *testing.T) {
 	for _, c := range [][3]string{
 		{"RootFS", "", "either RootFS or Image"}, {"Image", "-x", "name of an image"}, {"Command", "", "needs Command"},
 		{"Memory", "512", "such as 512M"}, {"CPUs", "NaN", "a number"}, {"Tasks", "1", "a number"},
-		{"Mounts", "/a", "not a mount"}, {"Capabilities", "FLY", "no capability"}, {"StopSignal", "X", "a signal"},
+		{"Mounts", "/a", "not a mount"}, {"Capabilities", "FLY", "not a capability"}, {"StopSignal", "X", "a signal"},
 		{"RootFS", t.TempDir(), "missing or empty"}, {"Mounts", b.data + "/gone:/data", "this node has no"},
 		{"User", "db", `no user "db"`}, {"Runtime", b.data + "/runc", "does not exist"},
 		{"Runtime", astray, "outside of its control group"},

@@ -100,7 +100,7 @@ func Admit(h *host.Host, node string, c net.Conn) {
 	case <-time.After(offerTime):
 	case <-h.Context().Done():
 	}
-	_ = s.answer(errors.New("it does not await the guest any more")) // the source notices the end anyway
+	_ = s.answer(errors.New("it no longer expects the guest")) // the source notices the end anyway
 	c.Close()
 }
 

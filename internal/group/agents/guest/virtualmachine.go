@@ -250,7 +250,7 @@ var brokenStates = map[string]string{
 	"io-error":       "a disk of the guest fails or is full",
 	"internal-error": "QEMU has stopped the guest after an internal error",
 	"shutdown":       "the guest has shut down",
-	"prelaunch":      "the guest was never let run",
+	"prelaunch":      "the guest was never resumed after its start",
 }
 
 func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {

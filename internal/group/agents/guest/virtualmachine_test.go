@@ -300,11 +300,11 @@ func TestVirtualMachineBadInput(t *testing.T) {
 	for _, c := range [][3]string{
 		{"Memory", "900T", "needs 943718400 MiB of memory"},
 		{"ISO", dir + "/gone.iso", "ISO: this node has no " + dir + "/gone.iso"},
-		{"ISO", disk, "no image of a CD"},
+		{"ISO", disk, "not an image of a CD"},
 		{"Machine", "pc-q35-99.0", "does not know pc-q35-99.0"},
 		{"CPUModel", "Abacus,+sse", "does not know Abacus"},
 		{"Disks", dir + "/notes", "not whole sectors"},
-		{"Disks", dir + "/no.qcow2", "no image of format qcow2"},
+		{"Disks", dir + "/no.qcow2", "not an image of format qcow2"},
 		{"Disks", dir + "/empty", "is empty"},
 		{"Disks", dir + "/pipe", "neither a file nor"},
 		{"Disks", makeImage(t, "qcow2", "cloud.img"), "add ,format=qcow2"},

@@ -132,7 +132,8 @@ func (d *defence) next() (net.HardwareAddr, error) {
 func (n *announcer) defend(link netlink.Link, a netip.Addr, stop chan struct{}) {
 	d, err := openDefence(link, a)
 	if err != nil {
-		n.log.Warn("others that claim an address are not noticed", "address", a, "device", link.Attrs().Name, "error",
+		n.log.Warn("other machines that claim an address can't be detected", "address", a, "device", link.Attrs().Name,
+			"error",
 			err)
 		return
 	}

@@ -24,8 +24,8 @@ import (
 var ipKind = host.Kind{
 	Type: &v1.ResourceType{
 		Name: "IP", Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
-		Description: "An address that moves with its group. Before it is added somebody else who answers for it is " +
-			"looked for; afterwards all neighbours are told.",
+		Description: "An address that moves with its group. The agent checks that no other machine has it, adds it, " +
+			"and announces it to the neighbours.",
 		Attributes: []*v1.Attribute{
 			{Name: "Address", Kind: attr.Prefix, Required: true, Unique: true,
 				Description: "IPv4 or IPv6 address with prefix length: 10.0.0.9/24."},
@@ -56,7 +56,8 @@ var ipKind = host.Kind{
 			errs = append(errs, attr.FaultOf("Address",
 				"%s is link-local: it means something else on each network card", p.Addr()))
 		case p.Bits() == 0:
-			errs = append(errs, attr.FaultOf("Address", "a prefix length of 0 would make everything a neighbour"))
+			errs = append(errs, attr.FaultOf("Address",
+				"a prefix length of 0 would put all addresses on the local network"))
 		}
 		return errs
 	},
@@ -176,8 +177,8 @@ func (a address) monitor(watch bool) agent.Result {
 			return host.Found(false, watched, fmt.Sprintf("%s is on %s with prefix length %d instead of %d",
 				a.prefix.Addr(), a.device, ones, a.prefix.Bits()))
 		case n.Flags&unix.IFA_F_DADFAILED != 0:
-			return host.Found(false, watched, fmt.Sprintf("%s is in use by another machine, says duplicate address "+
-				"detection", a.prefix.Addr()))
+			return host.Found(false, watched, fmt.Sprintf("%s is in use by another machine (duplicate address "+
+				"detection)", a.prefix.Addr()))
 		}
 	}
 	announcers.Of(a.h).keep(a.key, link, a.prefix.Addr()) // it may have been online before this process
@@ -211,7 +212,7 @@ func (a address) online(ctx context.Context) error {
 		who, err := w.probe(ctx, a.prefix.Addr())
 		switch {
 		case err != nil:
-			return fmt.Errorf("nobody could be asked whether %s is in use: %w", a.prefix.Addr(), err)
+			return fmt.Errorf("can't check whether %s is in use: %w", a.prefix.Addr(), err)
 		case who != nil:
 			return inUse(a.prefix, link, who)
 		}

@@ -29,8 +29,7 @@ var multiNICKind = host.Kind{
 			"change of a link is noticed at once.",
 		Attributes: []*v1.Attribute{
 			{Name: "Devices", Kind: attr.List, Required: true,
-				Description: "The cards, the one to be used first: eth0 eth1. All are in the same network, by " +
-					"whatever switches."},
+				Description: "The cards, the one to be used first: eth0 eth1. All must be in the same network."},
 			{Name: "BaseAddresses", Kind: attr.List,
 				Description: "The node's own addresses with prefix length that are to be on the active card, with " +
 					"the routes through it. They differ from node to node."},
@@ -45,10 +44,10 @@ var multiNICKind = host.Kind{
 				Description: "Whether the cards listen for each other if no hosts are given. If false only their " +
 					"links count."},
 			{Name: "OfflineTestRepeatCount", Kind: attr.Integer, Default: "3",
-				Description: "So many looks in a row must find nothing before a card has failed. The loss of its " +
+				Description: "How many checks in a row must fail before a card counts as failed. The loss of its " +
 					"link counts at once."},
 			{Name: "OnlineTestRepeatCount", Kind: attr.Integer, Default: "3",
-				Description: "So many looks in a row must find a failed card working before it is used again."},
+				Description: "How many checks in a row must pass before a failed card is used again."},
 			{Name: "Failback", Kind: attr.Boolean, Default: "false",
 				Description: "Whether everything goes back to the first card that works, or stays."},
 		},

@@ -108,13 +108,13 @@ func (n *netWatch) start() bool {
 	lost := func(err error) { n.lost(stop, err) }
 	if err := netlink.LinkSubscribeWithOptions(links, stop,
 		netlink.LinkSubscribeOptions{ErrorCallback: lost}); err != nil {
-		n.log.Warn("links are polled only: the kernel's messages can't be had", "error", err)
+		n.log.Warn("links are polled only: the kernel's messages are not available", "error", err)
 		return false
 	}
 	if err := netlink.AddrSubscribeWithOptions(addrs, stop,
 		netlink.AddrSubscribeOptions{ErrorCallback: lost}); err != nil {
 		close(stop)
-		n.log.Warn("addresses are polled only: the kernel's messages can't be had", "error", err)
+		n.log.Warn("addresses are polled only: the kernel's messages are not available", "error", err)
 		return false
 	}
 	n.stop, n.running = stop, true

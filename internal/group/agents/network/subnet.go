@@ -80,7 +80,7 @@ func subnets(s string) ([]netip.Prefix, error) {
 		case p.Masked() != p:
 			return nil, fmt.Errorf("%s is an address in a subnet; the subnet is %s", p, p.Masked())
 		case p.Bits() == 0:
-			return nil, fmt.Errorf("%s is everything, not a subnet", p)
+			return nil, fmt.Errorf("%s covers all addresses, and is not a subnet", p)
 		}
 		out = append(out, p)
 	}

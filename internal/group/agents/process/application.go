@@ -23,8 +23,7 @@ var applicationKind = host.Kind{
 	Type: &v1.ResourceType{
 		Name: "Application", Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
 		Description: "An application that is started, stopped, monitored and cleaned up by programs. It is online if " +
-			"everything says so that is given of " +
-			"MonitorProgram, PidFiles and MonitorProcesses.",
+			"MonitorProgram, PidFiles and MonitorProcesses all say so, as far as they are set.",
 		Attributes: []*v1.Attribute{
 			{Name: "StartProgram", Kind: attr.Command, Required: true,
 				Description: "Starts it and ends, with status 0 if that worked. What it leaves running is the " +

@@ -25,9 +25,9 @@ var (
 		"A file that is made when the resource goes online, and stays when its group goes offline. For trying things "+
 			"out.", runFile(true))
 	fileNoneKind = fileKind("FileNone", v1.Operations_OPERATIONS_NONE,
-		"A file that is only looked at: online while it exists. For trying things out.", runFile(true))
+		"A file that is only monitored: online while it exists. For trying things out.", runFile(true))
 	elifNoneKind = fileKind("ElifNone", v1.Operations_OPERATIONS_NONE,
-		"A file that is only looked at: online while it does not exist. For trying things out.", runFile(false))
+		"A file that is only monitored: online while it does not exist. For trying things out.", runFile(false))
 )
 
 func fileKind(name string, operations v1.Operations, description string,
@@ -41,7 +41,7 @@ func fileKind(name string, operations v1.Operations, description string,
 	k := host.Kind{
 		Type: &v1.ResourceType{
 			Name: name, Operations: operations, Bundled: true,
-			Description: description + " Its coming and going are noticed at once.",
+			Description: description + " Its creation and removal are noticed at once.",
 			Attributes: []*v1.Attribute{{Name: "PathName", Kind: attr.Path, Required: true,
 				Description: "Absolute path of the file."}},
 			Limits: limits,

@@ -125,7 +125,7 @@ func (w *fileWatch) start() bool {
 	}
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
-		w.log.Warn("files are polled only: the kernel does not tell their changes", "error", err)
+		w.log.Warn("files are polled only: the kernel does not report their changes", "error", err)
 		return false
 	}
 	w.fd, w.file, w.ended = fd, os.NewFile(uintptr(fd), "inotify"), make(chan struct{})

@@ -60,7 +60,7 @@ func checkProcess(a map[string]string) []error {
 		errs = append(errs, attr.FaultOf("Environment", "%w", err))
 	}
 	if name := a["StopSignal"]; name != "" && unix.SignalNum("SIG"+name) == 0 {
-		errs = append(errs, attr.FaultOf("StopSignal", "%q is no signal: TERM, INT, QUIT …", name))
+		errs = append(errs, attr.FaultOf("StopSignal", "%q is not a signal such as TERM, INT, QUIT …", name))
 	}
 	return errs
 }

@@ -22,7 +22,7 @@ import (
 // A daemon in the foreground: its death is told without polling, with its cause, and the monitor agrees.
 func TestProcessDeath(t *testing.T) {
 	inBothModes(t, func(t *testing.T, r *agenttest.Rig) {
-		a := map[string]string{"PathName": "/bin/sleep", "Arguments": "1000"}
+		a := map[string]string{"PathName": "/bin/sleep", "Arguments": "1001"}
 		r.WatchState("Process", a, agenttest.Offline)
 		for range 2 {
 			r.Do("Process", agent.Online, a)
@@ -193,7 +193,7 @@ func TestWorkersLeft(t *testing.T) {
 // A new host finds what the old one has started, and tells its death though it is not the one who started it.
 func TestAdoption(t *testing.T) {
 	inBothModes(t, func(t *testing.T, r *agenttest.Rig) {
-		a := map[string]string{"PathName": "/bin/sleep", "Arguments": "1000"}
+		a := map[string]string{"PathName": "/bin/sleep", "Arguments": "1002"}
 		r.Do("Process", agent.Online, a)
 		pid := r.Members()[0].Pid
 		r.Reopen()
@@ -304,7 +304,7 @@ func TestProtect(t *testing.T) {
 		if p.Addresses = nil; !r.Host.Idle(p) {
 			t.Error("nothing runs")
 		}
-		a := map[string]string{"PathName": "/bin/sleep", "Arguments": "1000"}
+		a := map[string]string{"PathName": "/bin/sleep", "Arguments": "1003"}
 		r.Do("Process", agent.Online, a)
 		pid := r.Members()[0].Pid
 		if p, err = r.Host.Protect(g, nil); err != nil {

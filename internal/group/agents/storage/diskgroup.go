@@ -253,7 +253,7 @@ func runVolume(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 func drillVolumes(ctx context.Context, a map[string]string, d *host.Findings) {
 	name := cmp.Or(a["DiskGroup"], a["CVMDiskGroup"])
 	if d.Awaits("VolumeDaemon") {
-		d.OK("its disks can be looked at only when vold runs")
+		d.OK("its disks can be checked only when vold runs")
 		return
 	}
 	if d.Host.Vold.Process == nil || d.Host.Vold.Process() == 0 {
@@ -276,7 +276,7 @@ func drillVolumes(ctx context.Context, a map[string]string, d *host.Findings) {
 		return
 	}
 	if d.Awaits("ISCSISession") {
-		d.OK("its disks come with a session")
+		d.OK("its disks appear when a session is open")
 		return
 	}
 	d.Missing("no disk of group %s can be seen from here", name)

@@ -59,7 +59,7 @@ func drillDevice(d *host.Findings, name string) {
 	case err != nil:
 		d.Missing("BlockDevice: %s: %v", name, err)
 	case st.Mode&unix.S_IFMT != unix.S_IFBLK:
-		d.Missing("BlockDevice: %s is no block device", name)
+		d.Missing("BlockDevice: %s is not a block device", name)
 	default:
 		d.OK("%s is there", name)
 	}
@@ -92,7 +92,7 @@ func drillFSType(d *host.Findings, fstype string) {
 		d.OK("the kernel has a module for %s", fstype)
 		return
 	}
-	d.Missing("FSType: nothing is known of %s: the kernel has it not loaded, and there is neither a module nor "+
+	d.Missing("FSType: the kernel has not loaded %s, and there is neither a module nor "+
 		"mount.%s", fstype, fstype)
 }
 

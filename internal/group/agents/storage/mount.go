@@ -30,8 +30,8 @@ var mountKind = host.Kind{
 		Name: "Mount", Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
 		Description: "A file system that is mounted: on a block device, from a server, in memory, or a directory " +
 			"that appears in a second place. " +
-			"That it is mounted or unmounted by somebody else is noticed at once, " +
-			"and so is an error after which ext4 turns read-only.",
+			"The agent notices at once when another program mounts or unmounts it, or when ext4 turns read-only " +
+			"after an error.",
 		Attributes: []*v1.Attribute{
 			{Name: "MountPoint", Kind: attr.Path, Required: true,
 				Description: "Directory to mount it at. Nothing else may be mounted there."},
@@ -47,12 +47,13 @@ var mountKind = host.Kind{
 					"attempt, or never. With always, ext4 is checked in full only after it has had errors, or when " +
 					"its own interval is over."},
 			{Name: "FsckOpt", Kind: attr.Text, Default: "-y",
-				Description: "Arguments of fsck.FSTYPE. They must hold -y, -n, -p or -a, so that nobody is asked."},
+				Description: "Arguments of fsck.FSTYPE. They must include -y, -n, -p or -a, so that it asks no " +
+					"questions."},
 			{Name: "CreateMountPoint", Kind: attr.Boolean, Default: "false",
 				Description: "Whether the directory is made if it does not exist."},
 			{Name: "KillUsers", Kind: attr.Boolean, Default: "true",
-				Description: "Whether processes that keep it from being unmounted are ended. They are in any case " +
-					"when it is forced down."},
+				Description: "Whether the agent ends processes that keep it from being unmounted. A clean always " +
+					"ends them."},
 			{Name: "UmountRetries", Kind: attr.Integer, Default: "5",
 				Description: "How often it is tried again, after ending processes that use it. It is never detached " +
 					"while something uses it: the device would " +
@@ -60,8 +61,7 @@ var mountKind = host.Kind{
 			{Name: "TermWait", Kind: attr.Duration, Default: "5s",
 				Description: "Time between SIGTERM to those processes and SIGKILL."},
 			{Name: "OwnDevice", Kind: attr.Boolean, Default: "false",
-				Description: "Whether the device is each node's own, " +
-					"though all call it the same. " +
+				Description: "Whether each node has its own device under this name. " +
 					"A group that runs on several nodes at once mounts no ordinary file system (ext4, xfs, " +
 					"btrfs …) without it: two nodes that mount one device destroy what is on it."},
 		},

@@ -139,7 +139,7 @@ func (w *mountWatch) start() bool {
 		}
 	}
 	if err != nil {
-		w.log.Warn("mounts are polled only: the kernel does not tell their changes", "error", err)
+		w.log.Warn("mounts are polled only: the kernel does not report their changes", "error", err)
 		return false
 	}
 	w.running, w.ended = true, make(chan struct{})

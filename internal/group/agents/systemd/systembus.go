@@ -228,7 +228,7 @@ func (b *systemBus) signal(conn *dbus.Conn, s *dbus.Signal) {
 		if owner != "" {
 			ctx, cancel := context.WithTimeout(conn.Context(), host.KillTime)
 			if err := subscribe(ctx, conn); err != nil {
-				b.log.Warn("systemd does not tell changes", "error", err)
+				b.log.Warn("systemd does not report changes", "error", err)
 				_ = conn.Close() // and begin anew
 			}
 			cancel()
@@ -336,7 +336,7 @@ func (b *systemBus) job(ctx context.Context, method, unit string) (result string
 		case over:
 			return result, nil
 		case lost:
-			return "", errors.New("the connection to systemd was lost while it was at work")
+			return "", errors.New("the connection to systemd was lost during a job")
 		}
 		select {
 		case <-news:
@@ -350,7 +350,7 @@ func (b *systemBus) job(ctx context.Context, method, unit string) (result string
 			defer cancel()
 			if err := conn.Object(systemdName, job).CallWithContext(back, systemdName+".Job.Cancel",
 				0).Err; err != nil {
-				b.log.Warn("a job of systemd could not be taken back", "unit", unit, "error", err)
+				b.log.Warn("a job of systemd could not be cancelled", "unit", unit, "error", err)
 			}
 			return "", ctx.Err()
 		}

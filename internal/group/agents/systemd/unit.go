@@ -24,8 +24,7 @@ var systemdUnitKind = host.Kind{
 			"state is noticed at once.",
 		Attributes: []*v1.Attribute{
 			{Name: "Unit", Kind: attr.Text, Required: true,
-				Description: "Name of the unit: nginx.service, getty@tty3.service. Without an ending .service is " +
-					"meant."},
+				Description: "Name of the unit: nginx.service, getty@tty3.service. The default suffix is .service."},
 		},
 		Limits: &v1.Limits{
 			MonitorInterval: attr.Seconds(30), OfflineMonitorInterval: attr.Seconds(60),
@@ -35,14 +34,12 @@ var systemdUnitKind = host.Kind{
 	},
 	Notes: "It is online while systemd calls it active or reloading. While systemd starts or stops it, or has a job " +
 		"for it, nothing is concluded. " +
-		"Four things keep it from being brought online, because the cluster could not keep its word then: " +
-		"that it is enabled, so that systemd would start it at boot (systemctl disable UNIT); " +
-		"a setting Restart= other than " +
-		"no, as systemd would start it again after it was killed because the node's lease had ended (a drop-in with " +
-		"[Service] and Restart=no; the cluster restarts it within RestartLimit); " +
-		"a socket, path or timer unit that can activate it and is enabled, is active, or would outlive it, " +
-		"unless that is a resource of the same group (each node's monitor reports it: event resource.unguarded); " +
-		"and Type=oneshot without RemainAfterExit=yes, which is never active. " +
+		"The agent refuses to start four kinds of units. An enabled unit would start at boot: run systemctl disable " +
+		"UNIT. With Restart= other than no, systemd would restart it after the node's lease has ended: set " +
+		"Restart=no in a drop-in, and the cluster restarts it within RestartLimit. A socket, path or timer unit " +
+		"could activate it, if that is enabled, is active or would outlive it: disable that, or make it a resource " +
+		"of the same group. Each node's monitor reports such a unit with the event resource.unguarded. A unit with " +
+		"Type=oneshot is never active without RemainAfterExit=yes. " +
 		"A target or oneshot service includes the services that it starts and that have PartOf= or BindsTo= on it: " +
 		"the cluster monitors, stops and fences them with it, and refuses one that is enabled or has Restart=. " +
 		"It does not guard other units that the unit starts: make them resources of the group. " +

@@ -217,7 +217,7 @@ func TestSaved(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.Close()
-	if _, err := Load(paths[0]); err == nil || !strings.Contains(err.Error(), "no saved configuration") {
+	if _, err := Load(paths[0]); err == nil || !strings.Contains(err.Error(), "not a saved configuration") {
 		t.Error(err)
 	}
 }

@@ -61,7 +61,7 @@ func Load(path string) (*recordpb.Group, error) {
 	}
 	g := &recordpb.Group{}
 	if err := protojson.Unmarshal(raw, g); err != nil {
-		return nil, fmt.Errorf("%s is no saved configuration: %w", path, err)
+		return nil, fmt.Errorf("%s is not a saved configuration: %w", path, err)
 	}
 	return g, nil
 }

@@ -86,8 +86,8 @@ func (s *Set) fenced(scan *Scan, members []ondisk.ID, config *recordpb.Group) er
 		}
 		if remote.IsURI(d.Path) {
 			return &diskgroup.RefusedError{
-				Class: ErrUnfenced, Text: d.Path + " serves whoever asks",
-				Next: "such a disk is for a group of one machine",
+				Class: ErrUnfenced, Text: d.Path + " can't fence its clients",
+				Next: "such a disk can't be in a shared group",
 			}
 		}
 		several := d.Also != ""
@@ -101,8 +101,8 @@ func (s *Set) fenced(scan *Scan, members []ondisk.ID, config *recordpb.Group) er
 		if err := s.o.Cluster.Shield(d.Path, d.Disk, several); err != nil {
 			return &diskgroup.RefusedError{
 				Class: ErrUnfenced, Text: fmt.Sprintf("%s: %v", d.Path, err),
-				Next: "use disks that take persistent reservations, or of which each is in one " +
-					"node; holdfast dg import gives the group to this machine alone",
+				Next: "use disks with persistent reservations, or local disks of the nodes; holdfast dg import gives " +
+					"the group to this machine alone",
 			}
 		}
 	}
@@ -110,7 +110,7 @@ func (s *Set) fenced(scan *Scan, members []ondisk.ID, config *recordpb.Group) er
 }
 
 // ErrUnfenced refuses a disk for a shared group.
-var ErrUnfenced = errors.New("several nodes reach a disk by themselves, and none could be kept away from it")
+var ErrUnfenced = errors.New("several nodes reach a disk directly, and it can't fence them")
 
 // host that imports: for itself, or for its cluster.
 func (s *Set) host(shared bool) (diskgroup.Host, error) {
@@ -119,7 +119,7 @@ func (s *Set) host(shared bool) (diskgroup.Host, error) {
 		return h, nil
 	}
 	if s.o.Cluster == nil || s.o.Cluster.ID().IsZero() {
-		return h, errors.New("this machine is no node of a cluster: a shared disk group can't be imported here")
+		return h, errors.New("this machine is not a node of a cluster: a shared disk group can't be imported here")
 	}
 	h.Cluster, h.Name = s.o.Cluster.ID(), cmp.Or(s.o.Cluster.Node(), h.Name)
 	return h, nil

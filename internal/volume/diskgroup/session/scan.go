@@ -214,7 +214,7 @@ func (d *Device) Record(name string, h diskgroup.Host) *recordpb.Disk {
 }
 
 // ErrNoCopy: the device is the only one here with its identity. It may be all that is left of a disk.
-var ErrNoCopy = errors.New("it is no copy of another disk that is here")
+var ErrNoCopy = errors.New("it is not a copy of another disk that is here")
 
 // Copied says why a device must keep its identity; nil: it is the copy of another one that is here.
 func (r *Scan) Copied(path string) error {
