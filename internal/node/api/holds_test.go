@@ -277,7 +277,7 @@ func TestSnapshots(t *testing.T) {
 		t.Error("the state itself was changed")
 	}
 	// The reader of a backup is the same.
-	if b, err := FromSnapshot("file", state.Backup(s, nil)); err != nil || b.GetUsers()["ann"] == nil {
+	if b, err := FromSnapshot("file", state.Backup(s, nil)); err != nil || b.GetUsers()["annika"] == nil {
 		t.Errorf("a backup: %v", err)
 	}
 }

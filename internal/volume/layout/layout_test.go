@@ -135,7 +135,7 @@ func TestRefusals(t *testing.T) {
 		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Layout: "raid5"}}, `layout "raid5"; there are concat, stripe, mirror, mirror-stripe, stripe-mirror`},
 		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Layout: Concat, Mirrors: 2}}, "layout concat has one copy"},
 		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Columns: 2, StripeUnit: 5000}}, "stripe unit of 5000 bytes; use a power of two"},
-		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Disks: []string{"x"}}}, `"x" is no disk of group dg`},
+		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Disks: []string{"x"}}}, `"x" is neither a disk of group dg`},
 		{Spec{Name: "../v", Length: gib}, `volume "../v": a name has`},
 		{Spec{Name: "v", Length: -1}, "a length of -1 bytes"},
 	} {
@@ -299,7 +299,7 @@ func TestCheckFinds(t *testing.T) {
 		"plex number":          func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Number = 32 },
 		"the volume":           func(g *recordpb.Group) { g.Volumes[0].Length += 4096 },
 		"has no identity":      func(g *recordpb.Group) { g.Volumes[0].Id = nil },
-		"is nothing":           func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Columns[0].Pieces = []*recordpb.Piece{{}} },
+		"empty piece":          func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Columns[0].Pieces = []*recordpb.Piece{{}} },
 		"room for its map":     func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Map = nil },
 		"has state 0":          func(g *recordpb.Group) { g.Volumes[0].Plexes[0].State = 0 },
 		"too little room for ": func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Sums = nil },

@@ -352,10 +352,10 @@ func TestTakeoverOnALostBranchNamesTheWholeLoss(t *testing.T) {
 	c.runFor(10*time.Second, nil)
 	west.do(&v1.TakeoverReplicaRequest{})
 	west.put("db", 0, 8, 'w')
-	west.do(&v1.SetReplicaRequest{Settings: &v1.ReplicaSettings{Bandwidth: new(int64(mib))}})
+	east.fillGroup(0) // Without room for snapshots, the resynchronisation waits.
 	east.put("db", 7, 1, 'x')
 	east.cut = false
-	east.says("being resynchronised")
+	c.runFor(10*time.Second, nil)
 	west.cut = true
 	c.runFor(10*time.Second, nil)
 	if loss := east.show().Fitness.Loss; loss != "term" {
