@@ -284,7 +284,8 @@ func TestValidate(t *testing.T) {
 	if err := os.WriteFile(plain, []byte("#!/bin/sh\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Validate(t.Context(), device(plain)); err == nil || !strings.Contains(err.Error(), "not an executable program") {
+	if err := r.Validate(t.Context(), device(plain)); err == nil ||
+		!strings.Contains(err.Error(), "not an executable program") {
 		t.Errorf("a file that can't be run: %v", err)
 	}
 	d = device(path)

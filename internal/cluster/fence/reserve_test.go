@@ -229,7 +229,8 @@ func TestFenceDisk(t *testing.T) {
 	}
 	d, p = fresh()
 	d.holder, d.kind = "c", ExclusiveAccess
-	if err := FenceDisk(p, a, []Key{b}); !errors.Is(err, ErrReservationConflict) || !strings.Contains(err.Error(), "something other") {
+	if err := FenceDisk(p, a, []Key{b}); !errors.Is(err, ErrReservationConflict) ||
+		!strings.Contains(err.Error(), "something other") {
 		t.Errorf("a foreign reservation: %v", err)
 	}
 	if err := FenceDisk(p, a, []Key{a}); err == nil {

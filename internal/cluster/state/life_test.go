@@ -178,7 +178,8 @@ func TestRotationPhases(t *testing.T) {
 		}
 	}
 	// A word of an earlier incarnation does not count.
-	wants(t, "an earlier incarnation", do(s, standing(s, "n2", func(st *pb.Standing) { st.RaftId, st.HeartbeatSends = 99, 2 })), "has restarted")
+	wants(t, "an earlier incarnation", do(s,
+		standing(s, "n2", func(st *pb.Standing) { st.RaftId, st.HeartbeatSends = 99, 2 })), "has restarted")
 	// The one that is waited for is evicted: nobody waits for it any more.
 	s.View.Members = s.View.Members[:1]
 	wants(t, "stand", do(s, standing(s, "n1", at(2, 2))), "")

@@ -206,9 +206,12 @@ func TestBadChangesOfPoints(t *testing.T) {
 		"everything": {ask: &v1.ChangeQuorumRequest{Add: []*v1.PointSpec{
 			{Name: "a b", Kind: &v1.PointSpec_LockDisk{LockDisk: &v1.LockDiskSpec{Path: "lock", Paths: map[string]string{"n9": "/dev/sdb", "n2": "sdc"}}}}, {Name: "x"}, diskSpec("x", "/dev/sdd")}},
 			code: errcode.BadRequest, faults: []string{
-				`point a b, name: "a b" is not a valid name; use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them`,
-				`point a b, lock disk: the path, "lock", is not absolute; begin it with /; stable names are under /dev/disk/by-id`,
-				`point a b, lock disk: the path on n2, "sdc", is not absolute; begin it with /; stable names are under /dev/disk/by-id`,
+				`point a b, name: "a b" is not a valid name; ` +
+					`use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them`,
+				`point a b, lock disk: the path, "lock", is not absolute; ` +
+					`begin it with /; stable names are under /dev/disk/by-id`,
+				`point a b, lock disk: the path on n2, "sdc", is not absolute; ` +
+					`begin it with /; stable names are under /dev/disk/by-id`,
 				`point a b, lock disk: there is no node "n9"; did you mean n1?`,
 				`point x: is neither an arbiter nor a lock disk; give a token of an arbiter, or the path of a formatted lock disk`,
 				`point x: is named twice; give each point a name of its own`}},

@@ -145,7 +145,8 @@ func TestJoinRemoveAndJoinAgain(t *testing.T) {
 	ask(t, n1.nodes().Remove, &v1.RemoveNodeRequest{Node: node.Name})
 	n1.until("it to be gone", func(s *v1.StatusResponse) bool { return len(s.GetNodes()) == 2 })
 	third.start()
-	n1.until("the removed node to be told that it is refused", func(*v1.StatusResponse) bool { return strings.Contains(third.log.String(), "revoked") })
+	n1.until("the removed node to be told that it is refused",
+		func(*v1.StatusResponse) bool { return strings.Contains(third.log.String(), "revoked") })
 	_ = third.guard.Process.Kill()
 	for _, pid := range third.clusterd() {
 		_ = exec.Command("kill", "-9", fmt.Sprint(pid)).Run()

@@ -130,7 +130,8 @@ func TestSetup(t *testing.T) {
 	if info, err := os.Stat(token); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the token's file: %v, %v", info.Mode(), err)
 	}
-	run(0, []string{"it runs", "there is nothing to change", "alice is there", "exists, valid until"}, "-r", r1, "--no-wait")
+	run(0, []string{"it runs", "there is nothing to change", "alice is there", "exists, valid until"}, "-r", r1,
+		"--no-wait")
 	if again, err := os.ReadFile(token); err != nil || string(again) != string(made) {
 		t.Errorf("another token was made: %v", err)
 	}

@@ -105,7 +105,8 @@ func TestFaults(t *testing.T) {
 		{name: "state of another cluster", text: strings.Replace(first, "shop", "shed", 1), files: map[string]string{"state/identity.json": identity}, want: []string{"4: cluster: is shed, but the state directory"}},
 		{name: "tokens", text: other + "join: {token-file: t}\n", files: map[string]string{"t": "holdfast-join-1.AAAA"}, want: []string{"3: join.token-file: ", "make a new one on a member: holdfast node token n2"}},
 		{name: "no token", text: other + "join: {token-file: t}\n", want: []string{"3: join.token-file: ", "no such file"}},
-		{name: "a directory as token", text: other + "join: {token-file: t}\n", files: map[string]string{"t/": ""}, want: []string{"3: join.token-file: ", "is not a file"}},
+		{name: "a directory as token", text: other + "join: {token-file: t}\n", files: map[string]string{"t/": ""},
+			want: []string{"3: join.token-file: ", "is not a file"}},
 		{name: "no file", text: other + "join: {}\n", want: []string{"3: join.token-file: is missing"}},
 		{name: "token of another", text: other + "join: {token-file: t}\n", files: map[string]string{"t": joinToken(t, "n3")}, want: []string{"3: join.token-file: is a token for n3, but this machine is n2"}},
 		{name: "work of the first node", text: other + "join: {token-file: t}\nusers: [{name: a, role: guest}]\nconfiguration: c\n", files: map[string]string{"t": joinToken(t, "n2")},
@@ -122,7 +123,8 @@ func TestFaults(t *testing.T) {
 				`12: user d, groups[0]: there is no group "web"`}},
 		{name: "configuration", text: first + "configuration: c.yaml\nwait: 1ms\n",
 			files: map[string]string{"c.yaml": "kind: Group\nname: web\nsystemList: [n1, n9]\n---\nkind: Cluster\nname: shed\n---\nkind: Node\nname: n2\nlinks: [{name: a, address: 10.0.1.7}]\n"},
-			want:  []string{"9: wait: ", "c.yaml:3: group web, systemList[1]: ", "c.yaml:6: cluster, name: is \"shed\", but this is cluster \"shop\"", "c.yaml:10: node n2, links: differ from those in response"}},
+			want: []string{"9: wait: ", "c.yaml:3: group web, systemList[1]: ", "c.yaml:6: cluster, name: is " +
+				"\"shed\", but this is cluster \"shop\"", "c.yaml:10: node n2, links: differ from those in response"}},
 		{name: "no configuration", text: first + "configuration: c.yaml\n", want: []string{"8: configuration: stat "}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -134,8 +134,10 @@ func TestRefusals(t *testing.T) {
 			"2 times 1 GiB on one disk, each on disks of its own and with another host (--apart disk: only with another disk), and 4 MiB beside it for checksums and maps; free: host=n1 (a 10 GiB, b 10 GiB)"},
 		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Layout: "raid5"}}, `layout "raid5"; there are concat, stripe, mirror, mirror-stripe, stripe-mirror`},
 		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Layout: Concat, Mirrors: 2}}, "layout concat has one copy"},
-		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Columns: 2, StripeUnit: 5000}}, "stripe unit of 5000 bytes; use a power of two"},
-		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Disks: []string{"x"}}}, `"x" is neither a disk of group dg`},
+		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Columns: 2, StripeUnit: 5000}},
+			"stripe unit of 5000 bytes; use a power of two"},
+		{Spec{Name: "v", Length: gib, Rules: &recordpb.Rules{Disks: []string{"x"}}},
+			`"x" is neither a disk of group dg`},
 		{Spec{Name: "../v", Length: gib}, `volume "../v": a name has`},
 		{Spec{Name: "v", Length: -1}, "a length of -1 bytes"},
 	} {
@@ -293,13 +295,15 @@ func TestCheckFinds(t *testing.T) {
 			g.Volumes[0].Plexes[1] = proto.CloneOf(g.Volumes[0].Plexes[0])
 			g.Volumes[0].Plexes[1].Number = 1
 		},
-		"whose public region":  func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Columns[0].Pieces[0].GetSubdisk().Offset = 0 },
-		"is there twice":       func(g *recordpb.Group) { g.Volumes[1].Name = g.Volumes[0].Name },
-		"not in the group":     func(g *recordpb.Group) { g.Disks = g.Disks[1:] },
-		"plex number":          func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Number = 32 },
-		"the volume":           func(g *recordpb.Group) { g.Volumes[0].Length += 4096 },
-		"has no identity":      func(g *recordpb.Group) { g.Volumes[0].Id = nil },
-		"empty piece":          func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Columns[0].Pieces = []*recordpb.Piece{{}} },
+		"whose public region": func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Columns[0].Pieces[0].GetSubdisk().Offset = 0 },
+		"is there twice":      func(g *recordpb.Group) { g.Volumes[1].Name = g.Volumes[0].Name },
+		"not in the group":    func(g *recordpb.Group) { g.Disks = g.Disks[1:] },
+		"plex number":         func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Number = 32 },
+		"the volume":          func(g *recordpb.Group) { g.Volumes[0].Length += 4096 },
+		"has no identity":     func(g *recordpb.Group) { g.Volumes[0].Id = nil },
+		"empty piece": func(g *recordpb.Group) {
+			g.Volumes[0].Plexes[0].Columns[0].Pieces = []*recordpb.Piece{{}}
+		},
 		"room for its map":     func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Map = nil },
 		"has state 0":          func(g *recordpb.Group) { g.Volumes[0].Plexes[0].State = 0 },
 		"too little room for ": func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Sums = nil },
@@ -407,7 +411,8 @@ func TestMostGrowth(t *testing.T) {
 	if _, err := Resize(g, "v", 4<<40); err != nil {
 		t.Error(err)
 	}
-	if _, err := Resize(g, "v", 4<<40+gib); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "cover only 4 TiB") {
+	if _, err := Resize(g, "v", 4<<40+gib); !errors.Is(err, ErrInvalid) ||
+		!strings.Contains(err.Error(), "cover only 4 TiB") {
 		t.Errorf("beyond its maps: %v", err)
 	}
 }
