@@ -2836,7 +2836,9 @@ type ResourceStatus struct {
 	// The shared volumes whose only complete copy is on this node's own disks: "data/db, data/log". Empty: none.
 	SoleCopies string `protobuf:"bytes,84,opt,name=sole_copies,json=soleCopies,proto3" json:"sole_copies,omitempty"`
 	// Another copy of one of them is catching up. A stop of the node waits for that.
-	Copying       bool `protobuf:"varint,85,opt,name=copying,proto3" json:"copying,omitempty"`
+	Copying bool `protobuf:"varint,85,opt,name=copying,proto3" json:"copying,omitempty"`
+	// The node has yet to end its first drill since it has started, or since the attributes have changed.
+	Undrilled     bool `protobuf:"varint,86,opt,name=undrilled,proto3" json:"undrilled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3035,6 +3037,13 @@ func (x *ResourceStatus) GetSoleCopies() string {
 func (x *ResourceStatus) GetCopying() bool {
 	if x != nil {
 		return x.Copying
+	}
+	return false
+}
+
+func (x *ResourceStatus) GetUndrilled() bool {
+	if x != nil {
+		return x.Undrilled
 	}
 	return false
 }
@@ -4104,7 +4113,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1d.holdfast.v1.User.GroupsEntryR\x06groups\x1aL\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xd1\b\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xef\b\n" +
 	"\x0eResourceStatus\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.holdfast.v1.ResourceStateR\x05state\x129\n" +
 	"\bactivity\x18\x02 \x01(\x0e2\x1d.holdfast.v1.ResourceActivityR\bactivity\x12*\n" +
@@ -4137,7 +4146,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\aaccount\x18S \x01(\tR\aaccount\x12\x1f\n" +
 	"\vsole_copies\x18T \x01(\tR\n" +
 	"soleCopies\x12\x18\n" +
-	"\acopying\x18U \x01(\bR\acopying\x1a7\n" +
+	"\acopying\x18U \x01(\bR\acopying\x12\x1c\n" +
+	"\tundrilled\x18V \x01(\bR\tundrilled\x1a7\n" +
 	"\tInfoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +

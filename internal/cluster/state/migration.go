@@ -54,5 +54,5 @@ func (a *applier) cancelMigration(group string) *Refused {
 	if Migrates(gs) {
 		return refuse(CodeConflict, "the migration of %s is just beginning or ending: try again in a moment", group)
 	}
-	return refuse(CodeConflict, "group %s does not migrate", group)
+	return refuse(CodeConflict, "no migration of group %s is under way", group)
 }

@@ -173,10 +173,13 @@ func (s *site) upgradeInPlace() {
 
 // failedMove has a service that should be able to run on n3, and does not start there.
 func (s *site) failedMove() {
+	s.n3.run("cp /usr/bin/sleep /opt/only-here")
 	s.n2.run(`cp /usr/bin/sleep /opt/only-here
 		holdfast apply -f - <<<'{kind: Group, name: stuck, systemList: [n2, n3],
   resources: [{name: only, type: Process, attributes: {PathName: /opt/only-here, Arguments: 1d}}]}'`)
 	s.n2.await("holdfast group online stuck --node n2")
+	s.n2.await("holdfast status", "healthy: …")
+	s.n3.run("rm /opt/only-here") // after its drill
 	guard := s.n2.run("cat /run/holdfast/guard.lock")
 	s.n2.refuses("dpkg -i holdfast_*.deb; holdfast upgrade", "no daemon was restarted…")
 	s.n2.await("pgrep -x only-here; cat /run/holdfast/guard.lock", guard)

@@ -8,8 +8,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
-// A node runs the drills of bundled types by itself: soon after a change, and then once an hour. What it lacks becomes
-// a part of the resource's status, so that people learn of it before a failover does.
+// A node runs the drills of bundled types by itself: at its start, after a change, and once an hour. What it lacks
+// becomes a part of the resource's status, so that people learn of it before a failover does.
 
 // DrillAction checks whether a resource would find what it needs on this node. It starts and changes nothing.
 const DrillAction = "drill"
@@ -34,12 +34,31 @@ type drillState struct {
 	// failures in a row. One alone may have met a daemon that was still starting.
 	failures         int
 	unready, account string
+	// awaited: nobody knows yet whether this node could start the resource. Status does not say "healthy" meanwhile,
+	// so that drill is not delayed.
+	awaited bool
 }
 
-// drillSoon forgets the last result, which was about other attributes or another state.
+// drillSoon forgets the last result, which was about another state. A failed one must be repeated first.
 func (x *resource) drillSoon(now time.Duration) {
+	if x.drill.awaited || x.drill.failures > 0 {
+		x.drillAnew(now)
+		return
+	}
 	x.drill = drillState{due: now + drillDelay, account: x.drill.account}
 }
+
+// drillAnew forgets all that is known of this node's readiness, as for a new resource or new attributes.
+func (x *resource) drillAnew(now time.Duration) {
+	x.drill = drillState{due: now, awaited: true, account: x.drill.account}
+	if x.state == online {
+		x.drill.due += drillDelay
+		x.drill.awaited = false
+	}
+}
+
+// undrilled: this node stands by, and its drill has no result yet.
+func (x *resource) undrilled() bool { return x.drill.awaited && x.drillWanted() }
 
 // drillWanted: the resource is at rest, and so is its group.
 func (x *resource) drillWanted() bool {
@@ -91,13 +110,13 @@ func (r *Runtime) drilled(x *resource, now time.Duration, d Done, asked bool) {
 	}
 	x.drill.account = fit(d.Account, maxMessage)
 	if lacks == "" {
-		x.drill.failures, x.drill.unready = 0, ""
-		x.drill.due = after(now, drillEvery)
+		x.drill = drillState{due: after(now, drillEvery), account: x.drill.account}
 		return
 	}
 	x.drill.failures++
 	if asked || x.drill.failures > 1 {
 		x.drill.unready = fit(lacks, maxMessage)
+		x.drill.awaited = false
 	}
 	x.drill.due = after(now, min(time.Duration(x.drill.failures)*drillAgain, drillAgainAtMost))
 }

@@ -279,8 +279,8 @@ func (r *Runtime) adapt(now time.Duration, x *resource, c *v1.Resource) {
 	}
 	x.configured = state.Attributes(c, x.typ, r.node)
 	x.attributes, x.kept = x.configured, nil
-	if !maps.Equal(attributes, x.configured) {
-		x.drillSoon(now)
+	if typ == nil || !maps.Equal(attributes, x.configured) {
+		x.drillAnew(now)
 	}
 	if attributes != nil && x.managed() && x.stoppable() && (x.active() || !x.probed) && x.traces {
 		if kept := state.InForce(attributes, x.configured, x.typ); kept != nil {

@@ -303,6 +303,8 @@ func (w *world) defineType(t *testing.T, d *datadriven.TestData) {
 		switch a.Key {
 		case "operations":
 			typ.Operations = operations[a.Vals[0]]
+		case "bundled":
+			typ.Bundled = true
 		case "intentional":
 			typ.IntentionalOffline = true
 		case "migrates":

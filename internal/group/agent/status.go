@@ -36,6 +36,7 @@ type status struct {
 	warning          string
 	soleCopies       string
 	copying          bool
+	undrilled        bool
 	unready, account string
 	restarts         uint32
 	changedMs        int64
@@ -106,6 +107,7 @@ func (s *status) proto() *v1.ResourceStatus {
 		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
 		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit, Bid: s.bid,
 		Warning: s.warning, Unready: s.unready, Account: s.account, SoleCopies: s.soleCopies, Copying: s.copying,
+		Undrilled: s.undrilled,
 	}
 }
 
@@ -118,7 +120,7 @@ func (s *status) knownAs(k *v1.ResourceStatus) bool {
 		maps.Equal(k.GetInfo(), s.info.get()) && proto.Equal(k.GetBid(), s.bid) &&
 		maps.Equal(k.GetAttributes(), s.attributes.get()) &&
 		k.GetWarning() == s.warning && k.GetUnready() == s.unready && k.GetAccount() == s.account &&
-		k.GetSoleCopies() == s.soleCopies && k.GetCopying() == s.copying &&
+		k.GetSoleCopies() == s.soleCopies && k.GetCopying() == s.copying && k.GetUndrilled() == s.undrilled &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
 }
 
@@ -133,7 +135,7 @@ func (x *resource) bareStatus(mayAct bool) status {
 		state: x.state, activity: v1.ResourceActivity_RESOURCE_ACTIVITY_NONE,
 		unable: x.unable, timedOut: x.timedOut, message: x.message, restarts: x.restarts, changedMs: x.changedMs,
 		confidence: x.confidence, adminWait: x.adminWait, intentional: x.intentional && x.state == offline, info: x.info, attributes: x.kept, monitors: x.monitors,
-		bid: x.bid, unready: x.drill.unready, account: x.drill.account,
+		bid: x.bid, unready: x.drill.unready, account: x.drill.account, undrilled: x.undrilled(),
 	}
 	if x.state == online {
 		s.warning = x.warning

@@ -209,6 +209,12 @@ func describe(name string, s *v1.ResourceStatus) string {
 	if s.Activity != v1.ResourceActivity_RESOURCE_ACTIVITY_NONE {
 		out += "/" + strings.TrimPrefix(s.Activity.String(), "RESOURCE_ACTIVITY_")
 	}
+	if s.Undrilled {
+		out += " undrilled"
+	}
+	if s.Unready != "" {
+		out += fmt.Sprintf(" unready=%q", s.Unready)
+	}
 	if s.UnableToOffline {
 		out += " unable-to-offline"
 	}

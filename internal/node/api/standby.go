@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 // Each node runs the drills of its resources by itself, and reports what it lacks. Status and group drill read that.
@@ -67,6 +68,41 @@ func (l *look) judgeStandbys() (found []finding) {
 	return found
 }
 
+// undrilled says whether a member has yet to find out if it could start a group.
+func (l *look) undrilled(g *v1.Group, node string) bool {
+	on := l.GetGroupStatus()[g.GetName()].GetNodes()[node]
+	if on == nil || l.GetNodeStatus()[node].GetPhase() != statepb.NodePhase_NODE_PHASE_RUNNING {
+		return false
+	}
+	return !on.GetProbed() || slices.ContainsFunc(g.GetResources(), func(r *v1.Resource) bool {
+		return on.GetResources()[r.GetName()].GetUndrilled()
+	})
+}
+
+// judgeUndrilled finds the standbys whose readiness is not known yet. A script that waits for "healthy" before it
+// reboots the next node must not go on then.
+func (l *look) judgeUndrilled() (found []finding) {
+	for _, node := range state.SortedKeys(l.GetNodes()) {
+		var groups []string
+		for _, g := range sortedValues(l.GetGroups()) {
+			if g.GetParallel() || !l.undrilled(g, node) {
+				continue
+			}
+			if active := l.orderedOn(g.GetName()); active != "" && active != node {
+				groups = append(groups, g.GetName())
+			}
+		}
+		if len(groups) > 0 {
+			found = append(found, finding{text: stillChecks(node, atMost(groups, 8))})
+		}
+	}
+	return found
+}
+
+func stillChecks(node, groups string) string {
+	return fmt.Sprintf("it is not known yet whether %s is ready for %s", node, groups)
+}
+
 // doubts are what the last drills say against the moves of a simulation, in which every start succeeds.
 func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []string) {
 	for _, m := range moves {
@@ -79,6 +115,9 @@ func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []strin
 			// That the target could not send it on does not keep it from arriving.
 			if why := l.unready(g, node); why != "" && !strings.Contains(why, cannotSend) {
 				all = append(all, fmt.Sprintf("%s is not ready for %s: %s", node, g.GetName(), why))
+			}
+			if l.undrilled(g, node) {
+				all = append(all, stillChecks(node, g.GetName()))
 			}
 			why := l.unready(g, m.GetBefore())
 			if sourcesLive && strings.Contains(why, cannotSend+" to "+node+":") {

@@ -37,3 +37,22 @@ func TestStandbyWithAnotherUID(t *testing.T) {
 		}
 	}
 }
+
+// A script that waits for "healthy" must not go on before a standby that has just started has ended its drill.
+func TestStandbyBeforeItsFirstDrill(t *testing.T) {
+	for name, c := range map[string]struct {
+		probed, undrilled bool
+		findings          int
+	}{"unprobed": {false, false, 1}, "undrilled": {true, true, 1}, "ready": {true, false, 0}} {
+		s := clusterOf(2)
+		s.NodeStatus = map[string]*statepb.NodeStatus{"n2": {Phase: statepb.NodePhase_NODE_PHASE_RUNNING}}
+		s.Groups = map[string]*v1.Group{"shop": {Name: "shop", Resources: []*v1.Resource{{Name: "db"}}}}
+		s.GroupStatus = map[string]*statepb.GroupStatus{"shop": {Nodes: map[string]*statepb.GroupOnNode{
+			"n1": {Want: v1.Want_WANT_ONLINE},
+			"n2": {Probed: c.probed, Resources: map[string]*v1.ResourceStatus{"db": {Undrilled: c.undrilled}}},
+		}}}
+		if found := (&look{State: s}).judgeUndrilled(); len(found) != c.findings {
+			t.Errorf("%s: %v", name, found)
+		}
+	}
+}
