@@ -366,3 +366,39 @@ func TestTakeoverOnALostBranchNamesTheWholeLoss(t *testing.T) {
 		t.Errorf("UNSAFE: the dry run says %s", foreseen)
 	}
 }
+
+func TestTakeoverBesideAPrimaryThatHasLeft(t *testing.T) {
+	c, east, west := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	west.cut = true
+	east.do(&v1.DeleteReplicaRequest{Force: true})
+	east.pair(c.site("north", false, 1))
+	east.do(&v1.CreateReplicaRequest{Group: "data", Volumes: []string{"db"}, LogSize: 5 * mib,
+		Secondaries: []*v1.NewSecondary{{Site: "north"}}})
+	west.cut = false
+	c.runFor(10*time.Second, nil)
+	foreseen := fmt.Sprint(west.do(&v1.TakeoverReplicaRequest{DryRun: true}))
+	if !strings.Contains(foreseen, "still take writes") || strings.Contains(foreseen, "When site east returns") {
+		t.Errorf("UNSAFE: the dry run says %s", foreseen)
+	}
+}
+
+func TestTakeoverBesideAPrimaryThatJoinedMeanwhile(t *testing.T) {
+	c, east, west := twoSites(t)
+	north := c.site("north", false, 1)
+	east.replicate(&v1.NewSecondary{})
+	east.pair(north)
+	west.pair(north)
+	west.cut = true
+	east.do(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "north"}})
+	north.says("usable copy")
+	c.runFor(10*time.Second, nil)
+	east.do(&v1.MigrateReplicaRequest{Site: "north"})
+	east.cut = true
+	west.cut = false
+	c.runFor(10*time.Second, nil)
+	if _, err := west.try(&v1.TakeoverReplicaRequest{}); err == nil ||
+		!strings.Contains(err.Error(), "is its Primary") {
+		t.Errorf("UNSAFE: a takeover beside north: %v", err)
+	}
+}

@@ -47,9 +47,9 @@ func (g *group) review(ctx context.Context, id []byte, to *recordpb.Peer) ([]str
 }
 
 func (v siteCall) Membership(ctx context.Context, q *sitepb.MembershipRequest) (*sitepb.MembershipResponse, error) {
-	r, _, stranger := v.replica(q.Replica)
+	// A caller that is no member here must learn of a Primary too: it may be about to take over.
 	var live *replicapb.State
-	if stranger == nil {
+	if r, has := v.g.replicaWith(q.Replica); has {
 		live = r.peek(ctx)
 	}
 	m := &sitepb.MembershipResponse{}

@@ -10,7 +10,6 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
-	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
 // revertTimeout is how long a takeover waits for its volumes to go back to their kept state.
@@ -31,12 +30,14 @@ func (s replicaService) Takeover(
 	if before.Role == rolePrimary && !q.Force {
 		return nil, refused("site %s is the Primary of replica %s already", r.site(), r)
 	}
+	var sites inquiry
 	if !q.Force {
-		if err := r.checkNotDisowned(ctx, before); err != nil {
-			return nil, err
-		}
+		sites = r.inquireOfSites(ctx, before)
 	}
-	warnings := r.mountWarnings(ctx, before, q.Force)
+	if sites.refusal != nil {
+		return nil, sites.refusal
+	}
+	warnings := append(sites.warnings(), r.mountWarnings(ctx, before, q.Force)...)
 	s.surveyedState(ctx, r.g) // the replica judges by what the manager knows now
 	answer, err := r.takeOver(ctx, q)
 	if err != nil {
@@ -44,7 +45,7 @@ func (s replicaService) Takeover(
 	}
 	m := &v1.TakeoverReplicaResponse{
 		LastWrite: timeOf(answer.GetTime()), Synchronous: answer.GetListed(), Reverted: answer.GetReverting(),
-		Notes: append(r.losses(before, answer), warnings...),
+		Notes: append(r.losses(before, answer, sites.left), warnings...),
 	}
 	if answer.GetFitness().GetLoss() == replicapb.Fitness_LOSS_TERM {
 		m.LastWrite = nil // The copy does not have all writes up to that time.
@@ -75,28 +76,6 @@ func (s replicaService) Takeover(
 	return m, nil
 }
 
-// checkNotDisowned refuses a takeover while a site answers that has removed this one from the replica. The replica
-// itself sees only a link that is down, and would take that site for lost.
-func (r replica) checkNotDisowned(ctx context.Context, live *replicapb.State) error {
-	ctx, cancel := r.g.m.WithTimeout(ctx, defaultTimeout)
-	defer cancel()
-	for _, m := range r.others() {
-		// A site that is silent must not delay the takeover.
-		if l := linkTo(live, m.Name); l.GetConnected() || !l.GetTraffic().GetRefused() {
-			continue
-		}
-		answer, err := askMember[*sitepb.MembershipResponse](ctx, r, m,
-			&sitepb.MembershipRequest{Replica: r.config().GetId()})
-		unpaired := err != nil && mentions(err.Error(), errUnpaired)
-		if unpaired || answer.GetLeads() || isRemoval(answer, r.record()) {
-			return refused("site %s answers, but refuses the link: it may have removed this site from replica %s, "+
-				"and a Primary may still take writes. Run holdfast replica status there. If you want a Primary "+
-				"here all the same, use --force", m.Name, r)
-		}
-	}
-	return nil
-}
-
 // takeOver gives the order, or its dry run. One order fetches only for some seconds from another Secondary, so it is
 // repeated while its answer names a source.
 func (r replica) takeOver(ctx context.Context, q *v1.TakeoverReplicaRequest) (*replicapb.Answer, error) {
@@ -119,8 +98,8 @@ func stopsWrites(m *replicapb.Member) bool {
 			m.Settings.GetLogProtection() == replicapb.LogProtection_LOG_PROTECTION_FAIL)
 }
 
-// losses says what a takeover costs.
-func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []string) {
+// losses says what a takeover costs. The members in left no longer have the replica.
+func (r replica) losses(before *replicapb.State, a *replicapb.Answer, left []string) (notes []string) {
 	say := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	if before.Role == rolePrimary {
 		for _, l := range before.Links {
@@ -199,7 +178,7 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer) (notes []s
 			say("Site %s is not connected, and may have newer writes.", l.Member)
 		}
 	}
-	if before.Primary != "" && before.Primary != r.site() {
+	if before.Primary != "" && before.Primary != r.site() && !slices.Contains(left, before.Primary) {
 		say("When site %s returns, it becomes a Secondary, and keeps what only it has in snapshots.", old)
 	}
 	if layout.MemberNamed(before.Config, r.site()).GetDiffers() {
