@@ -376,7 +376,7 @@ func Complete(cfg *v1.Configuration, types []*v1.ResourceType) *v1.Configuration
 func Export(cfg *v1.Configuration) []byte {
 	var b strings.Builder
 	if r := cfg.GetRevision(); r != 0 {
-		fmt.Fprintf(&b, "# Revision %d of the configuration of cluster %s. To refuse the apply if\n"+
+		fmt.Fprintf(&b, "# Revision %d of the configuration of cluster %s. An apply that shall be refused if\n"+
 			"# somebody else changed it meanwhile: holdfast apply -f FILE --base-revision %d\n", r, cfg.GetCluster().GetName(), r)
 	}
 	sep := ""
