@@ -68,13 +68,10 @@ func (l *look) judgeStandbys() (found []finding) {
 	return found
 }
 
-// undrilled says whether a member has yet to find out if it could start a group.
+// undrilled says whether a member's first drill of a group is under way.
 func (l *look) undrilled(g *v1.Group, node string) bool {
 	on := l.GetGroupStatus()[g.GetName()].GetNodes()[node]
-	if on == nil || l.GetNodeStatus()[node].GetPhase() != statepb.NodePhase_NODE_PHASE_RUNNING {
-		return false
-	}
-	return !on.GetProbed() || slices.ContainsFunc(g.GetResources(), func(r *v1.Resource) bool {
+	return state.MemberOf(l.State, node) != nil && slices.ContainsFunc(g.GetResources(), func(r *v1.Resource) bool {
 		return on.GetResources()[r.GetName()].GetUndrilled()
 	})
 }
@@ -83,9 +80,13 @@ func (l *look) undrilled(g *v1.Group, node string) bool {
 // reboots the next node must not go on then.
 func (l *look) judgeUndrilled() (found []finding) {
 	for _, node := range state.SortedKeys(l.GetNodes()) {
+		if l.GetNodeStatus()[node].GetPhase() != statepb.NodePhase_NODE_PHASE_RUNNING {
+			continue
+		}
 		var groups []string
 		for _, g := range sortedValues(l.GetGroups()) {
-			if g.GetParallel() || !l.undrilled(g, node) {
+			on := l.GetGroupStatus()[g.GetName()].GetNodes()[node]
+			if g.GetParallel() || on == nil || on.GetProbed() && !l.undrilled(g, node) {
 				continue
 			}
 			if active := l.orderedOn(g.GetName()); active != "" && active != node {
