@@ -181,7 +181,9 @@ func TestBusySamba(t *testing.T) {
 	if r == nil {
 		return
 	}
-	config := "[global]\nmax smbd processes = 6\nload printers = no\nsmb ports = 445\nlog file = DIR/log.%m\n"
+	const limit = 6
+	config := "[global]\nload printers = no\nsmb ports = 445\nlog file = DIR/log.%m\n" +
+		fmt.Sprintf("max smbd processes = %d\n", limit)
 	for _, place := range []string{"private dir", "lock directory", "state directory", "cache directory",
 		"pid directory", "ncalrpc dir"} {
 		config += place + " = DIR\n"
@@ -193,7 +195,9 @@ func TestBusySamba(t *testing.T) {
 	r.Slowly("SambaServer", agent.Clean, a)
 	r.Slowly("SambaServer", agent.Online, a)
 	busyNotDead(r, "SambaServer", a, "max smbd processes", func() func() {
-		return crowd(t, "tcp", "127.0.0.1:445", "", 8)
+		// The process that has answered a monitor keeps its place until it ends. The crowd must get that place.
+		agenttest.Until(t, "smbd has room", func() bool { return len(r.Members())-1 < limit })
+		return crowd(t, "tcp", "127.0.0.1:445", "", limit+2)
 	})
 	r.Slowly("SambaServer", agent.Clean, a)
 }
