@@ -14,6 +14,12 @@ import (
 // DrillAction checks whether a resource would find what it needs on this node. It starts and changes nothing.
 const DrillAction = "drill"
 
+// CannotMigrate begins what a node lacks only as the source of a migration. It could start the resource all the same.
+const CannotMigrate = "it can't migrate"
+
+// CannotMigrateTo begins that report for one target.
+func CannotMigrateTo(node string) string { return CannotMigrate + " to " + node }
+
 const (
 	// drillDelay keeps drills out of the way of the change that has caused them.
 	drillDelay = 3 * time.Second
@@ -105,8 +111,11 @@ func (r *Runtime) drilled(x *resource, now time.Duration, d Done, asked bool) {
 	// Nobody knows what a script or an OCF agent would provide first.
 	opaque := slices.ContainsFunc(r.pending(x), func(p *resource) bool { return !p.typ.GetBundled() })
 	lacks := d.Unready
-	if x.state == offline && !opaque && !d.TimedOut {
+	if x.state == offline && !opaque {
 		lacks = cmp.Or(d.Err, lacks)
+		if d.TimedOut { // a start would hang at the same place, such as a dead NFS server
+			lacks = "its drill does not end in time"
+		}
 	}
 	x.drill.account = fit(d.Account, maxMessage)
 	if lacks == "" {

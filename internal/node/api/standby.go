@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
 // Each node runs the drills of its resources by itself, and reports what it lacks. Status and group drill read that.
@@ -58,7 +59,7 @@ func (l *look) judgeStandbys() (found []finding) {
 		}
 		for _, node := range g.GetSystemList() {
 			switch why := l.unready(g, node); {
-			case strings.Contains(why, cannotSend):
+			case strings.Contains(why, agent.CannotMigrate):
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready to send %s: %s", node, name, why)})
 			case why != "":
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready for %s: %s", node, name, why)})
@@ -86,10 +87,10 @@ func (l *look) judgeUndrilled() (found []finding) {
 		var groups []string
 		for _, g := range sortedValues(l.GetGroups()) {
 			on := l.GetGroupStatus()[g.GetName()].GetNodes()[node]
-			if g.GetParallel() || on == nil || on.GetProbed() && !l.undrilled(g, node) {
-				continue
-			}
-			if active := l.orderedOn(g.GetName()); active != "" && active != node {
+			active := l.orderedOn(g.GetName())
+			standsBy := !g.GetParallel() && on != nil && active != "" && active != node
+			known := on.GetProbed() && !l.undrilled(g, node)
+			if standsBy && !known {
 				groups = append(groups, g.GetName())
 			}
 		}
@@ -114,23 +115,20 @@ func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []strin
 				continue
 			}
 			// That the target could not send it on does not keep it from arriving.
-			if why := l.unready(g, node); why != "" && !strings.Contains(why, cannotSend) {
+			if why := l.unready(g, node); why != "" && !strings.Contains(why, agent.CannotMigrate) {
 				all = append(all, fmt.Sprintf("%s is not ready for %s: %s", node, g.GetName(), why))
 			}
 			if l.undrilled(g, node) {
 				all = append(all, stillChecks(node, g.GetName()))
 			}
 			why := l.unready(g, m.GetBefore())
-			if sourcesLive && strings.Contains(why, cannotSend+" to "+node+":") {
+			if sourcesLive && strings.Contains(why, agent.CannotMigrateTo(node)+":") {
 				all = append(all, fmt.Sprintf("%s is not ready to send %s: %s", m.GetBefore(), g.GetName(), why))
 			}
 		}
 	}
 	return all
 }
-
-// cannotSend begins what a node lacks as the source of a migration.
-const cannotSend = "it can't migrate"
 
 // resourceWarnings are those of the monitors.
 func (l *look) resourceWarnings() (out []*v1.Condition) {

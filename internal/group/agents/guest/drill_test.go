@@ -31,11 +31,12 @@ func TestDrillInsideOfAContainer(t *testing.T) {
 	}
 }
 
-// members is a cluster in which n2 runs.
+// members is a cluster in which n2 and n4 run.
 type members struct{ host.Cluster }
 
 func (members) Read(_ context.Context, read func(*statepb.State)) error {
-	read(&statepb.State{NodeStatus: map[string]*statepb.NodeStatus{"n2": {Phase: statepb.NodePhase_NODE_PHASE_RUNNING}}})
+	running := &statepb.NodeStatus{Phase: statepb.NodePhase_NODE_PHASE_RUNNING}
+	read(&statepb.State{NodeStatus: map[string]*statepb.NodeStatus{"n2": running, "n4": running}})
 	return nil
 }
 
@@ -46,10 +47,10 @@ func TestDrillReachesTheOtherMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unready := func(transport, other string) string {
-		f := &host.Findings{Host: r.Host, Key: host.Key{Group: "g", Resource: "r"}, Nodes: []string{other}}
-		drillTargets(t.Context(), map[string]string{"MigrateURI": transport + "://" + port.Addr().String() + "/system"},
-			f)
+	unready := func(transport string, others ...string) string {
+		f := &host.Findings{Host: r.Host, Key: host.Key{Group: "g", Resource: "r"}, Nodes: others}
+		uri := transport + "://" + port.Addr().String() + "/system"
+		drillTargets(t.Context(), map[string]string{"MigrateURI": uri}, f)
 		return f.Unready
 	}
 	if why := unready("qemu+tls", "n2"); why != "" {
@@ -57,7 +58,8 @@ func TestDrillReachesTheOtherMembers(t *testing.T) {
 	}
 	port.Close()
 	for _, transport := range []string{"qemu+tls", "qemu+ssh"} {
-		if why := unready(transport, "n2"); !strings.Contains(why, "it can't migrate to n2: ") {
+		why := unready(transport, "n2", "n4")
+		if !strings.Contains(why, "it can't migrate to n2: ") || !strings.Contains(why, "it can't migrate to n4: ") {
 			t.Errorf("%s, the port is closed: %q", transport, why)
 		}
 		if why := unready(transport, "n3"); why != "" {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/guest/virt"
 )
@@ -38,17 +39,20 @@ func autostartAdvice(a map[string]string) string {
 	return "libvirt starts it when this node boots; run: virsh autostart --disable " + a["Domain"]
 }
 
-// drillTargets notes the first member that libvirt could not reach. It skips nodes that are away or leave.
+// drillTargets notes the members that libvirt could not reach. It skips nodes that are away or leave.
 func drillTargets(ctx context.Context, a map[string]string, f *host.Findings) {
+	var unreachable []string
 	for _, node := range f.Nodes {
 		if node == f.Host.Node || !isRunning(ctx, f.Host, node) {
 			continue
 		}
 		if err := reachLibvirt(ctx, migrateURI(a, node), f); err != nil {
-			f.Unready = fmt.Sprintf("it can't migrate to %s: %v", node, err)
-			f.OK("it could start, but %s", f.Unready)
-			return
+			unreachable = append(unreachable, fmt.Sprintf("%s: %v", agent.CannotMigrateTo(node), err))
 		}
+	}
+	if len(unreachable) > 0 {
+		f.Unready = strings.Join(unreachable, "; ")
+		f.OK("it could start, but %s", f.Unready)
 	}
 }
 
