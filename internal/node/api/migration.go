@@ -36,12 +36,15 @@ func (s *groupServer) CancelMigration(
 	resp := &v1.CancelMigrationResponse{}
 	err = s.follow(ctx, func(l *look) (bool, error) {
 		resp.Node = l.orderedOn(group)
+		if resp.Node == from && l.GetNodeStatus()[from].GetPhase() == statepb.NodePhase_NODE_PHASE_LEAVING {
+			resp.Node = "" // it can't stay there
+		}
 		return !state.Migrates(l.GetGroupStatus()[group]), nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	resp.TooLate = resp.Node != from
+	resp.TooLate = resp.Node != "" && resp.Node != from
 	return connect.NewResponse(resp), nil
 }
 
