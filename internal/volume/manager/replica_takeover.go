@@ -31,10 +31,10 @@ func (s replicaService) Takeover(
 		return nil, refused("site %s is the Primary of replica %s already", r.site(), r)
 	}
 	var sites inquiry
-	if !q.Force {
+	if !q.Force || q.DryRun { // a forced takeover waits for nobody, but its dry run must warn
 		sites = r.inquireOfSites(ctx, before)
 	}
-	if sites.refusal != nil {
+	if sites.refusal != nil && !q.Force {
 		return nil, sites.refusal
 	}
 	warnings := append(sites.warnings(), r.mountWarnings(ctx, before, q.Force)...)
