@@ -43,7 +43,7 @@ and is not logged.`,
 					m.GetNode(), m.GetError()), Next: "fix the cause and test it again"}
 			}
 			return a.Show("notifier-test/1", m, func(w io.Writer) {
-				fmt.Fprintf(w, "%s was sent a test by %s\n", args[0], m.GetNode())
+				fmt.Fprintf(w, "%s sent a test to %s\n", m.GetNode(), args[0])
 			})
 		}),
 	})

@@ -449,7 +449,7 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 	case i < 0:
 		return nil, fail(CodeNotFound, "holdfast quorum show lists them", "there is no coordination point %s", q.GetPoint())
 	case w.Points[i].GetLockDisk() == nil:
-		return nil, fail(CodeBadRequest, "if the arbiter has moved, replace it by itself: holdfast quorum "+
+		return nil, fail(CodeBadRequest, "if the arbiter has a new address, run: holdfast quorum "+
 			"replace "+q.GetPoint()+" "+q.GetPoint(), "%s is an arbiter, and has no path", q.GetPoint())
 	case w.GetWanted() != nil:
 		return nil, fail(CodeConflict, "follow it with: holdfast quorum show", "the coordination points are being changed to %s; wait until that is done", pointNames(w.GetWanted().GetPoints()))

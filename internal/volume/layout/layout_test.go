@@ -295,12 +295,14 @@ func TestCheckFinds(t *testing.T) {
 			g.Volumes[0].Plexes[1] = proto.CloneOf(g.Volumes[0].Plexes[0])
 			g.Volumes[0].Plexes[1].Number = 1
 		},
-		"whose public region": func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Columns[0].Pieces[0].GetSubdisk().Offset = 0 },
-		"is there twice":      func(g *recordpb.Group) { g.Volumes[1].Name = g.Volumes[0].Name },
-		"not in the group":    func(g *recordpb.Group) { g.Disks = g.Disks[1:] },
-		"plex number":         func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Number = 32 },
-		"the volume":          func(g *recordpb.Group) { g.Volumes[0].Length += 4096 },
-		"has no identity":     func(g *recordpb.Group) { g.Volumes[0].Id = nil },
+		"whose public region": func(g *recordpb.Group) {
+			g.Volumes[0].Plexes[0].Columns[0].Pieces[0].GetSubdisk().Offset = 0
+		},
+		"is there twice":   func(g *recordpb.Group) { g.Volumes[1].Name = g.Volumes[0].Name },
+		"not in the group": func(g *recordpb.Group) { g.Disks = g.Disks[1:] },
+		"plex number":      func(g *recordpb.Group) { g.Volumes[0].Plexes[0].Number = 32 },
+		"the volume":       func(g *recordpb.Group) { g.Volumes[0].Length += 4096 },
+		"has no identity":  func(g *recordpb.Group) { g.Volumes[0].Id = nil },
 		"empty piece": func(g *recordpb.Group) {
 			g.Volumes[0].Plexes[0].Columns[0].Pieces = []*recordpb.Piece{{}}
 		},

@@ -58,7 +58,7 @@ func (w mailer) open(secrets *[]string) (e *envelope, err error) {
 		e.to = append(e.to, a)
 	}
 	if len(e.to) == 0 {
-		return nil, errors.New("to has no address")
+		return nil, errors.New(`the list "to" has no address`)
 	}
 	if w.GetUser() != "" {
 		if e.password, err = secret(w.GetPasswordFile(), 1); err != nil {

@@ -176,7 +176,8 @@ trailing`))
 		attributes { name: "config" kind: ATTRIBUTE_KIND_STRING description: "By default /etc/x." unique: true }
 		attributes { name: "old" kind: ATTRIBUTE_KIND_STRING description: "Deprecated. A boolean. By default 0." }
 		attributes { name: "time" kind: ATTRIBUTE_KIND_STRING description: "By default 60s." }
-		attributes { name: "OCF_CHECK_LEVEL" kind: ATTRIBUTE_KIND_INTEGER default: "10" words: ["10", "20"] description: "Depth of the deep monitor that levelTwoMonitorFreq runs." }
+		attributes { name: "OCF_CHECK_LEVEL" kind: ATTRIBUTE_KIND_INTEGER default: "10" words: ["10", "20"]
+			description: "Depth of the deep monitor that levelTwoMonitorFreq runs." }
 		limits { monitor_interval { seconds: 15 } online_timeout { seconds: 120 } offline_timeout { seconds: 30 } monitor_timeout { seconds: 3600 } clean_timeout { seconds: 70 } attr_changed_timeout { seconds: 7 } }
 		supported_actions: ["reload-agent", "reload"]`), want); err != nil {
 		t.Fatal(err)
