@@ -101,20 +101,22 @@ func (r *replica) keepCopying() {
 // copySome of what a volume has left to copy, and note the progress.
 func (r *replica) copySome(v *replicapb.Volume) {
 	epoch := r.epochEnd
-	sameEpoch := func() bool { return r.primary() && r.epochEnd == epoch }
+	additions := r.additions
+	// A volume that was removed and added again meanwhile has the same number, and none of the progress.
+	sameCopy := func() bool { return r.primary() && r.epochEnd == epoch && r.additions == additions }
 	from := v.Length - v.Uncopied
 	to := min(v.Length, from+progressUnits*r.unit)
 	at := from
-	for at < to && sameEpoch() && !r.closing() {
+	for at < to && sameCopy() && !r.closing() {
 		x := span{v, at, min(r.unit/2, to-at)}
-		r.wait(func() bool { return !sameEpoch() || r.roomToCopy() })
-		if r.closing() || !sameEpoch() || r.copySpan(x) != nil {
+		r.wait(func() bool { return !sameCopy() || r.roomToCopy() })
+		if r.closing() || !sameCopy() || r.copySpan(x) != nil {
 			r.waitFor(retry, never)
 			break
 		}
 		at += x.length
 	}
-	if r.wait(func() bool { return len(r.notes) == 0 }) && at > from && sameEpoch() {
+	if r.wait(func() bool { return len(r.notes) == 0 }) && at > from && sameCopy() {
 		r.noteCopied(v.Number, at)
 	}
 }

@@ -104,6 +104,9 @@ func (r *replica) keepConfig() {
 		next := proto.CloneOf(r.table.Config)
 		for _, v := range next.Volumes {
 			was := volumeIn(r.head.config, v.Number)
+			if was == nil {
+				r.additions++
+			}
 			r.carryProgress(v, was)
 			r.carryDamageMarks(v, was)
 		}

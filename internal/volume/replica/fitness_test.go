@@ -98,6 +98,22 @@ func TestHalfCopiedVolume(t *testing.T) {
 	}
 }
 
+func TestVolumeThatReturnsIsCopiedFromItsBeginning(t *testing.T) {
+	w, a, b := synchronised(t, options{})
+	add := func(c *replicapb.Config) { c.Volumes = append(c.Volumes, testVolume(3)) }
+	a.disks[3].Latency = 20 * ms
+	a.edit(add)
+	w.runFor(100 * ms)
+	if !beingAdded(volumeIn(a.state().Config, 3)) {
+		t.Fatal("the copy is over")
+	}
+	a.edit(func(c *replicapb.Config) { c.Volumes = c.Volumes[:2] })
+	w.await("both have released it", func() bool { return !a.bound[3] && !b.bound[3] })
+	b.disks[3].Garbage()
+	w.await("it is added again", func() bool { return a.edit(add) })
+	w.converge()
+}
+
 func TestGrowthDoesNotKeepACopyFromTakingOver(t *testing.T) {
 	w, a, b := synchronised(t, strictly())
 	a.disks[1].Latency = 200 * ms

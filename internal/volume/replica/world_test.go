@@ -212,6 +212,9 @@ type memory struct {
 	t          testing.TB
 	taken      map[*byte]int
 	used, most int
+	// dead is true while a crash ends the fibers. Their deferred calls free buffers that a disk may still write, which
+	// a process that has died can't do.
+	dead bool
 }
 
 func (m *memory) Alloc(n int) []byte {
@@ -227,7 +230,7 @@ func (m *memory) Free(b []byte) {
 	}
 	delete(m.taken, &b[0])
 	m.used -= len(b)
-	for i := 0; i < len(b); i += 256 {
+	for i := 0; i < len(b) && !m.dead; i += 256 {
 		b[i] ^= 0xa5
 	}
 	m.Loop.Free(b)
@@ -307,6 +310,7 @@ func (s *site) crash(power bool) {
 	s.w.say("%s crashes; power lost: %v", s.name, power)
 	s.endReign(power)
 	s.endTakeovers(s.takingOver)
+	s.memory.dead = true
 	s.host.Kill()
 	s.host, s.busy, s.loop = nil, false, volsim.NewLoop(s.w.loop.Now())
 	for _, d := range s.disks {

@@ -51,6 +51,8 @@ type writer struct {
 	inherited int64
 	// copying is the range that copySpan reads and logs. No user's write that overlaps it is sealed meanwhile.
 	copying span
+	// additions counts the volumes that this member has added as a Primary.
+	additions int
 	// throttle is why writes wait or fail.
 	throttle throttle
 	ages     ages
