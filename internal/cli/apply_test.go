@@ -11,82 +11,15 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
-// TestApply runs the files of testdata/apply one after another against one
-// cluster. Whatever is wrong with one, all of it is reported and nothing changes.
-func TestApply(t *testing.T) {
-	s := newSite(t)
-	files, err := filepath.Glob("testdata/apply/*.yaml")
-	if err != nil || len(files) < 5 {
-		t.Fatal(files, err)
-	}
-	var b strings.Builder
-	for _, f := range files {
-		before, _ := s.State(t.Context())
-		dry := s.run(t, "apply", "--dry-run", "-f", f)
-		if now, _ := s.State(t.Context()); !proto.Equal(before, now) {
-			t.Errorf("%s: a dry run has changed the state", f)
-		}
-		got := s.run(t, "apply", "-f", f)
-		fmt.Fprintf(&b, "$ holdfast apply -f %s\n%s\n", f, got)
-		after, _ := s.State(t.Context())
-		if changed := !proto.Equal(state.Configuration(before), state.Configuration(after)); changed != strings.Contains(got, "applied: revision") {
-			t.Errorf("%s: changed %v:\n%s", f, changed, got)
-		}
-		if _, refusal, refused := strings.Cut(got, "stderr:\n"); refused && !strings.HasSuffix(dry, refusal) {
-			t.Errorf("%s: a dry run says\n%s\nbut it is\n%s", f, dry, refusal)
-		}
-	}
-	golden(t, "apply", b.String())
-}
-
-// What export prints applies back unchanged.
-func TestExportApplies(t *testing.T) {
-	s := newSite(t)
-	name := filepath.Join(t.TempDir(), "all.yaml")
-	text := s.run(t, "export")
-	if err := os.WriteFile(name, []byte(strings.TrimSuffix(text, "exit 0\n")), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	got := s.run(t, "apply", "-f", name, "--prune", "--base-revision", "1")
-	if got != "nothing to change: revision 1\nexit 0\n" {
-		t.Errorf("%s\n%s", text, got)
-	}
-	s.Change(func(st *statepb.State, _ *api.Local) { st.ConfigRevision++ })
-	if got := s.run(t, "apply", "-f", name, "--base-revision", "1"); !strings.HasSuffix(got, "exit 4\n") ||
-		!strings.Contains(got, errcode.Stale) {
-		t.Error(got)
-	}
-}
-
-// Faults of reading are told even when no daemon answers.
-func TestApplyWithoutADaemon(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "x.yaml")
-	if err := os.WriteFile(name, []byte("kind: Grup\nname: web\nsystemList: n1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	got := run(t, "--api", "/nowhere/api.sock", "apply", "-f", name)
-	for _, want := range []string{name + ":1:7:", name + ":3:13:", "[HF1002]",
-		"checks that need its configuration were skipped", "exit 2"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%q is not in\n%s", want, got)
-		}
-	}
-}
-
 func TestClusterInit(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "new")
-	got := run(t, "cluster", "init", "-f", "testdata/cluster.yaml", "--out", out)
+	got := holdfast.Run(t, "cluster", "init", "-f", clusterFile, "--out", out)
 	if !strings.HasPrefix(got, "made cluster shop, ") || !strings.HasSuffix(got, "exit 0\n") {
 		t.Fatal(got)
 	}
@@ -96,7 +29,8 @@ func TestClusterInit(t *testing.T) {
 			t.Errorf("%s: %v", n, err)
 		}
 	}
-	if got := run(t, "cluster", "init", "-f", "testdata/cluster.yaml", "--out", out); !strings.HasSuffix(got, "exit 2\n") || !strings.Contains(got, "nothing was changed") {
+	got = holdfast.Run(t, "cluster", "init", "-f", clusterFile, "--out", out)
+	if !strings.HasSuffix(got, "exit 2\n") || !strings.Contains(got, "nothing was changed") {
 		t.Error(got)
 	}
 	bad := filepath.Join(t.TempDir(), "bad.yaml")
@@ -104,7 +38,9 @@ func TestClusterInit(t *testing.T) {
 		t.Fatal(err)
 	}
 	nowhere := filepath.Join(t.TempDir(), "nowhere")
-	if got := run(t, "cluster", "init", "-f", bad, "--out", nowhere); !strings.Contains(got, bad+":3:1:") || !strings.Contains(got, "has 0 nodes") || !strings.HasSuffix(got, "exit 2\n") {
+	got = holdfast.Run(t, "cluster", "init", "-f", bad, "--out", nowhere)
+	if !strings.Contains(got, bad+":3:1:") || !strings.Contains(got, "has 0 nodes") ||
+		!strings.HasSuffix(got, "exit 2\n") {
 		t.Error(got)
 	}
 	if _, err := os.Stat(nowhere); err == nil {
@@ -120,7 +56,7 @@ func overHTTPS(t *testing.T, out string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -130,18 +66,22 @@ func overHTTPS(t *testing.T, out string) {
 	t.Cleanup(func() { srv.Close() })
 
 	client := filepath.Join(t.TempDir(), "alice")
-	if got := run(t, "cluster", "client", "alice", "--authority", filepath.Join(out, "authority"), "--out", client); !strings.HasSuffix(got, "exit 0\n") {
+	got := holdfast.Run(t, "cluster", "client", "alice", "--authority", filepath.Join(out, "authority"), "--out",
+		client)
+	if !strings.HasSuffix(got, "exit 0\n") {
 		t.Fatal(got)
 	}
 	url := "https://" + l.Addr().String()
-	if got := run(t, "--api", url, "--client-dir", client, "group", "list"); !strings.Contains(got, "web    online") {
+	got = holdfast.Run(t, "--api", url, "--client-dir", client, "group", "list")
+	if !strings.Contains(got, "web    online") {
 		t.Error(got)
 	}
 	other := filepath.Join(t.TempDir(), "other")
-	run(t, "cluster", "init", "-f", "testdata/cluster.yaml", "--out", other)
+	holdfast.Run(t, "cluster", "init", "-f", clusterFile, "--out", other)
 	foreign := filepath.Join(t.TempDir(), "mallory")
-	run(t, "cluster", "client", "mallory", "--authority", filepath.Join(other, "authority"), "--out", foreign)
-	if got := run(t, "--api", url, "--client-dir", foreign, "group", "list"); !strings.HasSuffix(got, "exit 7\n") {
+	holdfast.Run(t, "cluster", "client", "mallory", "--authority", filepath.Join(other, "authority"), "--out", foreign)
+	got = holdfast.Run(t, "--api", url, "--client-dir", foreign, "group", "list")
+	if !strings.HasSuffix(got, "exit 7\n") {
 		t.Errorf("with a certificate of another cluster:\n%s", got)
 	}
 	hangsUp, err := tls.Listen("tcp", "127.0.0.1:0", id.PeerTLS())
@@ -159,13 +99,14 @@ func overHTTPS(t *testing.T, out string) {
 			c.Close()
 		}
 	}()
-	if got := run(t, "--api", "https://"+hangsUp.Addr().String(), "--client-dir", client, "group", "list"); !strings.Contains(got, "it may refuse this certificate") {
+	got = holdfast.Run(t, "--api", "https://"+hangsUp.Addr().String(), "--client-dir", client, "group", "list")
+	if !strings.Contains(got, "it may refuse this certificate") {
 		t.Errorf("with a certificate that was taken back:\n%s", got)
 	}
 }
 
 func TestCompletion(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	for line, want := range map[string]string{
 		"group online":          "db web",
 		"node show":             "n1 n2 n3",
@@ -177,13 +118,13 @@ func TestCompletion(t *testing.T) {
 		"simulate --fail":       "n1 n2 n3",
 		"resource list --group": "db web",
 	} {
-		args := append([]string{"__complete", "--api", s.socket}, append(strings.Fields(line), "")...)
-		got := strings.Fields(strings.Split(run(t, args...), ":4")[0])
+		args := append([]string{"__complete", "--api", s.Socket}, append(strings.Fields(line), "")...)
+		got := strings.Fields(strings.Split(holdfast.Run(t, args...), ":4")[0])
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s: %q, want %q", line, got, want)
 		}
 	}
-	if got := run(t, "completion", "bash"); !strings.Contains(got, "exit 0") {
+	if got := holdfast.Run(t, "completion", "bash"); !strings.Contains(got, "exit 0") {
 		t.Error(got)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -54,51 +55,25 @@ func Command(s kit.Streams, more ...*cobra.Command) *cobra.Command {
 }
 
 func rootCommand(a *kit.App, more ...*cobra.Command) *cobra.Command {
-	root := &cobra.Command{
-		Use:   "holdfast",
-		Short: "Keep services running when processes, disks, networks and machines fail",
-		Long: `Holdfast keeps services running when processes, networks and machines fail.
-
-Commands talk to the daemon of this machine unless --api or HOLDFAST_API names
-another: the path of a unix socket, or https://HOST:PORT with --client-dir.`,
-		Example: `  holdfast status
-  holdfast apply -f cluster.yaml
-  holdfast group switch web --to n2
-  holdfast explain group web`,
-		SilenceUsage: true, SilenceErrors: true, Version: kit.LongVersion(),
-	}
-	kit.Grouped(root)
-	f := root.PersistentFlags()
-	f.StringVar(&a.API, "api", "", "API of a node: the path of its unix socket, or https://HOST:PORT (default "+
-		"$HOLDFAST_API, else "+kit.DefaultAPI+")")
-	f.StringVar(&a.ClientDir, "client-dir", "",
-		"directory with ca.pem, client.pem and client.key, for https (default $HOLDFAST_CLIENT_DIR)")
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if f := new(kit.Failure); errors.As(err, &f) { // a file that a flag names
-			return f
-		}
-		return kit.Usage("%v", err).Hint(c)
-	})
-	root.AddCommand(a.OperationCommand(), versionCommand(a))
-	root.AddCommand(setupcmd.Command(a), upgradecmd.Command(a), topcmd.Command(a))
-	root.AddCommand(guestcmd.Command(a), replicacmd.Command(a))
-	root.AddCommand(clustercmd.Commands(a)...)
-	root.AddCommand(groupcmd.Commands(a)...)
-	root.AddCommand(volumecmd.Commands(a)...)
-	root.AddCommand(compat.Commands(a)...)
-	root.AddCommand(vxvm.Commands(a)...)
-	root.AddCommand(vxvm.VxdmpadmCommand(a))
-	root.AddCommand(volumecmd.FieldCommands(a)...)
 	for _, c := range more {
 		strict(c)
-	}
-	for _, c := range more {
 		if c.Name() == "iod" { // the daemon's own command: what looks into it stands below
 			c.AddCommand(volumecmd.IodCommands(a)...)
 		}
 	}
-	root.AddCommand(more...)
-	spellWaitBothWays(root)
+	root := a.NewRoot(slices.Concat(
+		[]*cobra.Command{
+			a.OperationCommand(), versionCommand(a), setupcmd.Command(a), upgradecmd.Command(a), topcmd.Command(a),
+			guestcmd.Command(a), replicacmd.Command(a), vxvm.VxdmpadmCommand(a),
+		},
+		clustercmd.Commands(a),
+		groupcmd.Commands(a),
+		volumecmd.Commands(a),
+		volumecmd.FieldCommands(a),
+		compat.Commands(a),
+		vxvm.Commands(a),
+		more,
+	))
 	sortIntoSections(root)
 	return root
 }

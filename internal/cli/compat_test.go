@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -36,7 +37,7 @@ import (
 
 // A compatSite ends each operation at once, and notes what the cluster was told.
 type compatSite struct {
-	*site
+	*clitest.Site
 	mu   sync.Mutex
 	told strings.Builder
 	// refusal, if set, is how operations end.
@@ -44,8 +45,13 @@ type compatSite struct {
 }
 
 func newCompatSite(t *testing.T) *compatSite {
-	types := append(someTypes(), kit.ByName(catalog.Types(), "PackageService"), kit.ByName(catalog.Types(), "Subnet"))
-	s := &compatSite{site: siteOf(t, "testdata/compat/cluster.yaml", types)}
+	types := append(clitest.SomeTypes(), kit.ByName(catalog.Types(), "PackageService"),
+		kit.ByName(catalog.Types(), "Subnet"))
+	text, err := os.ReadFile("testdata/compat/cluster.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &compatSite{Site: holdfast.SiteOf(t, text, types)}
 	s.Change(func(st *statepb.State, _ *api.Local) {
 		apifake.Runs(st, "web", "n1")
 		apifake.Runs(st, "db", "n2")
@@ -120,8 +126,8 @@ func (s *compatSite) follow(t *testing.T, line string) string {
 		}
 		return ""
 	}
-	before, dir := s.configuration(), filepath.Dir(s.socket)
-	printed := s.run(t, fields(strings.ReplaceAll(line[2:], "$DIR", dir))...)
+	before, dir := s.configuration(), filepath.Dir(s.Socket)
+	printed := s.Run(t, clitest.Words(strings.ReplaceAll(line[2:], "$DIR", dir))...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.told.Reset()
@@ -158,14 +164,14 @@ func TestCompatCommands(t *testing.T) {
 			}
 			b.WriteString(line + s.follow(t, strings.TrimSpace(line)) + "\n")
 			for _, tool := range compat.CompatTools() {
-				if words := fields(line[2:]); words[0] == tool.Name {
+				if words := clitest.Words(line[2:]); words[0] == tool.Name {
 					if form, _, fault := tool.Match(words[1:]); fault == "" {
 						delete(unused, tool.Usage(form))
 					}
 				}
 			}
 		}
-		golden(t, strings.TrimSuffix(strings.TrimPrefix(name, "testdata/"), ".golden"), b.String())
+		clitest.Golden(t, strings.TrimSuffix(strings.TrimPrefix(name, "testdata/"), ".golden"), b.String())
 	}
 	for form := range unused {
 		t.Errorf("no script has %s", form)
@@ -224,7 +230,7 @@ func TestCompatLinks(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "bin")
 	want := func(status int, args ...string) {
 		t.Helper()
-		if got := run(t, append([]string{"compat"}, args...)...); !strings.HasSuffix(got,
+		if got := holdfast.Run(t, append([]string{"compat"}, args...)...); !strings.HasSuffix(got,
 			fmt.Sprintln("exit", status)) {
 			t.Fatalf("%v:\n%s", args, got)
 		}
@@ -279,7 +285,7 @@ func TestHastatusFollowsChanges(t *testing.T) {
 	out, lines := lineChannel(ctx)
 	status := make(chan int)
 	go func() {
-		status <- Main(ctx, kit.Streams{Out: out, Err: out}, []string{"hastatus", "-group", "db", "--api", s.socket})
+		status <- Main(ctx, kit.Streams{Out: out, Err: out}, []string{"hastatus", "-group", "db", "--api", s.Socket})
 	}()
 	for <-lines != "db-server n3 OFFLINE" {
 	}
@@ -295,7 +301,7 @@ func TestHastatusFollowsChanges(t *testing.T) {
 }
 
 func TestHalogWritesToTheSystemLog(t *testing.T) {
-	path := filepath.Join(filepath.Dir(newCompatSite(t).socket), "log")
+	path := filepath.Join(filepath.Dir(newCompatSite(t).Socket), "log")
 	l, err := net.ListenPacket("unixgram", path)
 	if err != nil {
 		t.Fatal(err)
@@ -307,7 +313,7 @@ func TestHalogWritesToTheSystemLog(t *testing.T) {
 		error) {
 		return syslog.Dial("unixgram", path, p, "holdfast")
 	}
-	if got := run(t, "halog", "-add", "disk\nfull", "-sev", "W", "-msgid", "7"); got != "exit 0\n" {
+	if got := holdfast.Run(t, "halog", "-add", "disk\nfull", "-sev", "W", "-msgid", "7"); got != "exit 0\n" {
 		t.Fatal(got)
 	}
 	buffer := make([]byte, 1024)
@@ -326,8 +332,9 @@ func TestHastartStartsOnlyItsOwnUnit(t *testing.T) {
 	t.Setenv("PATH", dir)
 	defer func() { tool.UnitAPI = kit.DefaultAPI }()
 	tool.UnitAPI = dir + "/api.sock"
-	got := run(t, "hastart", "--api", dir+"/lab.sock") + run(t, "cmrunnode", "another-machine", "--api", tool.UnitAPI) +
-		run(t, "hastart", "--api", tool.UnitAPI)
+	got := holdfast.Run(t, "hastart", "--api", dir+"/lab.sock") + holdfast.Run(t, "cmrunnode", "another-machine",
+		"--api", tool.UnitAPI) +
+		holdfast.Run(t, "hastart", "--api", tool.UnitAPI)
 	calls, _ := os.ReadFile(dir + "/calls")
 	if string(calls) != "start holdfast.service\n" || !strings.Contains(got, "exit 7") ||
 		!strings.HasSuffix(got, "exit 2\nexit 0\n") {
@@ -343,7 +350,7 @@ func TestCrmMonKeepsMessagesText(t *testing.T) {
 		st.GroupStatus["db"].Nodes["n2"].Resources["db-server"].Message = message
 	})
 	var m pacemaker.CrmResult
-	err := xml.Unmarshal([]byte(s.run(t, "crm_mon", "--output-as=xml")), &m)
+	err := xml.Unmarshal([]byte(s.Run(t, "crm_mon", "--output-as=xml")), &m)
 	if err != nil || len(m.Nodes) != 3 || len(m.Failures) != 1 || m.Failures[0].Reason != message {
 		t.Errorf("%+v, %v", m, err)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 func TestNamesComplete(t *testing.T) {
-	s := newWide(t)
+	s := holdfast.NewWide(t)
 	s.Change(func(st *statepb.State, _ *api.Local) {
 		st.Signals = map[string]*statepb.Signal{"disk": {Nodes: map[string]*statepb.SignalValue{"n1": {State: v1.SignalState_SIGNAL_STATE_UP}}}}
 	})
@@ -29,7 +29,7 @@ func TestNamesComplete(t *testing.T) {
 		"explain resource ?": resources, "explain node ?": nodes, "explain event ?": "", "simulate --fail ?": nodes, "simulate --freeze ?": groups + " " + nodes, "simulate --disable ?": groups, "simulate --fault ?": resources,
 	} {
 		args := append([]string{"__complete"}, strings.Fields(strings.TrimSuffix(line, "?"))...)
-		out, _, _ := strings.Cut(s.run(t, append(args, "")...), "stderr:")
+		out, _, _ := strings.Cut(s.Run(t, append(args, "")...), "stderr:")
 		var got []string
 		for name := range strings.Lines(out) {
 			if name = strings.TrimSpace(name); name != "" && name[0] != ':' {

@@ -19,10 +19,10 @@ func TestDetachReportsWhatGuardDid(t *testing.T) {
 		page := make([]byte, guardclient.LeaseSize)
 		copy(page, guardclient.LeaseMagic)
 		page[offset] = 1
-		if err := os.WriteFile(filepath.Join(filepath.Dir(s.socket), guardclient.LeaseName), page, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(filepath.Dir(s.Socket), guardclient.LeaseName), page, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		args := []string{"--api", s.socket, "node", "stop", "n1", "--detach"}
+		args := []string{"--api", s.Socket, "node", "stop", "n1", "--detach"}
 		status := Main(t.Context(), kit.Streams{Out: io.Discard, Err: errs}, args)
 		if got := errs.shown.String(); (status != 0) != stopped || strings.Contains(got, "has stopped web") != stopped {
 			t.Errorf("stopped %v: exit %d\n%s", stopped, status, got)

@@ -9,16 +9,17 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 // A node is lost, its device fails, an administrator goes and looks.
 func TestFencing(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	var b strings.Builder
 	do := func(args ...string) {
 		t.Helper()
-		fmt.Fprintf(&b, "$ holdfast %s\n%s\n", strings.Join(args, " "), s.run(t, args...))
+		fmt.Fprintf(&b, "$ holdfast %s\n%s\n", strings.Join(args, " "), s.Run(t, args...))
 	}
 	apply := func(st *statepb.State, c *statepb.Command) {
 		t.Helper()
@@ -80,5 +81,5 @@ func TestFencing(t *testing.T) {
 	do("node", "confirm-down", "n2", "--yes")
 	do("node", "confirm-down", "n2", "--yes")
 	do("fence", "history", "-o", "yaml")
-	golden(t, "fencing", b.String())
+	clitest.Golden(t, "fencing", b.String())
 }

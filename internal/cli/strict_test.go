@@ -16,15 +16,16 @@ import (
 
 // A file without documents is bad input: with --prune it would otherwise remove everything.
 func TestFileWithoutDocuments(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	for i, text := range []string{"", "\n\n", "# nothing but a comment\n", "---\n---\n", "null\n"} {
 		name := filepath.Join(t.TempDir(), "empty.yaml")
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		before, _ := s.State(t.Context())
-		for _, args := range [][]string{{"apply", "-f", name}, {"apply", "-f", name, "--prune"}, {"apply", "-f", "testdata/cluster.yaml", "-f", name}, {"diff", "-f", name}} {
-			got := s.run(t, args...)
+		for _, args := range [][]string{{"apply", "-f", name}, {"apply", "-f", name, "--prune"},
+			{"apply", "-f", clusterFile, "-f", name}, {"diff", "-f", name}} {
+			got := s.Run(t, args...)
 			if !strings.Contains(got, "empty.yaml: has no documents") || !strings.Contains(got, "[HF1002]") || !strings.HasSuffix(got, "exit 2\n") {
 				t.Errorf("%d: %v:\n%s", i, args, got)
 			}

@@ -13,13 +13,14 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/top"
 	"github.com/holdfast-ha/holdfast/internal/cli/topcmd"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 )
 
 func TestTopOnce(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	s.Change(troubled)
 	clock := regexp.MustCompile(`^\d\d:\d\d:\d\d`)
-	golden(t, "troubled/top", clock.ReplaceAllString(s.run(t, "top", "--once"), "12:00:00")+s.run(t, "top"))
+	clitest.Golden(t, "troubled/top", clock.ReplaceAllString(s.Run(t, "top", "--once"), "12:00:00")+s.Run(t, "top"))
 }
 
 // Each row in each state offers commands that exist, with keys that differ and fit on the screen.
@@ -91,7 +92,7 @@ func (s watchedScreen) Show() {
 func TestTopActsAndOutlivesItsDaemon(t *testing.T) {
 	s := newCompatSite(t)
 	a := newApp(kit.Streams{})
-	a.API = s.socket
+	a.API = s.Socket
 	c, err := a.Dial()
 	if err != nil {
 		t.Fatal(err)

@@ -14,17 +14,18 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/vxvm"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
-// vxGroup adds to someGroup a stopped volume of two layers, and the trees.
+// vxGroup adds to clitest.SomeGroup a stopped volume of two layers, and the trees.
 func vxGroup() *v1.ShowDiskGroupResponse {
 	const gib = 1 << 30
 	plex := func(number uint32, disk string, at, length int64) *v1.PlexTree {
 		piece := &v1.PlexPiece{Disk: disk, DiskOffset: at, Length: length}
 		return &v1.PlexTree{Number: number, Columns: 1, Pieces: []*v1.PlexPiece{piece}}
 	}
-	g := someGroup()
+	g := clitest.SomeGroup()
 	db := &v1.VolumeInfo{Group: "data", Name: "db", Size: 2 * gib, ReadPolicy: "round",
 		State: v1.VolumeState_VOLUME_STATE_STOPPED}
 	top := &v1.PlexTree{Columns: 2, StripeUnit: 64 << 10}
@@ -47,7 +48,7 @@ func vxGroup() *v1.ShowDiskGroupResponse {
 
 func vxAnswers(tool string) map[string]proto.Message {
 	if slices.Contains(strings.Fields("vradmin vrstat vxibc vxrlink vxrvg"), tool) {
-		answers := replicaAnswers(someReplica())
+		answers := clitest.ReplicaAnswers(clitest.SomeReplica())
 		answers["DiskGroupService/Show"] = vxGroup()
 		return answers
 	}
@@ -88,9 +89,9 @@ func vxAnswers(tool string) map[string]proto.Message {
 func TestVeritasCommands(t *testing.T) {
 	looks := regexp.MustCompile(`(?m)^→ \w+\.(Show|List|State|Watch).*\n`)
 	for _, tool := range vxvm.Tools() {
-		dir, d := t.TempDir(), &daemon{answers: vxAnswers(tool.Name)}
-		d.listen(t, filepath.Join(dir, "vold.sock"))
-		d.listen(t, filepath.Join(dir, "iod.sock"))
+		dir, d := t.TempDir(), &clitest.Daemon{Answers: vxAnswers(tool.Name)}
+		d.Listen(t, filepath.Join(dir, "vold.sock"))
+		d.Listen(t, filepath.Join(dir, "iod.sock"))
 		script, err := os.ReadFile("testdata/vx/" + tool.Name + ".golden")
 		if err != nil {
 			t.Fatal(err)
@@ -98,14 +99,11 @@ func TestVeritasCommands(t *testing.T) {
 		var b strings.Builder
 		for line := range strings.Lines(string(script)) {
 			if command, ok := strings.CutPrefix(line, "$ "); ok {
-				printed := runWith(t, nil, append([]string{"--api", dir + "/api.sock"}, strings.Fields(command)...)...)
-				d.mu.Lock()
-				fmt.Fprintf(&b, "%s%s%s\n", line, looks.ReplaceAllString(d.asked.String(), ""), printed)
-				d.asked.Reset()
-				d.mu.Unlock()
+				printed := holdfast.Run(t, append([]string{"--api", dir + "/api.sock"}, strings.Fields(command)...)...)
+				fmt.Fprintf(&b, "%s%s%s\n", line, looks.ReplaceAllString(d.Asked(), ""), printed)
 			}
 		}
-		golden(t, "vx/"+tool.Name, b.String())
+		clitest.Golden(t, "vx/"+tool.Name, b.String())
 	}
 }
 

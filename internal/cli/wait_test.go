@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -43,8 +44,8 @@ func (s *script) Write(p []byte) (int, error) {
 
 // moving is a site on which web moves to n2 step by step once it is asked to;
 // end says how it ends.
-func moving(t *testing.T, end v1.OperationState, message string) (*site, *script) {
-	s := newSite(t)
+func moving(t *testing.T, end v1.OperationState, message string) (*clitest.Site, *script) {
+	s := holdfast.NewSite(t)
 	errs := &script{}
 	change := func(f func(st *statepb.State, op *v1.Operation)) func() {
 		return func() {
@@ -81,7 +82,7 @@ func TestSwitchShowsProgress(t *testing.T) {
 		s, errs := moving(t, v1.OperationState_OPERATION_STATE_DONE, "web is online on n2")
 		var out strings.Builder
 		status := Main(t.Context(), kit.Streams{Out: &out, Err: errs, Terminal: terminal},
-			[]string{"--api", s.socket, "group", "switch", "web", "--to", "n2"})
+			[]string{"--api", s.Socket, "group", "switch", "web", "--to", "n2"})
 		steps := []string{
 			"web stopping on n1: 2 of 2 online, web-server going offline",
 			"web starting on n2: 1 of 2 online, web-server going online",
@@ -99,7 +100,7 @@ func TestSwitchShowsProgress(t *testing.T) {
 func TestFailedOperation(t *testing.T) {
 	s, errs := moving(t, v1.OperationState_OPERATION_STATE_FAILED, "web-server faulted on n2")
 	status := Main(t.Context(), kit.Streams{Out: io.Discard, Err: errs},
-		[]string{"--api", s.socket, "group", "switch", "web", "--to", "n2"})
+		[]string{"--api", s.Socket, "group", "switch", "web", "--to", "n2"})
 	want := "holdfast: switch group web to n2 failed: web-server faulted on n2 [HF3003]\n  holdfast explain group web says more\n"
 	if got := errs.shown.String(); !strings.HasSuffix(got, want) || status != errcode.ExitError {
 		t.Errorf("exit %d\n%s", status, got)
@@ -107,8 +108,8 @@ func TestFailedOperation(t *testing.T) {
 }
 
 func TestWaitTimesOut(t *testing.T) {
-	s := newSite(t)
-	got := s.run(t, "group", "offline", "web", "--timeout", "20ms")
+	s := holdfast.NewSite(t)
+	got := s.Run(t, "group", "offline", "web", "--timeout", "20ms")
 	want := "stderr:\nholdfast: offline group web has not ended yet [HF3004]\n  it continues; follow it with: " +
 		"holdfast operation wait 1\nexit 5\n"
 	if got != want {
@@ -123,7 +124,7 @@ func TestStoppingTheOwnNode(t *testing.T) {
 		errs.next = []func(){func() { s.Close() }}
 		var out strings.Builder
 		status := Main(t.Context(), kit.Streams{Out: &out, Err: errs},
-			append([]string{"--api", s.socket, "node", "stop"}, args...))
+			append([]string{"--api", s.Socket, "node", "stop"}, args...))
 		return fmt.Sprintf("%sexit %d", out.String(), status)
 	}
 	if got := stop("n1", "--evacuate"); got != "n1 has stopped: its daemon answers no more\nexit 0" {
@@ -138,7 +139,7 @@ func TestStoppingTheOwnNode(t *testing.T) {
 func TestEvacuatingStopThatEndsAService(t *testing.T) {
 	s, errs := moving(t, v1.OperationState_OPERATION_STATE_DONE, "n1 has left")
 	s.Change(func(st *statepb.State, _ *api.Local) { st.GroupStatus["web"].SwitchingOff = "by hand" })
-	args := []string{"--api", s.socket, "node", "stop", "n1", "--evacuate"}
+	args := []string{"--api", s.Socket, "node", "stop", "n1", "--evacuate"}
 	errs.next = errs.next[1:]
 	status := Main(t.Context(), kit.Streams{Out: io.Discard, Err: errs}, args)
 	if got := errs.shown.String(); status != errcode.ExitError || !strings.Contains(got, "web could not move") {
@@ -148,12 +149,12 @@ func TestEvacuatingStopThatEndsAService(t *testing.T) {
 
 func TestDetachWarnsOfVolumes(t *testing.T) {
 	for node, warns := range map[string]bool{"n1": true, "n2": false} {
-		s := newSite(t)
+		s := holdfast.NewSite(t)
 		s.Change(func(st *statepb.State, _ *api.Local) {
 			resources := st.Groups["web"].Resources
 			resources[len(resources)-1].Type = "DiskGroup"
 		})
-		got := s.run(t, "node", "stop", node, "--detach", "--no-wait")
+		got := s.Run(t, "node", "stop", node, "--detach", "--no-wait")
 		if strings.Contains(got, "waits until") != warns {
 			t.Errorf("%s: %s", node, got)
 		}
@@ -195,9 +196,9 @@ func TestStoppedNodeReturnsAtOnce(t *testing.T) {
 }
 
 func TestFollowEvents(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	out := &script{}
-	ctx, cancel := contextWithCancel(t)
+	ctx, cancel := context.WithCancel(t.Context())
 	event := func(n uint64) func() {
 		return func() {
 			s.Change(func(st *statepb.State, _ *api.Local) {
@@ -207,7 +208,7 @@ func TestFollowEvents(t *testing.T) {
 	}
 	out.next = []func(){event(3), event(4), cancel}
 	status := Main(ctx, kit.Streams{Out: out, Err: io.Discard},
-		[]string{"--api", s.socket, "events", "--follow", "--since", "#1", "-o", "json"})
+		[]string{"--api", s.Socket, "events", "--follow", "--since", "#1", "-o", "json"})
 	lines := strings.Split(strings.TrimSpace(out.shown.String()), "\n")
 	if status != 0 || len(lines) != 3 || !strings.HasPrefix(lines[2], `{"schema":"event/1","number":4,`) {
 		t.Errorf("exit %d\n%s", status, out.shown.String())

@@ -1,4 +1,4 @@
-package cli
+package volumecmd_test
 
 import (
 	"fmt"
@@ -9,11 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 )
 
 func TestMoveCommands(t *testing.T) {
-	show, dir := someGroup(), t.TempDir()
-	vold := &daemon{answers: map[string]proto.Message{
+	show, dir := clitest.SomeGroup(), t.TempDir()
+	vold := &clitest.Daemon{Answers: map[string]proto.Message{
 		"Show":     show,
 		"List":     &v1.ListDiskGroupsResponse{Groups: []*v1.DiskGroupInfo{show.Group, {Name: "deported"}}},
 		"Relayout": &v1.RelayoutResponse{Volume: show.Volumes[0]},
@@ -22,7 +23,7 @@ func TestMoveCommands(t *testing.T) {
 			{Volume: "data/web", Part: "web", From: []string{"left"}, To: []string{"new"}, Size: 4 << 30},
 		}},
 	}}
-	vold.listen(t, filepath.Join(dir, "vold.sock"))
+	vold.Listen(t, filepath.Join(dir, "vold.sock"))
 	var b strings.Builder
 	for _, c := range []string{
 		"volume relayout data/web --columns 3 --stripe-unit 64K --rate 0 --step 1G",
@@ -32,9 +33,8 @@ func TestMoveCommands(t *testing.T) {
 		"dg split data new web --expand --dry-run", "dg move data other left right", "dg join data other",
 		"dg recover data --force",
 	} {
-		vold.asked.Reset()
-		printed := runWith(t, nil, append([]string{"--api", filepath.Join(dir, "api.sock")}, strings.Fields(c)...)...)
-		fmt.Fprintf(&b, "$ holdfast %s\n%s%s\n", c, vold.asked.String(), printed)
+		printed := holdfast.Run(t, append([]string{"--api", filepath.Join(dir, "api.sock")}, strings.Fields(c)...)...)
+		fmt.Fprintf(&b, "$ holdfast %s\n%s%s\n", c, vold.Asked(), printed)
 	}
-	golden(t, "volumes/moves", b.String())
+	clitest.Golden(t, "moves", b.String())
 }

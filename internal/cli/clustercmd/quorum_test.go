@@ -1,4 +1,4 @@
-package cli
+package clustercmd
 
 import (
 	"errors"
@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -32,7 +33,7 @@ func shorten(s string) string {
 }
 
 // settling lets a site take wanted points into use at once.
-func settling(t *testing.T, s *site) {
+func settling(t *testing.T, s *clitest.Site) {
 	s.Submitted = func(c *statepb.Command) {
 		if c.GetWantPoints() != nil {
 			if err := s.SetPoints(); err != nil {
@@ -43,12 +44,12 @@ func settling(t *testing.T, s *site) {
 }
 
 func TestQuorum(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	settling(t, s)
 	var b strings.Builder
 	do := func(args ...string) {
 		t.Helper()
-		fmt.Fprintf(&b, "$ holdfast %s\n%s\n", shorten(strings.Join(args, " ")), shorten(s.run(t, args...)))
+		fmt.Fprintf(&b, "$ holdfast %s\n%s\n", shorten(strings.Join(args, " ")), shorten(s.Run(t, args...)))
 	}
 	do("quorum", "show")
 	do("quorum", "add", "arb1", "--arbiter-token", arbiterToken(1))
@@ -70,7 +71,8 @@ func TestQuorum(t *testing.T) {
 	})
 	do("quorum", "show")
 	do("quorum", "show", "-o", "json")
-	if got := s.run(t, "__complete", "--api", s.socket, "quorum", "remove", "arb1", ""); !strings.HasPrefix(got, "arb2\nlock\n") {
+	got := s.Run(t, "__complete", "--api", s.Socket, "quorum", "remove", "arb1", "")
+	if !strings.HasPrefix(got, "arb2\nlock\n") {
 		t.Errorf("completion: %s", got)
 	}
 	do("status")
@@ -92,11 +94,11 @@ func TestQuorum(t *testing.T) {
 	do("cluster", "show")
 	do("cluster", "set", "--preferred-fencing", "site", "--preferred-site", "north")
 	do("cluster", "set", "--preferred-fencing", "none", "--preferred-fencing-delay", "default", "--preferred-site", "none")
-	golden(t, "quorum", b.String())
+	clitest.Golden(t, "quorum", b.String())
 }
 
 func TestQuorumRefusals(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	settling(t, s)
 	s.Unprepared = map[string]error{"used": errors.New("token is not accepted: it was used by another cluster")}
 	s.Trials = map[string]apifake.Trial{
@@ -120,7 +122,7 @@ func TestQuorumRefusals(t *testing.T) {
 		"cluster set --preferred-fencing weight", "cluster set --preferred-fencing-delay 5",
 	} {
 		words := strings.Fields(strings.NewReplacer("TOKEN1", arbiterToken(1), "TOKEN2", arbiterToken(2), "FILE", file).Replace(c))
-		fmt.Fprintf(&b, "$ holdfast %s\n%s\n", c, shorten(s.run(t, words...)))
+		fmt.Fprintf(&b, "$ holdfast %s\n%s\n", c, shorten(s.Run(t, words...)))
 	}
-	golden(t, "quorumrefusals", b.String())
+	clitest.Golden(t, "quorumrefusals", b.String())
 }

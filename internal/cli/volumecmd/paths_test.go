@@ -1,4 +1,4 @@
-package cli
+package volumecmd_test
 
 import (
 	"fmt"
@@ -11,21 +11,19 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 )
 
 // converses with a vold that has these answers, and compares requests and output with a golden file.
 func converses(t *testing.T, name string, answers map[string]proto.Message, commands ...string) {
-	vold, dir := &daemon{answers: answers}, t.TempDir()
-	vold.listen(t, filepath.Join(dir, "vold.sock"))
+	vold, dir := &clitest.Daemon{Answers: answers}, t.TempDir()
+	vold.Listen(t, filepath.Join(dir, "vold.sock"))
 	var b strings.Builder
 	for _, c := range commands {
-		printed := runWith(t, nil, append([]string{"--api", filepath.Join(dir, "api.sock")}, strings.Fields(c)...)...)
-		vold.mu.Lock()
-		fmt.Fprintf(&b, "$ holdfast %s\n%s%s\n", c, vold.asked.String(), printed)
-		vold.asked.Reset()
-		vold.mu.Unlock()
+		printed := holdfast.Run(t, append([]string{"--api", filepath.Join(dir, "api.sock")}, strings.Fields(c)...)...)
+		fmt.Fprintf(&b, "$ holdfast %s\n%s%s\n", c, vold.Asked(), printed)
 	}
-	golden(t, "volumes/"+name, b.String())
+	clitest.Golden(t, name, b.String())
 }
 
 func TestPathCommands(t *testing.T) {

@@ -1,127 +1,34 @@
-package cli
+package volumecmd_test
 
 import (
-	"encoding/binary"
-	"encoding/json"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
+	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// daemon answers each procedure with what stands for it, or with nothing, and notes what it was asked.
-type daemon struct {
-	answers map[string]proto.Message
-	mu      sync.Mutex
-	asked   strings.Builder
-}
-
-func (d *daemon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	service, method, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service))
-	if err != nil {
-		http.NotFound(w, r)
-		return
-	}
-	m := found.(protoreflect.ServiceDescriptor).Methods().ByName(protoreflect.Name(method))
-	body, err := io.ReadAll(r.Body)
-	stream := m.IsStreamingServer()
-	if stream && len(body) >= 5 {
-		body = body[5:]
-	}
-	in, _ := protoregistry.GlobalTypes.FindMessageByName(m.Input().FullName())
-	q := in.New().Interface()
-	if err = errors.Join(err, proto.Unmarshal(body, q)); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
-	}
-	// Sorted, and without the spaces that protojson adds at random.
-	var fields any
-	text, _ := protojson.Marshal(q)
-	_ = json.Unmarshal(text, &fields)
-	text, _ = json.Marshal(fields)
-	d.mu.Lock()
-	fmt.Fprintf(&d.asked, "→ %s.%s %s\n", service[strings.LastIndexByte(service, '.')+1:], method, text)
-	d.mu.Unlock()
-	answer, ok := d.answers[strings.TrimPrefix(r.URL.Path, "/holdfast.v1.")]
-	if !ok {
-		answer = d.answers[method]
-	}
-	out, err := proto.Marshal(answer)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	if !stream {
-		w.Header().Set("Content-Type", "application/proto")
-		_, _ = w.Write(out)
-		return
-	}
-	w.Header().Set("Content-Type", "application/connect+proto")
-	for flags, message := range [][]byte{0: out, 2: []byte("{}")} { // the last one ends the stream
-		if message != nil {
-			_, _ = w.Write(append(binary.BigEndian.AppendUint32([]byte{byte(flags)}, uint32(len(message))), message...))
-		}
-	}
-}
-
-func (d *daemon) listen(t *testing.T, path string) {
-	t.Helper()
-	l, err := net.Listen("unix", path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := &http.Server{Handler: d}
-	go func() { _ = server.Serve(l) }()
-	t.Cleanup(func() { server.Close() })
-}
-
-func someGroup() *v1.ShowDiskGroupResponse {
-	const gib = 1 << 30
-	web := &v1.VolumeInfo{Group: "data", Name: "web", Id: "0a", Size: 4 * gib, Layout: "mirror", State: v1.VolumeState_VOLUME_STATE_DEGRADED, Checksums: true, Healed: 1, ReadPolicy: "select",
-		Conditions: []string{"plex 1 of web is out of service: disk right is missing; it returns by itself when its disk does"}, Tags: map[string]string{"owner": "ops", "app": "web"}, Limits: &v1.VolumeLimits{Iops: 500, Bandwidth: 20 << 20},
-		Plexes:  []*v1.PlexInfo{{Volume: "web", State: "active", Disks: []string{"left"}}, {Volume: "web", Number: 1, State: "stale", Reason: "disk right is missing", Disks: []string{"right"}, Missing: 3 << 20}},
-		Exports: []*v1.ExportInfo{{Kind: "nbd", Address: "/run/holdfast/nbd/data/web", Clients: 1}, {Kind: "fuse+loop", Address: "/dev/holdfast/data/web"}}}
-	return &v1.ShowDiskGroupResponse{
-		Group: &v1.DiskGroupInfo{Name: "data", Id: "0123456789abcdef0123456789abcdef", Imported: true, Disks: 2, DisksMissing: 1, Volumes: 1, Size: 20 * gib, Free: 12 * gib, Generation: 17, Conditions: []string{"disk right is missing"}},
-		Disks: []*v1.DiskInfo{
-			{Name: "left", Group: "data", Path: "/dev/sdb", Size: 10 * gib, Free: 6 * gib, State: v1.DiskState_DISK_STATE_ONLINE, Domains: []string{"host=n1"}, Failing: true},
-			{Name: "right", Group: "data", Size: 10 * gib, State: v1.DiskState_DISK_STATE_MISSING, Fault: "was /dev/sdc"}},
-		Volumes: []*v1.VolumeInfo{web},
-		Maps: []*v1.DiskMap{
-			{Disk: "left", Uses: []*v1.DiskUse{{Length: 4 * gib, Volume: "web", Kind: "data"}, {Offset: 4 * gib, Length: 4 << 20, Volume: "web", Kind: "checksums"}, {Offset: 4*gib + 4<<20, Length: 6*gib - 4<<20}}},
-			{Disk: "right", Uses: []*v1.DiskUse{{Length: 4 * gib, Volume: "web", Plex: 1, Kind: "data"}, {Offset: 4 * gib, Length: 6 * gib}}}},
-	}
-}
-
 // TestVolumeCommands: what each command asks for, and what it prints.
 func TestVolumeCommands(t *testing.T) {
-	show := someGroup()
+	show := clitest.SomeGroup()
 	web := show.Volumes[0]
 	task := &v1.TaskInfo{Id: "copy:data/web:1", Kind: "copy", Volume: "data/web", Plex: 1, Done: 1 << 30, Total: 4 << 30, Rate: 100 << 20, Left: durationpb.New(30e9), Paused: true}
 	disk := []byte("0123456789abcdef")
 	extent := &tablepb.Target{Length: 4 << 30, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: disk, Offset: 64 << 20}}}
-	vold := &daemon{answers: map[string]proto.Message{
+	vold := &clitest.Daemon{Answers: map[string]proto.Message{
 		"Show": show, "Import": &v1.ImportDiskGroupResponse{Group: show.Group}, "AddDisk": &v1.AddDiskResponse{Disks: show.Disks[:1]},
 		"ReplaceDisk": &v1.ReplaceDiskResponse{Disk: show.Disks[0], Lost: []string{"scratch"}, Former: "left-old1"},
 		"SetDisk":     &v1.SetDiskResponse{Disk: show.Disks[0]}, "Init": &v1.InitDiskResponse{Disks: show.Disks[:1]},
@@ -136,7 +43,7 @@ func TestVolumeCommands(t *testing.T) {
 		"ShowCluster": &v1.ShowVolumeClusterResponse{Cluster: "99", Epoch: 7, Node: "n2", Nodes: []string{"n1", "n2", "n3"}, Groups: []*v1.SharedGroup{
 			{Name: "data", Id: "0123", Master: "n1", Volumes: []*v1.SharedVolume{{Name: "web", Size: 4 << 30}}}, {Name: "idle", Id: "4567"}}},
 	}}
-	iod := &daemon{answers: map[string]proto.Message{
+	iod := &clitest.Daemon{Answers: map[string]proto.Message{
 		"State": &iodpb.StateResponse{Disks: []*iodpb.DiskState{{Id: disk, Path: "/dev/sdb", Counters: &iodpb.Counters{Writes: 5, WriteBytes: 20480, WriteTime: 5000}}},
 			Volumes: []*iodpb.VolumeState{{Counters: &iodpb.Counters{Reads: 2, ReadBytes: 8192, ReadTime: 300, InFlight: 1}, Table: &tablepb.Table{Volume: []byte{10}, Name: "data/web", BlockSize: 512, Generation: 17,
 				Root: &tablepb.Target{Length: 4 << 30, Kind: &tablepb.Target_Mirror{Mirror: &tablepb.Mirror{Region: 1 << 20, Plexes: []*tablepb.Plex{{State: tablepb.PlexState_PLEX_STATE_ACTIVE, Data: extent}}}}}}}}},
@@ -147,8 +54,8 @@ func TestVolumeCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	vold.listen(t, filepath.Join(dir, "vold.sock"))
-	iod.listen(t, filepath.Join(dir, "iod.sock"))
+	vold.Listen(t, filepath.Join(dir, "vold.sock"))
+	iod.Listen(t, filepath.Join(dir, "iod.sock"))
 
 	for name, commands := range map[string][]string{
 		"disk": {"disk list", "disk init /dev/sdb --force", "disk init /srv/a.img --create 10G", "disk clear /dev/sdb", "disk identify /dev/sdb", "disk init /srv/a.img --create ten"},
@@ -172,27 +79,29 @@ func TestVolumeCommands(t *testing.T) {
 		var b strings.Builder
 		for _, c := range commands {
 			// One name, several services.
-			vold.answers["List"], vold.answers["Set"] = &v1.ListDisksResponse{Disks: show.Disks}, &v1.SetDiskGroupResponse{Group: show.Group}
+			vold.Answers["List"], vold.Answers["Set"] = &v1.ListDisksResponse{Disks: show.Disks},
+				&v1.SetDiskGroupResponse{Group: show.Group}
 			switch name {
 			case "dg", "cluster":
-				vold.answers["List"] = &v1.ListDiskGroupsResponse{Groups: []*v1.DiskGroupInfo{show.Group, {Name: "old", ImportedBy: "n2", Disks: 1}}}
+				vold.Answers["List"] = &v1.ListDiskGroupsResponse{Groups: []*v1.DiskGroupInfo{show.Group,
+					{Name: "old", ImportedBy: "n2", Disks: 1}}}
 			case "volume":
-				vold.answers["List"], vold.answers["Set"] = &v1.ListVolumesResponse{Volumes: show.Volumes}, &v1.SetVolumeResponse{Volume: web}
+				vold.Answers["List"], vold.Answers["Set"] = &v1.ListVolumesResponse{Volumes: show.Volumes},
+					&v1.SetVolumeResponse{Volume: web}
 			case "task":
-				vold.answers["List"], vold.answers["Set"] = &v1.ListTasksResponse{Tasks: []*v1.TaskInfo{task}}, nil
+				vold.Answers["List"], vold.Answers["Set"] = &v1.ListTasksResponse{Tasks: []*v1.TaskInfo{task}}, nil
 			}
-			vold.asked.Reset()
-			iod.asked.Reset()
-			printed := runWith(t, []*cobra.Command{{Use: "iod"}}, append([]string{"--api", filepath.Join(dir, "api.sock")}, strings.Fields(c)...)...)
-			fmt.Fprintf(&b, "$ holdfast %s\n%s%s%s\n", c, vold.asked.String(), iod.asked.String(), printed)
+			printed := holdfast.Run(t, append([]string{"--api", filepath.Join(dir, "api.sock")},
+				strings.Fields(c)...)...)
+			fmt.Fprintf(&b, "$ holdfast %s\n%s%s%s\n", c, vold.Asked(), iod.Asked(), printed)
 		}
-		golden(t, "volumes/"+name, b.String())
+		clitest.Golden(t, name, b.String())
 	}
 }
 
 // TestDrawing of a group as a picture: well formed, and each use has its place.
 func TestDrawing(t *testing.T) {
-	m := someGroup()
+	m := clitest.SomeGroup()
 	m.Group.Name = `<data> & "co"`
 	svg := string(volumecmd.DrawSVG(m))
 	d := xml.NewDecoder(strings.NewReader(svg))

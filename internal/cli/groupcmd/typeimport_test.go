@@ -1,4 +1,4 @@
-package cli
+package groupcmd
 
 import (
 	"os"
@@ -9,7 +9,7 @@ import (
 
 // What the commands print is applied as it is, and resources of the types are checked by them.
 func TestTypeImport(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	dir := filepath.Join(t.TempDir(), "Foo")
 	if err := os.MkdirAll(filepath.Join(dir, "actions"), 0o755); err != nil {
 		t.Fatal(err)
@@ -29,13 +29,13 @@ func TestTypeImport(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return s.run(t, "apply", "-f", file)
+		return s.Run(t, "apply", "-f", file)
 	}
 	for _, line := range [][]string{
 		{"type", "import-ocf", "heartbeat:Dummy"}, {"type", "import-ocf", "IPaddr2"}, {"type", "import-ocf", "heartbeat:nginx"},
 		{"type", "import-ocf", "--plain", "heartbeat:pgsql"}, {"type", "import-script", dir},
 	} {
-		out := run(t, line...)
+		out := holdfast.Run(t, line...)
 		text, ok := strings.CutSuffix(out, "exit 0\n")
 		if !ok {
 			t.Fatalf("%s:\n%s", line, out)
@@ -74,7 +74,8 @@ resources:
 		{"type import-script /nowhere", "is not a directory"},
 		{"type import-script " + dir + " --attributes A --types x", "give one"},
 	} {
-		if got := run(t, strings.Fields(c.line)...); !strings.Contains(got, c.want) || !strings.HasSuffix(got, "exit 2\n") {
+		got := holdfast.Run(t, strings.Fields(c.line)...)
+		if !strings.Contains(got, c.want) || !strings.HasSuffix(got, "exit 2\n") {
 			t.Errorf("%s:\n%s", c.line, got)
 		}
 	}
@@ -89,7 +90,9 @@ resources:
 	if got := apply(changed); !strings.Contains(got, file+":4:14: type Foo, script.directory: entry point monitor can't be called: "+dir+"/monitor does not exist") {
 		t.Error(got)
 	}
-	if got := run(t, "type", "import-ocf", "--plain", "Stateful"); !strings.HasPrefix(got, "# Note: it can be promoted; Holdfast uses it in its plain mode only and never promotes it.\n") {
+	got := holdfast.Run(t, "type", "import-ocf", "--plain", "Stateful")
+	if !strings.HasPrefix(got,
+		"# Note: it can be promoted; Holdfast uses it in its plain mode only and never promotes it.\n") {
 		t.Error(got)
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package clustercmd
 
 import (
 	"context"
@@ -13,12 +13,11 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
-	"github.com/holdfast-ha/holdfast/internal/cli/clustercmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 func TestFollowEndsWithItsUser(t *testing.T) {
-	ctx, cancel := contextWithCancel(t)
+	ctx, cancel := context.WithCancel(t.Context())
 	detail, err := connect.NewErrorDetail(&v1.ErrorDetail{Code: errcode.NotAllowed})
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +37,7 @@ func TestFollowEndsWithItsUser(t *testing.T) {
 	defer daemon.Close()
 	a := &kit.App{Streams: kit.Streams{Out: io.Discard, Err: io.Discard}}
 	c := &kit.Client{Events: v1.NewEventServiceClient(daemon.Client(), daemon.URL)}
-	if err := clustercmd.FollowEvents(ctx, a, c, &v1.ListEventsRequest{}); err == nil ||
+	if err := FollowEvents(ctx, a, c, &v1.ListEventsRequest{}); err == nil ||
 		!strings.Contains(err.Error(), "bob") {
 		t.Errorf("after %d calls: %v", calls.Load(), err)
 	}

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"strings"
@@ -11,7 +11,7 @@ import (
 func TestSetupExampleAndUsage(t *testing.T) {
 	run := func(args ...string) (string, int) {
 		var out strings.Builder
-		status := Main(t.Context(), kit.Streams{In: strings.NewReader("nodes: 7\n"), Out: &out, Err: &out},
+		status := holdfast(t.Context(), kit.Streams{In: strings.NewReader("nodes: 7\n"), Out: &out, Err: &out},
 			append([]string{"setup"}, args...))
 		return out.String(), status
 	}

@@ -1,4 +1,4 @@
-package cli
+package groupcmd
 
 import (
 	"encoding/json"
@@ -38,10 +38,11 @@ func TestImportExitsBySeverity(t *testing.T) {
 	} {
 		out := filepath.Join(t.TempDir(), "out.yaml")
 		line := append([]string{"import", "vcs", writeMainCF(t, c.extra)}, strings.Fields(c.flags)...)
-		if got := run(t, line...); !strings.Contains(got, c.want) || !strings.HasSuffix(got, "exit "+c.exit+"\n") {
+		got := holdfast.Run(t, line...)
+		if !strings.Contains(got, c.want) || !strings.HasSuffix(got, "exit "+c.exit+"\n") {
 			t.Errorf("%s %s:\n%s", c.extra, c.flags, got)
 		}
-		run(t, append(line, "--out", out)...)
+		holdfast.Run(t, append(line, "--out", out)...)
 		if _, err := os.Stat(out); (err == nil) == (c.exit == "2") {
 			t.Errorf("%s %s: the file: %v", c.extra, c.flags, err)
 		}
@@ -50,7 +51,7 @@ func TestImportExitsBySeverity(t *testing.T) {
 
 func TestImportKeepsItsInput(t *testing.T) {
 	name := writeMainCF(t, "")
-	if got := run(t, "import", "vcs", name, "--out", name); !strings.Contains(got, "would overwrite") {
+	if got := holdfast.Run(t, "import", "vcs", name, "--out", name); !strings.Contains(got, "would overwrite") {
 		t.Error(got)
 	}
 }
@@ -60,7 +61,7 @@ func TestImportForPrograms(t *testing.T) {
 		Schema, Worst, Documents string
 		Findings                 []struct{ Line int }
 	}
-	out := run(t, "import", "vcs", writeMainCF(t, "ProPCV = 1"), "-o", "json")
+	out := holdfast.Run(t, "import", "vcs", writeMainCF(t, "ProPCV = 1"), "-o", "json")
 	if err := json.Unmarshal([]byte(strings.TrimSuffix(out, "exit 8\n")), &got); err != nil ||
 		got.Schema != "import/1" ||
 		got.Worst != "warning" || got.Findings[0].Line != 3 || !strings.Contains(got.Documents, "mail_flag") {
@@ -70,13 +71,13 @@ func TestImportForPrograms(t *testing.T) {
 
 // What is imported is applied as it is, and comes back as main.cf.
 func TestImportAndExport(t *testing.T) {
-	s := newSite(t)
+	s := holdfast.NewSite(t)
 	out := filepath.Join(t.TempDir(), "out.yaml")
-	run(t, "import", "vcs", writeMainCF(t, ""), "--out", out)
-	if got := s.run(t, "apply", "-f", out); !strings.Contains(got, "applied: revision") {
+	holdfast.Run(t, "import", "vcs", writeMainCF(t, ""), "--out", out)
+	if got := s.Run(t, "apply", "-f", out); !strings.Contains(got, "applied: revision") {
 		t.Fatal(got)
 	}
-	got := s.run(t, "export", "--format", "vcs")
+	got := s.Run(t, "export", "--format", "vcs")
 	if !strings.Contains(got, "group mail (\n\tSystemList = { n2 = 0, n1 = 1 }\n\t)\n\n\tFileOnOff mail_flag (") {
 		t.Error(got)
 	}

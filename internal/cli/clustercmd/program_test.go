@@ -1,0 +1,5 @@
+package clustercmd
+
+import "github.com/holdfast-ha/holdfast/internal/dev/clitest"
+
+var holdfast = clitest.With(Commands)
