@@ -290,3 +290,25 @@ func TestStopWaitsForAMirror(t *testing.T) {
 		t.Errorf("UNSAFE: the volume has failed with n1: %v", err)
 	}
 }
+
+func TestMirrorKeepsItsCopiesWhenOneLinkFails(t *testing.T) {
+	s := newSite(t, Options{Sample: "volumes"})
+	disk := func(node string) string { return filepath.Join(s.Dir(), "disk-"+node) }
+	for _, node := range []string{"n1", "n2"} {
+		s.cli(node, "disk", "init", "--create", "128M", disk(node))
+		s.cli(node, "disk", "share", disk(node))
+	}
+	s.cli("n1", "dg", "create", "linked", "--shared", disk("n1"), "n2:"+disk("n2"))
+	s.cli("n1", "volume", "create", "linked/v", "--size", "16M", "--mirrors", "2")
+	s.cli("n2", "volume", "attach", "linked/v", "--here")
+	s.awaitCLI("n2", "healthy", "volume", "list")
+	s.cli("n2", "volume", "set", "linked/v", "--copy-rate", "1K") // a copy that is dropped stays behind
+	_, err := s.Cut("n1", 0)
+	s.must(err)
+	_, err = s.Output(s.ctx, "n2", "dd", "if=/dev/urandom", "of=/dev/holdfast/linked/v", "bs=1M", "count=4",
+		"oflag=direct")
+	s.must(err)
+	if shown := s.cli("n2", "volume", "show", "linked/v"); strings.Count(shown, " active ") != 2 {
+		t.Errorf("the mirror has lost a copy:\n%s", shown)
+	}
+}

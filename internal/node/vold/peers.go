@@ -1,7 +1,6 @@
 package vold
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -119,16 +118,14 @@ func (p *peers) clientTLS() *tls.Config {
 }
 
 func (p *peers) Manager(node *v1.ClusterMember, caller string) manager.Service {
-	dial := func(ctx context.Context, _, _ string) (_ net.Conn, err error) {
-		for _, address := range voldAddresses(node) {
-			limited, cancel := context.WithTimeout(ctx, peerPatience)
-			conn, failed := (&tls.Dialer{Config: p.clientTLS()}).DialContext(limited, "tcp", address)
-			if cancel(); failed == nil {
-				return conn, nil
-			}
-			err = errors.Join(err, failed)
-		}
-		return nil, cmp.Or(err, fmt.Errorf("node %s has no address", node.Node))
+	connect := func(ctx context.Context, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, peerPatience)
+		defer cancel()
+		return (&tls.Dialer{Config: p.clientTLS()}).DialContext(ctx, "tcp", address)
+	}
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		conn, _, err := remote.FirstToAnswer(ctx, voldAddresses(node), 0, connect)
+		return conn, err
 	}
 	client := &http.Client{Transport: &http.Transport{DialTLSContext: dial, DisableKeepAlives: true}}
 	return service{loop: p.loop, client: client, url: "https://" + node.Node, caller: caller}

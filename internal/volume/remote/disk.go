@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,7 +21,7 @@ import (
 
 // DiskOptions say where a disk is.
 type DiskOptions struct {
-	// Addresses of its node, host:port; the first that answers is used.
+	// Addresses of its node, host:port; the first that answers is used, until its link falls silent.
 	Addresses []string
 	// Name as [Name] or [Look] makes it.
 	Name string
@@ -43,6 +44,8 @@ type Disk struct {
 	o      DiskOptions
 	ctx    context.Context
 	cancel context.CancelFunc
+	// link is the index of the address that has answered last.
+	link atomic.Int32
 
 	// Of the loop.
 	stream             *ring.Stream
@@ -50,6 +53,8 @@ type Disk struct {
 	ending             bool     // the stream: what is on its way is still answered, and nothing else begins
 	left               *os.File // the last connection, until its server has ended it
 	flush, patience    block.Timer
+	silence            block.Timer   // fires testLink
+	testing            bool          // the link
 	heard              time.Duration // when the server was last known to do something
 	begun, pause       time.Duration // of the connection; before the next one
 	over               error         // the server will never answer again
@@ -69,6 +74,7 @@ func Open(ctx context.Context, loop *ring.Loop, o DiskOptions) (*Disk, error) {
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.client = nbd.Client{Loop: loop, Name: o.Name, Ready: d.soon, Opened: d.negotiated}
 	d.flush.Fire, d.patience.Fire = d.move, d.look
+	d.silence.Fire = d.testLink
 	opened := make(chan error, 1)
 	if err := loop.Call(func() { d.heard, d.opened = loop.Now(), func(err error) { opened <- err } }); err != nil {
 		return nil, err
@@ -109,6 +115,7 @@ func (d *Disk) watch() {
 	if d.patience.Index == 0 {
 		d.loop.Set(&d.patience, min(d.heard+d.o.Patience, d.loop.Now()+lookEvery))
 	}
+	d.watchLink()
 }
 
 // Info implements [block.Device].
@@ -195,6 +202,7 @@ func (d *Disk) Close(done func()) {
 	d.closed = done
 	d.cancel()
 	d.loop.Stop(&d.patience)
+	d.loop.Stop(&d.silence)
 	if d.stream != nil {
 		d.hangUp()
 		return
@@ -224,30 +232,29 @@ func (d *Disk) connect(pause time.Duration) {
 			return
 		case <-time.After(pause):
 		}
-		for _, address := range d.o.Addresses {
-			err := d.dial(address)
-			if err == nil || d.ctx.Err() != nil {
-				return
-			}
-			d.o.Log.Debug("a disk's node can't be reached", "disk", d.o.Name, "address", address, "error", err)
+		err := d.dial()
+		if err == nil || d.ctx.Err() != nil {
+			return
 		}
+		d.o.Log.Debug("a disk's node can't be reached", "disk", d.o.Name, "addresses", d.o.Addresses, "error", err)
 	}
 }
 
-func (d *Disk) dial(address string) error {
+func (d *Disk) dial() error {
 	ctx, cancel := context.WithTimeout(d.ctx, d.o.Patience)
 	defer cancel()
 	if d.o.network != "" {
-		socket, err := dialPlain(ctx, d.o.network, address)
+		socket, err := dialPlain(ctx, d.o.network, d.o.Addresses[0])
 		if err == nil && d.loop.Do(func() { d.attach(socket) }) != nil {
 			_ = unix.Close(socket) // everything has ended
 		}
 		return err
 	}
-	t, err := dial(ctx, address, d.o.TLS())
+	t, link, err := dialNode(ctx, d.o.Addresses, int(d.link.Load()), d.o.TLS())
 	if err != nil {
 		return err
 	}
+	d.link.Store(int32(link))
 	socket, run, err := serve.Tunnel(t)
 	if err != nil {
 		_ = t.Close()

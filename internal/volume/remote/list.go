@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/hex"
-	"errors"
 	"net"
 	"strings"
 
@@ -20,31 +19,26 @@ type Listed struct {
 
 // List what a node shares. The first of its addresses that answers is used.
 func List(ctx context.Context, addresses []string, papers *tls.Config) ([]Listed, error) {
-	var all error
-	for _, address := range addresses {
-		c, err := dial(ctx, address, papers)
-		if err != nil {
-			all = errors.Join(all, err)
-			continue
-		}
-		stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-		exports, err := nbd.List(c)
-		stop()
-		_ = c.Close()
-		if err != nil {
-			return nil, err
-		}
-		var list []Listed
-		for _, e := range exports {
-			id, err := hex.DecodeString(strings.TrimPrefix(e.Name, "disk/"))
-			_, path, ok := strings.Cut(e.Description, " ") // behind the boot identity
-			if err == nil && ok && len(id) == 16 {
-				list = append(list, Listed{[16]byte(id), path})
-			}
-		}
-		return list, nil
+	c, _, err := dialNode(ctx, addresses, 0, papers)
+	if err != nil {
+		return nil, err
 	}
-	return nil, all
+	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
+	exports, err := nbd.List(c)
+	stop()
+	_ = c.Close()
+	if err != nil {
+		return nil, err
+	}
+	var list []Listed
+	for _, e := range exports {
+		id, err := hex.DecodeString(strings.TrimPrefix(e.Name, "disk/"))
+		_, path, ok := strings.Cut(e.Description, " ") // behind the boot identity
+		if err == nil && ok && len(id) == 16 {
+			list = append(list, Listed{[16]byte(id), path})
+		}
+	}
+	return list, nil
 }
 
 // dial a server, up to where TLS runs.

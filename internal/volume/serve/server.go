@@ -210,7 +210,7 @@ func (s *Server) accept() {
 			}
 		case s.TLS != nil:
 			go func() {
-				if err := s.tunnel(c); err != nil {
+				if err := s.tunnel(c); err != nil && !hungUp(err) {
 					s.Log.Info("an NBD client was refused", "address", s.address, "client", c.RemoteAddr(), "error", err)
 				}
 			}()
@@ -258,6 +258,11 @@ func (s *Server) hand(fd int, begin func(nbd.Config) *nbd.Session) {
 	if err != nil {
 		_ = unix.Close(fd)
 	}
+}
+
+// hungUp reports whether a client has left by itself, as one does that only tests its link.
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
 }
 
 // tunnel speaks with a TCP client until TLS runs, and then moves what is inside of
