@@ -109,6 +109,7 @@ func TestScrubOfALogWithoutMirrors(t *testing.T) {
 	s.disks[disk].Put([]byte{b[changeMap+9] + 1}, at+changeMap+9)
 	s.scrub(log)
 	s.reboot()
+	s.has("old", "....") // that waits until the log is read
 	if got := s.diff("old", ""); got != ".x.." {
 		t.Errorf("the difference is %q", got)
 	}

@@ -70,6 +70,28 @@ func TestDamageIsNotTakenForTheEndOfTheLog(t *testing.T) {
 	}
 }
 
+// The header is written seldom. So later batches must say that the damaged one was durable.
+func TestDamageBeforeALaterFlushIsNotTakenForTheEnd(t *testing.T) {
+	for name, position := range map[string]int64{"first page": 0, "data": 1} {
+		for _, flushed := range []bool{true, false} {
+			w := newWorld(t, 1, mib, 2*mib)
+			w.snapshot("s", "v")
+			w.disks["cache"].Hung = true // the writes stay in the log
+			w.write("v", 0, page)
+			w.write("v", page, 4*page)
+			if flushed {
+				w.must(w.do("v", block.Request{Op: block.Flush}))
+			}
+			w.write("v", 100*page, page)
+			w.disks["v.log"].Put([]byte("rot"), w.volume("v").source.log.offset(position))
+			w.crash(false)
+			if _, err := w.read("v", 0, page); errors.Is(err, errDamaged) != flushed {
+				t.Errorf("damage in the %s; flushed: %v; the answer is %v", name, flushed, err)
+			}
+		}
+	}
+}
+
 func TestOutageLeavesNoHoles(t *testing.T) {
 	w := newWorld(t, 1, mib, 2*mib)
 	then := w.content("v")

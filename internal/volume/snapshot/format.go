@@ -191,6 +191,9 @@ const (
 	kindFilled             // a fill wrote it: the plan has marked the change
 )
 
+// flushedAt is where the first page of a batch says how far the log was durable.
+const flushedAt = page - 12
+
 // encode the first page of a batch, and note its checksum.
 func (b *batch) encode(p []byte, salt uint32) {
 	clear(p)
@@ -205,6 +208,10 @@ func (b *batch) encode(p []byte, salt uint32) {
 	}
 	b.sum = saltedSum(salt, p[4:batchHead+len(b.records)*recordSize])
 	order.PutUint32(p, b.sum)
+	if b.flushed > 0 { // it has a sum of its own, so a release that does not know it reads the same batch
+		order.PutUint64(p[flushedAt:], uint64(b.flushed))
+		order.PutUint32(p[flushedAt+8:], saltedSum(b.sum, p[flushedAt:flushedAt+8]))
+	}
 }
 
 // decodeBatch decodes a batch from its first page. It returns nil if the page is not that of a batch.
@@ -215,6 +222,9 @@ func decodeBatch(p []byte, salt uint32) *batch {
 	}
 	b := &batch{
 		sum: order.Uint32(p), previous: order.Uint32(p[4:]), at: int64(order.Uint64(p[8:])), run: order.Uint32(p[16:]),
+	}
+	if order.Uint32(p[flushedAt+8:]) == saltedSum(b.sum, p[flushedAt:flushedAt+8]) {
+		b.flushed = int64(order.Uint64(p[flushedAt:]))
 	}
 	b.end = b.at + 1
 	for i := range n {

@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -40,7 +39,9 @@ type batch struct {
 	// previous is the checksum of the batch before. A replay ends where it does not match.
 	previous uint32
 	// sum is the checksum of the batch's first page.
-	sum     uint32
+	sum uint32
+	// flushed is a position before which all batches were durable when this one was written.
+	flushed int64
 	records []record
 }
 
@@ -157,7 +158,7 @@ func (l *log) room(spare int64) int64 {
 }
 
 func (l *log) newBatch() *batch {
-	return &batch{at: l.head, end: l.head + 1, run: l.source.header.Run, previous: l.previous}
+	return &batch{at: l.head, end: l.head + 1, run: l.source.header.Run, previous: l.previous, flushed: l.flushed}
 }
 
 func (l *log) append() {
@@ -414,70 +415,4 @@ func (l *log) readThrough(b []byte, at int64) error {
 		}
 	}
 	return nil
-}
-
-// replay finds the longest run of whole batches in which each names the one before.
-func (l *log) replay(salt uint32, first, length int64) error {
-	s, h := l.source, &l.source.header
-	l.salt = salt
-	l.first = first
-	l.pages = length
-	l.window = int(min(length, 4096))
-	l.start = h.Start
-	l.head = h.Start
-	l.previous = h.Previous
-	l.index = map[int64]*record{}
-	l.batches = nil
-	l.records = 0
-	buffer := s.Loop.Alloc(int(min(length, 2*maxRecords)) * page)
-	defer s.Loop.Free(buffer)
-	var ahead []byte // what was read from the head on
-	var choice block.Choice
-	read := func() error {
-		choice = block.Choice{}
-		return s.readWith(s.toLog, ahead, l.offset(l.head), &choice)
-	}
-	for need := int64(1); ; {
-		left := l.room(0)
-		if need > left {
-			return nil
-		}
-		if int64(len(ahead)) < need*page {
-			// Most logs are empty: read further ahead the more there has been.
-			ahead = buffer[:min(int64(len(buffer))/page, left, need+l.head-l.start)*page]
-			err := read()
-			if errors.Is(err, block.ErrIO) { // the bad page may lie beyond the end
-				ahead = ahead[:need*page]
-				err = read()
-			}
-			if err != nil {
-				return err
-			}
-		}
-		follows := s.checked(s.toLog, ahead[:page], l.offset(l.head), func() bool {
-			b := decodeBatch(ahead, salt)
-			return b != nil && b.at == l.head && b.previous == l.previous && (b.at < h.RunFrom || b.run == h.Run)
-		})
-		if sound, err := confirm(follows, &choice); !sound {
-			return err
-		}
-		b := decodeBatch(ahead, salt)
-		need = b.end - b.at
-		if int64(len(ahead)) < need*page {
-			continue
-		}
-		for _, r := range b.records {
-			if r.kind&kindZero == 0 {
-				sound, err := confirm(l.checked(&r, pageOf(ahead, r.at-b.at)), &choice)
-				if !sound {
-					return err
-				}
-			}
-			if r.kind&kindFilled == 0 {
-				s.changes.raise(r.block*page, (r.block+1)*page, h.Current)
-			}
-		}
-		l.enter(b)
-		ahead, need = ahead[need*page:], 1
-	}
 }

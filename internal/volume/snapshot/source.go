@@ -219,7 +219,7 @@ func (s *source) loadFrom(v *Volume) error {
 	if err := s.log.replay(salt, at, h.Pages-at); err != nil {
 		return err
 	}
-	if s.log.head < h.RunFrom {
+	if s.log.head < h.RunFrom || s.log.flushedBeyondHead() {
 		return fmt.Errorf("it ends before writes that were flushed: %w", errDamaged)
 	}
 	s.header.Run, s.header.RunFrom = h.Run+1, s.log.head
