@@ -197,6 +197,21 @@ func TestImportWithoutStartKeepsAReplicaGoing(t *testing.T) {
 	east.do(&v1.StartVolumeRequest{Volume: "data/own"})
 }
 
+func TestChosenDisksKeepTheMirrorsOfALog(t *testing.T) {
+	for want, disks := range map[int][]string{2: {"data02", "data03"}, 1: {"data03"}} {
+		c := newCountry(t)
+		east, west := c.site("east", false, 3), c.site("west", false, 3)
+		east.pair(west)
+		east.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib, Rules: &v1.VolumeRules{Mirrors: 2}})
+		q := replicating(&v1.NewSecondary{})
+		q.LogRules = &v1.VolumeRules{Disks: disks}
+		east.do(q)
+		if got := len(east.replica().log().Plexes); got != want {
+			t.Errorf("on %v the log has %d copies", disks, got)
+		}
+	}
+}
+
 func TestChosenDisksKeepTheMirrorsOfASecondary(t *testing.T) {
 	for _, wish := range []*v1.NewSecondary{
 		{LogRules: &v1.VolumeRules{Disks: []string{"data03"}}},

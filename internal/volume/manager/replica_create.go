@@ -316,7 +316,7 @@ func (f *replicaCreation) planLog(
 		Rules: safestRules(all), NoChecksums: true, // batches have their own
 	}
 	if proto.Size(q.LogRules) > 0 {
-		f.log.Rules = rulesOf(q.LogRules)
+		f.log.Rules = f.g.logRules(proto.CloneOf(c), f.log, rulesOf(q.LogRules), f.log.Rules.Mirrors)
 	}
 	if q.Log != "" {
 		list, err := volumesNamed(c, []string{q.Log})

@@ -74,13 +74,13 @@ func withMirrors(rules *recordpb.Rules, mirrors uint32) *recordpb.Rules {
 }
 
 // logRules give a log that has disks of its own as many mirrors as the volumes, or as fit on those disks.
-func (o *provisioning) logRules(spec layout.Spec, wish *recordpb.Rules) *recordpb.Rules {
+func (g *group) logRules(c *recordpb.Group, spec layout.Spec, wish *recordpb.Rules, mirrors uint32) *recordpb.Rules {
 	if wish == nil || wish.Mirrors > 0 {
 		return wish
 	}
-	for mirrors := o.rules.Mirrors; mirrors > 1; mirrors-- {
+	for ; mirrors > 1; mirrors-- {
 		spec.Rules = withMirrors(wish, mirrors)
-		if _, err := layout.Create(o.g.allocatable(o.next, nil), spec, o.g.m.newID); err == nil {
+		if _, err := layout.Create(g.allocatable(c, nil), spec, g.m.newID); err == nil {
 			return spec.Rules
 		}
 	}
@@ -292,7 +292,7 @@ func (g *group) provisionMember(next *recordpb.Group, sponsor string, q *sitepb.
 			}
 		}
 		spec := layout.Spec{Name: layout.FreeName(o.next, want.Name, "srl"), Length: want.LogSize, NoChecksums: true}
-		spec.Rules = o.logRules(spec, logRules)
+		spec.Rules = g.logRules(o.next, spec, logRules, o.rules.Mirrors)
 		log := o.create("log", spec)
 		if log == nil { // the volumes may have more to object
 			log = &recordpb.Volume{Id: g.m.newID(), Length: want.LogSize}
