@@ -102,7 +102,19 @@ func (v *Volume) Bitmaps() []string { return v.layer.Bitmaps() }
 
 // Changed returns how many bytes from an offset on have all changed since a snapshot, or all not.
 func (v *Volume) Changed(name string, offset, length int64) (run int64, changed bool) {
-	return v.layer.Changed(name, offset, length)
+	run, changed = v.layer.Changed(name, offset, length)
+	if changed {
+		return run, true
+	}
+	// The layer lies below the replica, and has not seen what only the replica's log has.
+	logged := v.replicated.Unapplied(offset, offset+run)
+	switch {
+	case len(logged) == 0:
+		return run, false
+	case logged[0].From > offset:
+		return logged[0].From - offset, false
+	}
+	return logged[0].To - offset, true
 }
 
 // Changes of a volume since one of its moments.
@@ -121,9 +133,16 @@ func (p *Path) Changes(q *iodpb.ChangesRequest, done func(*iodpb.ChangesResponse
 			done(nil, refuse(Impossible, "changes of volume %s: %w", v.Name(), err))
 			return
 		}
-		changes := &iodpb.ChangesResponse{Next: c.Next, Region: c.Region}
+		var ranges []replica.Range
+		if q.Until == 0 { // a snapshot has all that the replica's log had before it
+			ranges = v.replicated.Unapplied(q.Offset, cmp.Or(c.Next, v.Table.GetRoot().GetLength()))
+		}
 		for _, r := range c.Ranges {
-			changes.Ranges = append(changes.Ranges, &iodpb.Range{Offset: r.Offset, Length: r.Length})
+			ranges = append(ranges, replica.Range{From: r.Offset, To: r.Offset + r.Length})
+		}
+		changes := &iodpb.ChangesResponse{Next: c.Next, Region: c.Region}
+		for _, r := range replica.Join(ranges) {
+			changes.Ranges = append(changes.Ranges, &iodpb.Range{Offset: r.From, Length: r.To - r.From})
 		}
 		done(changes, nil)
 	})

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 )
 
 // diff has for each MiB an "x" if some range touches it.
@@ -46,4 +48,30 @@ func TestDiffAcrossGrowth(t *testing.T) {
 	s.do(&v1.ResizeVolumeRequest{Volume: "data/db", Size: 9 * mib})
 	s.snapshot("db", "third")
 	expect("second", "third", "....x.x..")
+}
+
+func TestDiffHasWhatOnlyTheReplicasLogHas(t *testing.T) {
+	_, east, _ := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	east.snapshot("db", "first")
+	write := block.Request{Op: block.Write, Flags: block.FUA, Offset: 3 * mib, Length: 4096, Data: make([]byte, 4096)}
+	if err := east.submit("db", write); err != nil {
+		t.Fatal(err)
+	}
+	v, err := east.path.Find(layout.Find(east.config(), "db").Id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if run, changed := v.Changed("first", 0, 8*mib); changed || run != 3*mib {
+		t.Errorf("the bitmap begins with %d bytes; changed: %v", run, changed)
+	}
+	if _, changed := v.Changed("first", 3*mib, mib); !changed {
+		t.Error("the bitmap lacks the write")
+	}
+	if got := east.diff("first", ""); got != "...x...." {
+		t.Errorf("the diff is %q", got)
+	}
+	if state := east.state(); state.Applied == state.End.Offset {
+		t.Error("the volume has got the write too early for this test")
+	}
 }

@@ -115,6 +115,36 @@ func TestDamageIsNeverSentOrApplied(t *testing.T) {
 	})
 }
 
+func TestDamagedBacklogGetsNoRole(t *testing.T) {
+	damaged := func(t *testing.T) (w *world, a, b *site) {
+		w, a, b, _ = messaging(t, &replicapb.Message{Freeze: true, FreezeTimeout: 600_000})
+		b.crash(false) // so that memory has no copy
+		b.start()
+		b.must(register("backup", 0))
+		w.runFor(time.Second)
+		backlog := b.core().batches
+		b.rotLog(backlog[len(backlog)-4].from + page)
+		return w, a, b
+	}
+	t.Run("migration", func(t *testing.T) {
+		w, a, b := damaged(t)
+		_, _ = a.order(migrateTo(b)) // it may succeed once the Secondary has got the writes again
+		w.runFor(5 * time.Second)
+		if !a.leads() && !b.leads() {
+			t.Error("nobody is Primary")
+		}
+	})
+	for _, o := range []*replicapb.Order{foresee(false), takeover(false)} {
+		t.Run(o.String(), func(t *testing.T) {
+			w, a, b := damaged(t)
+			a.crash(true)
+			b.refuses(o, "log is damaged")
+			w.runFor(5 * time.Second)
+			b.refusesRole("log is damaged")
+		})
+	}
+}
+
 func TestLogOnAFailingDisk(t *testing.T) {
 	w, a, _ := synchronised(t, options{})
 	a.disks[0].Fault = func(*block.Request) error { return block.ErrIO }

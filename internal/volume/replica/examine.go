@@ -16,6 +16,8 @@ const (
 	testReads = 16
 	// testPatience is how long a volume gets for them, and the volume manager for its survey.
 	testPatience = 2 * time.Second
+	// backlogPatience is how long a member reads what its volumes have yet to get. A takeover should take a second.
+	backlogPatience = 750 * time.Millisecond
 )
 
 var errNoAnswer = errors.New("its disk does not answer")
@@ -32,8 +34,13 @@ func (r *replica) examine() {
 			probed = true
 		})
 	}
+	checked := false
+	r.startWorker(func() {
+		r.checkBacklog(r.Loop.Now() + backlogPatience)
+		checked = true
+	})
 	r.testVolumes(r.allVolumes())
-	r.waitFor(deadline-r.Loop.Now(), func() bool { return probed })
+	r.waitFor(deadline-r.Loop.Now(), func() bool { return probed && checked })
 	// Where no manager has ever surveyed, none is there to wait for.
 	r.waitFor(deadline-r.Loop.Now(), func() bool { return r.survey == nil || r.survey.Number >= wanted })
 }

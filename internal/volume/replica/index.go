@@ -2,6 +2,7 @@ package replica
 
 import (
 	"iter"
+	"maps"
 	"slices"
 )
 
@@ -85,6 +86,23 @@ func (x *index) touches(volume uint32, from, to int64) bool {
 		}
 	}
 	return false
+}
+
+// overlapping yields the writes that reach into a range, in any order, and some more than once.
+func (x *index) overlapping(volume uint32, from, to int64) iter.Seq[*entry] {
+	keys := buckets(volume, from, to)
+	if (to-from)>>bucketShift > int64(len(x.buckets)) {
+		keys = maps.Keys(x.buckets)
+	}
+	return func(yield func(*entry) bool) {
+		for key := range keys {
+			for _, e := range x.buckets[key] {
+				if e.volume == volume && e.offset < to && from < e.end() && !yield(e) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // A piece is a range whose newest content an entry has.

@@ -9,7 +9,11 @@ import (
 
 // dryRunTakeover answers as a takeover would, and changes nothing.
 func (r *replica) dryRunTakeover(force bool) (*replicapb.Answer, error) {
-	return r.prepareTakeover(force).decide()
+	t := r.prepareTakeover(force)
+	if err := r.failedExamination(); err != nil {
+		return nil, err
+	}
+	return t.decide()
 }
 
 // takeOver makes this member Primary because a person says so: L11. An answer that names a source asks for the same
@@ -23,6 +27,9 @@ func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
 		return earlier.answer, r.failure
 	}
 	t := r.prepareTakeover(force)
+	if err := r.failedExamination(); err != nil {
+		return nil, err
+	}
 	if earlier != nil {
 		t.heardLoss = earlier.heardLoss
 		t.silent = earlier.silent
@@ -49,6 +56,14 @@ func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
 			return answer, r.failure
 		}
 	}
+}
+
+// failedExamination returns an error if the examination has closed the log, which must then be read again.
+func (r *replica) failedExamination() error {
+	if r.failure == nil {
+		return nil
+	}
+	return fmt.Errorf("%w; holdfast replica status %s shows what this copy still has", r.failure, r.ref())
 }
 
 // conclude a takeover that is decided. The caller has r.changing.
