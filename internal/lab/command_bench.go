@@ -253,7 +253,7 @@ func reportBench(w io.Writer, output string, run func(done func(*BenchResult)) e
 	return errors.Join(append([]error{err}, missed...)...)
 }
 
-// benchTable prints results for people, as the tables in docs/benchmarks.md.
+// benchTable prints results for people.
 func benchTable(w io.Writer, results []*BenchResult) error {
 	t := tabwriter.NewWriter(w, 0, 0, 1, ' ', tabwriter.AlignRight|tabwriter.Debug)
 	header := false

@@ -254,8 +254,24 @@ func (k *patroniKeeper) whole(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	return k.awaitFollowers(ctx, 2)
+	soon, cancel := context.WithTimeout(ctx, followPatience)
+	defer cancel()
+	if leader, err := k.awaitFollowers(soon, 2); err == nil {
+		return leader, nil
+	}
+	// A follower may stay in the old timeline for good. Patroni leaves that to a person, who clones it again.
+	first := k.lab.Nodes()[0]
+	reinit := slices.Concat([]string{"patronictl", "-c", k.config(first), "reinit", "--force", "bench"}, k.lab.Nodes())
+	if _, err := k.lab.Output(ctx, first, reinit...); err != nil {
+		return "", err
+	}
+	later, cancel := context.WithTimeout(ctx, 2*followPatience)
+	defer cancel()
+	return k.awaitFollowers(later, 2)
 }
+
+// followPatience is how long Patroni's copies get to follow a new leader.
+const followPatience = 45 * time.Second
 
 // awaitFollowers waits until Patroni lists a leader and so many followers in its timeline.
 func (k *patroniKeeper) awaitFollowers(ctx context.Context, count int) (leader string, err error) {
