@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: console console-pictures bench-console
+.PHONY: console console-pictures bench-console bench-all
 
 build: ## bin/holdfast
 	$(GO) build -o bin/holdfast ./cmd/holdfast
@@ -99,6 +99,11 @@ model: ## protocol models: every state, and that broken variants are found out (
 bench: build ## Go benchmarks, and a short failover measurement in a lab
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 	./bin/holdfast lab bench failover --runs $(RUNS)
+
+bench-all: build ## as root, on a quiet machine: all figures of docs/benchmarks.md; TOPICS=a,b for some
+	$(GO) run ./internal/dev/testrun -only needs,npm,peers
+	$(GO) build -o bin/volbench ./internal/dev/volbench
+	$(GO) run ./internal/dev/benchrun -topics "$(TOPICS)"
 
 bench-volumes: ## the data path beside nbdkit and qemu-nbd; VOLUMES="-seconds 1 -repeats 1" for a short run, -h for the rest
 	$(GO) build -o bin/volbench ./internal/dev/volbench

@@ -74,6 +74,10 @@ var peers = []need{
 	{"cibadmin", "pacemaker-cli-utils"},
 	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
 	{"nginx", "nginx-light"},
+	{"patroni", "patroni python3-etcd"},
+	{"etcd", "etcd-server"},
+	{"nbdkit", "nbdkit"},
+	{"nbdfuse", "libnbd-bin"},
 }
 
 // install makes sure that programs are there. If it can't install them, it says what to type.

@@ -1,0 +1,55 @@
+package main
+
+// A topic is one section of docs/benchmarks.md, and the commands that make its figures.
+type topic struct {
+	name     string
+	commands []string
+}
+
+const (
+	lab      = "bin/holdfast lab bench "
+	volbench = "bin/volbench -size 512 -seconds 1 "
+	goBench  = "go test -run '^$' -bench "
+)
+
+var topics = []topic{
+	{"failover", []string{
+		lab + "failover --runs 20 --tests crash,process,switch,cold",
+		lab + "failover --runs 5 --tests partition,clusterd",
+		lab + "failover --runs 20 --tests crash --peerinact 300ms",
+	}},
+	{"points", []string{
+		lab + "failover --runs 5 --peerinact 1s " + // auto would rise after the first split
+			"--tests arbiter-crash,arbiter-split,disk-crash,disk-split,preferred-split",
+	}},
+	{"database", []string{
+		lab + "database --runs 3 --faults power,network,process,iod,vold,other,disk,switch",
+		lab + "database --runs 1 --faults pause", // it makes auto rise, and so all later failovers longer
+	}},
+	{"patroni", []string{lab + "patroni --runs 3"}},
+	{"sites", []string{lab + "replica --rounds 14"}},
+	{"guests", []string{lab + "migrate --moves 6"}},
+	{"idle", []string{lab + "failover --tests idle", lab + "ocf"}},
+	{"scale", []string{
+		lab + "failover --runs 3 --tests crash --nodes 32",
+		lab + "failover --runs 1 --tests swarm",
+		lab + "containers",
+		goBench + "'PlanNodeFailure|SimulateNodeFailure' -benchtime 10x ./internal/group/planner",
+		goBench + "Diff -benchtime 3x ./internal/node/api",
+		goBench + "Import/200 -benchtime 3x ./internal/node/vold",
+	}},
+	{"arbiter", []string{"bin/holdfast arbiter bench --idle 30s --elections 5s"}},
+	{"console", []string{"go test -count=1 -tags speed -v ./internal/lab -run TestConsoleSpeed"}},
+	{"volumes", []string{volbench + "-groups '^(memory|file|mirror|device)$'"}},
+	{"durable", []string{volbench + "-groups '^nodes$'"}},
+	{"copying", []string{volbench + "-groups '^(copies|moves)$'", lab + "resync"}},
+	{"snapshots", []string{volbench + "-groups '^snapshots$'"}},
+	{"regions", []string{goBench + "CostOfTheMap -benchtime 1x ./internal/volume/target"}},
+	{"memory", []string{"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/memory.sh"}},
+	{"pauses", []string{
+		goBench + "Pause -benchtime 15x ./internal/node/iod",
+		goBench + "Takeover -benchtime 5x ./internal/node/vold",
+		volbench + "-groups '^paths$'",
+	}},
+	{"replication", []string{"bin/volbench -size 256 -seconds 1 -groups replica"}},
+}
