@@ -14,6 +14,10 @@ const HeldBut = " is held offline, but "
 // that; empty: it can, or has yet to look.
 func Untold(g *v1.Group, on *pb.GroupOnNode, node string) string {
 	for _, r := range g.GetResources() {
+		// The planner asks about every place of a cluster. Most are at rest, so their states are known (S9).
+		if on.GetAtRest() && !r.GetMonitorOnly() {
+			continue
+		}
 		st := on.GetResources()[r.GetName()]
 		if !Enabled(r) || st.GetState() != v1.ResourceState_RESOURCE_STATE_UNKNOWN || !quiet(st) ||
 			st.GetUnableToOffline() || st.GetMessage() == "" ||
