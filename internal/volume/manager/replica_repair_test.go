@@ -219,6 +219,23 @@ func TestLastCopyOfAMirroredLogDies(t *testing.T) {
 	west.has("db", "ab..")
 }
 
+func TestAbandonWithADeadDataDisk(t *testing.T) {
+	for _, role := range []string{"primary", "secondary"} {
+		t.Run(role, func(t *testing.T) {
+			c, east, site := apart(t, nil)
+			if role == "primary" {
+				site = east
+			}
+			site.kill(dataDisk)
+			east.put("db", 2, 1, 'b')
+			site.noticesFailure()
+			site.do(&v1.DeleteReplicaRequest{Force: true, Abandon: true})
+			c.eventually("the log is deleted", func() bool { return len(layout.ReplicaLogs(site.config())) == 0 })
+			site.do(&v1.DeleteVolumeRequest{Volume: "data/db"})
+		})
+	}
+}
+
 func TestPrimaryStartsWithoutItsLog(t *testing.T) {
 	for _, here := range []bool{true, false} {
 		t.Run(fmt.Sprint("goes on here: ", here), func(t *testing.T) {

@@ -141,21 +141,20 @@ func (r replica) release(ctx context.Context, state *iodpb.StateResponse) error 
 	if record == nil || !record.Leaving && versionOf(record.Config).compare(joinedVersion(record)) < 0 {
 		return nil // a later configuration has them again
 	}
-	var free []*recordpb.Volume
-	var stuck [][]byte
+	var free, stuck []*recordpb.Volume
 	for _, v := range r.bound() {
 		switch n := v.Binding.Number; {
+		case record.Abandoned && containsVolume(r.failedParts(state), v.Id):
+			free, stuck = append(free, v), append(stuck, v)
 		case slices.Contains(live.GetReleased(), n) && (record.Leaving || layout.Configured(record.Config, n) == nil):
 			free = append(free, v)
 		case record.Abandoned && (live == nil || volumeState(state, v.Id) == nil):
-			free, stuck = append(free, v), append(stuck, v.Id)
+			free, stuck = append(free, v), append(stuck, v)
 		}
 	}
-	if len(stuck) > 0 { // without a log nobody releases them, so iod has to begin them anew
-		r.g.alignWakeups++
-		if err := r.g.m.iod.remove(ctx, stuck, true); err != nil && KindOf(err) != Lost {
-			return err
-		}
+	// Without a log nobody releases them, and a volume on a dead disk takes no new table. So iod begins them anew.
+	if err := r.g.abandon(ctx, stuck); err != nil {
+		return err
 	}
 	if len(free) > 0 {
 		return r.g.upkeep(ctx, "replica "+r.name+" releases "+shortList(volumeNames(free)), editEach(free,
