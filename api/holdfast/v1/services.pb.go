@@ -10941,7 +10941,9 @@ type GroupOnNodeName struct {
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Node  string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	// Of online, offline and switch: with the groups that it depends on, or that depend on it.
-	Propagate     bool `protobuf:"varint,3,opt,name=propagate,proto3" json:"propagate,omitempty"`
+	Propagate bool `protobuf:"varint,3,opt,name=propagate,proto3" json:"propagate,omitempty"`
+	// Of migrate: as in MigrateGroupRequest.
+	Bandwidth     uint64 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10995,6 +10997,13 @@ func (x *GroupOnNodeName) GetPropagate() bool {
 		return x.Propagate
 	}
 	return false
+}
+
+func (x *GroupOnNodeName) GetBandwidth() uint64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
 }
 
 type ResourceOnNodeName struct {
@@ -14108,11 +14117,12 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
 	"\x06frozen\x18\x03 \x01(\bR\x06frozen\"!\n" +
 	"\tNodeNames\x12\x14\n" +
-	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"Y\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"w\n" +
 	"\x0fGroupOnNodeName\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1c\n" +
-	"\tpropagate\x18\x03 \x01(\bR\tpropagate\"Z\n" +
+	"\tpropagate\x18\x03 \x01(\bR\tpropagate\x12\x1c\n" +
+	"\tbandwidth\x18\x04 \x01(\x04R\tbandwidth\"Z\n" +
 	"\x12ResourceOnNodeName\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +

@@ -30,7 +30,8 @@ migrate. If the migration fails, the group keeps running where it is.`,
 			case o.node == "":
 				return kit.Usage("name the target of %s with --to NODE", args[0])
 			case o.dry:
-				return previewMigration(ctx, a, c, args[0], o.node)
+				target := &v1.GroupOnNodeName{Group: args[0], Node: o.node, Bandwidth: uint64(bandwidth)}
+				return previewMigration(ctx, a, c, target)
 			}
 			m, err := kit.Call(ctx, c, c.Groups.Migrate, &v1.MigrateGroupRequest{
 				Group: args[0], Node: o.node, Bandwidth: uint64(bandwidth),
@@ -51,7 +52,8 @@ migrate. If the migration fails, the group keeps running where it is.`,
 }
 
 // previewMigration adds the target's own checks to the planner's. A viewer may not run them, and gets only the plan.
-func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, group, node string) error {
+func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, target *v1.GroupOnNodeName) error {
+	group, node := target.Group, target.Node
 	drill, _ := kit.CallUnlimited(ctx, c, c.Groups.Drill, &v1.DrillGroupRequest{Group: group, Node: node})
 	for _, check := range drill.GetChecks() {
 		if check.GetResource() != "" && check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED {
@@ -60,7 +62,6 @@ func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, group, nod
 				Message: fmt.Sprintf("the migration of %s would fail on %s: %s", group, node, reason)}
 		}
 	}
-	target := &v1.GroupOnNodeName{Group: group, Node: node}
 	return Preview(ctx, a, c, &v1.SimulateStep{Step: &v1.SimulateStep_Migrate{Migrate: target}})
 }
 

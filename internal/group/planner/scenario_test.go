@@ -605,6 +605,7 @@ func parseStep(t *testing.T, d *datadriven.TestData, f []string) *v1.SimulateSte
 	case "switch":
 		return &v1.SimulateStep{Step: &v1.SimulateStep_Switch{Switch: on}}
 	case "migrate":
+		on.Bandwidth, _ = strconv.ParseUint(at(3), 10, 64)
 		return &v1.SimulateStep{Step: &v1.SimulateStep_Migrate{Migrate: on}}
 	case "clear":
 		return &v1.SimulateStep{Step: &v1.SimulateStep_Clear{Clear: on}}

@@ -248,7 +248,9 @@ func (m *simulation) happen(st *v1.SimulateStep, node string) string {
 	case *v1.SimulateStep_Switch:
 		return m.ask(&v1.Operation{Kind: opSwitch, Group: x.Switch.GetGroup(), Node: node, Propagate: x.Switch.GetPropagate()})
 	case *v1.SimulateStep_Migrate:
-		return m.ask(&v1.Operation{Kind: opMigrate, Group: x.Migrate.GetGroup(), Node: node})
+		return m.ask(&v1.Operation{
+			Kind: opMigrate, Group: x.Migrate.GetGroup(), Node: node, Bandwidth: x.Migrate.GetBandwidth(),
+		})
 	case *v1.SimulateStep_StopNode:
 		return m.ask(&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: node, Evacuate: x.StopNode.GetEvacuate()})
 	case *v1.SimulateStep_Freeze:

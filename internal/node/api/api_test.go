@@ -561,6 +561,9 @@ func TestExplainAndSimulate(t *testing.T) {
 	}
 	for _, bad := range []*v1.SimulateRequest{
 		{}, {Steps: []*v1.SimulateStep{{}}}, {Steps: []*v1.SimulateStep{{Step: &v1.SimulateStep_FailNodes{}}}},
+		{Steps: []*v1.SimulateStep{{Step: &v1.SimulateStep_Migrate{
+			Migrate: &v1.GroupOnNodeName{Group: what.Msg.Groups[0].Group, Node: "n2", Bandwidth: 1000},
+		}}}},
 	} {
 		_, err := sim.Simulate(t.Context(), connect.NewRequest(bad))
 		if code := codeOf(t, err); code != errcode.BadRequest {

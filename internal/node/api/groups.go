@@ -107,8 +107,8 @@ func (s *groupServer) Migrate(ctx context.Context, req *connect.Request[v1.Migra
 	if m.GetNode() == "" {
 		return nil, fail(CodeBadRequest, "", "name the node to move group %s to", m.GetGroup())
 	}
-	if b := m.GetBandwidth(); b != 0 && (b < 1<<20 || b > 1<<40) {
-		return nil, fail(CodeBadRequest, "", "the bandwidth must be between 1M and 1T per second, not %d bytes", b)
+	if err := checkBandwidth(m.GetBandwidth()); err != nil {
+		return nil, err
 	}
 	op, err := s.begin(ctx, &v1.Operation{
 		Kind: v1.OperationKind_OPERATION_KIND_GROUP_MIGRATE, Group: m.GetGroup(), Node: m.GetNode(),
@@ -118,6 +118,14 @@ func (s *groupServer) Migrate(ctx context.Context, req *connect.Request[v1.Migra
 		return nil, err
 	}
 	return connect.NewResponse(&v1.MigrateGroupResponse{Operation: op}), nil
+}
+
+// checkBandwidth of a migration; 0 stands for the resource's own limit.
+func checkBandwidth(bytes uint64) error {
+	if bytes != 0 && (bytes < 1<<20 || bytes > 1<<40) {
+		return fail(CodeBadRequest, "", "the bandwidth must be between 1M and 1T per second, not %d bytes", bytes)
+	}
+	return nil
 }
 
 func (s *groupServer) Freeze(ctx context.Context, req *connect.Request[v1.FreezeGroupRequest]) (*connect.Response[v1.FreezeGroupResponse], error) {

@@ -139,6 +139,9 @@ func (l *look) checkStep(st *v1.SimulateStep) error {
 	case *v1.SimulateStep_Switch:
 		return onGroup(x.Switch.GetGroup(), x.Switch.GetNode())
 	case *v1.SimulateStep_Migrate:
+		if err := checkBandwidth(x.Migrate.GetBandwidth()); err != nil {
+			return err
+		}
 		return onGroup(x.Migrate.GetGroup(), x.Migrate.GetNode())
 	case *v1.SimulateStep_Clear:
 		return onGroup(x.Clear.GetGroup(), x.Clear.GetNode())
