@@ -9,7 +9,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -255,6 +258,31 @@ func TestCopiesMendKnownDamage(t *testing.T) {
 	s.idles()
 	s.c.eventually("it is ready", func() bool { return s.statesOfSnapshots()["s"] == "ready" })
 	s.has("s", "aa")
+}
+
+// Each turn has all snapshots of a damaged volume checked again. The good one must outlast those checks.
+func TestScheduleKeepsTheLastGoodSnapshot(t *testing.T) {
+	_, s, _ := apart(t, nil)
+	s.do(&v1.DeleteReplicaRequest{})
+	s.comesTo("db")
+	first := s.do(&v1.SetScheduleRequest{
+		Group: "data", Name: "h", Sources: &v1.SnapshotSources{Volumes: []string{"db"}},
+		Every: durationpb.New(time.Minute), Keep: 1,
+	}).(*v1.SetScheduleResponse).Snapshots[0].Name
+	s.put("db", 1, 1, 'b')
+	s.c.runFor(5*time.Second, nil) // all is on the disk
+	disk, at, _ := s.plexBytes("db", 0)
+	for page := int64(mib); page < 2*mib; page += block.Align {
+		s.disks[disk].Put([]byte{'?'}, at+page)
+	}
+	s.scrub("db")
+	s.disks[disk].Latency = 20 * time.Millisecond
+	s.c.runFor(5*time.Minute, nil)
+	s.idles()
+	if states := s.statesOfSnapshots(); states[first] != "ready" || len(states) != 2 {
+		t.Fatalf("UNSAFE: %s and the newest one should be left: %v", first, states)
+	}
+	s.has(first, "aa..")
 }
 
 func TestDamagedMirrorIsNotBrokenOff(t *testing.T) {

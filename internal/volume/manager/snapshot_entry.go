@@ -21,6 +21,8 @@ type snapshotWork struct {
 	wakeups uint64
 	// failures has the last failure of each schedule, by its name, until the schedule succeeds.
 	failures map[string]scheduleFailure
+	// undecided is true for a schedule, by its name, whose old snapshots wait until their states are known.
+	undecided map[string]bool
 	// sparse says since when each cache has been mostly empty, by its identity.
 	sparse map[string]time.Duration
 	// replaying are read-only snapshots that stay writable until their file system's log is replayed. Users must not
@@ -29,7 +31,9 @@ type snapshotWork struct {
 }
 
 func newSnapshotWork(g *group) *snapshotWork {
-	return &snapshotWork{g: g, failures: map[string]scheduleFailure{}, sparse: map[string]time.Duration{}}
+	return &snapshotWork{
+		g: g, failures: map[string]scheduleFailure{}, undecided: map[string]bool{}, sparse: map[string]time.Duration{},
+	}
 }
 
 // snapshotCommands are the API's commands on snapshots, caches and schedules.

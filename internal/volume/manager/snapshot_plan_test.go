@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
 func TestLevelWaitsForAllNodes(t *testing.T) {
@@ -36,19 +38,47 @@ func TestScheduleTurns(t *testing.T) {
 }
 
 func TestRetention(t *testing.T) {
-	c := &recordpb.Group{}
-	for i, x := range [][4]string{
-		{"manual", "v"}, {"daily", "v", "d"}, {"other", "w", "h"}, {"old", "v", "h"}, {"new", "v", "h"},
-		{"broken", "v", "h", "the cache is full"},
+	// Turns stand oldest first. A letter is a volume's state: ready, damaged, unavailable, filling, broken, or - none.
+	for _, x := range []struct {
+		turns, want string
+		undecided   bool
+	}{
+		{"r r b", "a2 a0", false},
+		{"r d b", "a2", false},
+		{"r d d", "a1", false},
+		{"u d d", "a1", true},
+		{"u u u", "", true},
+		{"f f", "", true},
+		{"u r", "a0", false},
+		{"rr dr dr", "b1 a1", false},
+		{"rr dr rd", "a1", false},
+		{"rr dr rr", "b1 a1 b0 a0", false},
+		{"rr r- r-", "a1 a0", false},
 	} {
-		s := &recordpb.Snapshot{Generation: uint64(i), Source: []byte(x[1]), Schedule: x[2], Broken: x[3]}
-		c.Volumes = append(c.Volumes, &recordpb.Volume{Name: x[0], Snapshot: s})
-	}
-	for damaged, want := range map[string][]string{"": {"broken", "old"}, "new": {"broken"}} {
-		ready := func(v *recordpb.Volume) bool { return v.Name != damaged }
-		got := volumeNames(expired(c, &recordpb.Schedule{Name: "h", Keep: 1}, ready))
-		if !slices.Equal(got, want) {
-			t.Errorf("with %q damaged, these expire: %v", damaged, got)
+		states := map[rune]string{
+			'r': snapshot.Ready, 'd': snapshot.Damaged, 'u': snapshot.Unavailable, 'f': snapshot.Filling,
+			'b': snapshot.Broken,
+		}
+		stateOf := map[string]string{}
+		c := &recordpb.Group{Volumes: []*recordpb.Volume{
+			{Name: "manual", Snapshot: &recordpb.Snapshot{Source: []byte("a")}},
+			{Name: "daily", Snapshot: &recordpb.Snapshot{Source: []byte("a"), Schedule: "d"}},
+		}}
+		for i, turn := range strings.Fields(x.turns) {
+			for j, letter := range strings.TrimSuffix(turn, "-") {
+				s := &recordpb.Snapshot{Generation: uint64(i + 1), Source: []byte{"ab"[j]}, Schedule: "h"}
+				if letter == 'b' {
+					s.Broken = "the cache is full"
+				}
+				name := fmt.Sprintf("%s%d", s.Source, i)
+				stateOf[name] = states[letter]
+				c.Volumes = append(c.Volumes, &recordpb.Volume{Name: name, Snapshot: s})
+			}
+		}
+		schedule := &recordpb.Schedule{Name: "h", Keep: 1}
+		list, undecided := expired(c, schedule, func(v *recordpb.Volume) string { return stateOf[v.Name] })
+		if got := strings.Join(volumeNames(list), " "); got != x.want || undecided != x.undecided {
+			t.Errorf("of %q expire %q, want %q; undecided: %v", x.turns, got, x.want, undecided)
 		}
 	}
 }

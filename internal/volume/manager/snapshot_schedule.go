@@ -13,7 +13,6 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
-	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
 // Bounds of schedules.
@@ -147,31 +146,32 @@ func turnOf(r *recordpb.Schedule, now time.Time) (turn time.Time, due bool) {
 // tendSchedules takes the snapshots that are due, and deletes those that have expired. Histories leave that out, or
 // they would soon show nothing else.
 func (g *group) tendSchedules(ctx context.Context) error {
-	m := g.m
-	defer m.Lock(&g.snapshots.busy)()
+	defer g.m.Lock(&g.snapshots.busy)()
 	var faults []error
 	for _, r := range g.Config().Schedules {
-		last := g.snapshots.failures[r.Name]
-		turn, due := turnOf(r, m.Date())
-		if !due || m.Now() < last.retry {
-			continue
-		}
-		if err := g.takeTurn(ctx, r, turn); err != nil && ctx.Err() == nil {
-			pause := min(scheduleRetry, time.Duration(r.Every)*time.Second)
-			g.snapshots.failures[r.Name] = scheduleFailure{err.Error(), m.Now() + pause}
-			if last.why == "" {
-				m.announce("snapshot.missed", "schedule %s/%s takes no snapshots: %v", g.Config().Name, r.Name, err)
-			}
-		}
-		state := m.observe(ctx, g).state
-		ready := func(v *recordpb.Volume) bool { return g.judgeSnapshot(v, state).State == snapshot.Ready }
-		for _, v := range expired(g.Config(), r, ready) { // one that is in use waits for a later turn
-			one := []*recordpb.Volume{v}
-			p := snapshotPlan{why: cause{"vold", progress}, apply: editEach(one, deleteSnapshot), evicted: one}
-			faults = append(faults, g.executePlan(ctx, p))
+		if g.takeTurnIfDue(ctx, r) || g.snapshots.undecided[r.Name] {
+			faults = append(faults, g.deleteExpired(ctx, r))
 		}
 	}
 	return errors.Join(faults...)
+}
+
+// takeTurnIfDue reports whether it has tried to take snapshots.
+func (g *group) takeTurnIfDue(ctx context.Context, r *recordpb.Schedule) bool {
+	m := g.m
+	last := g.snapshots.failures[r.Name]
+	turn, due := turnOf(r, m.Date())
+	if !due || m.Now() < last.retry {
+		return false
+	}
+	if err := g.takeTurn(ctx, r, turn); err != nil && ctx.Err() == nil {
+		pause := min(scheduleRetry, time.Duration(r.Every)*time.Second)
+		g.snapshots.failures[r.Name] = scheduleFailure{err.Error(), m.Now() + pause}
+		if last.why == "" {
+			m.announce("snapshot.missed", "schedule %s/%s takes no snapshots: %v", g.Config().Name, r.Name, err)
+		}
+	}
+	return true
 }
 
 func (g *group) takeTurn(ctx context.Context, r *recordpb.Schedule, turn time.Time) error {
@@ -185,25 +185,4 @@ func (g *group) takeTurn(ctx context.Context, r *recordpb.Schedule, turn time.Ti
 		return err
 	}
 	return t.onSchedule(ctx, cause{"vold", progress}, r, turn)
-}
-
-// expired snapshots of a schedule. Broken ones have, and never push out one that is whole. The newest ready one stays
-// in any case: all after it may be damaged or torn.
-func expired(c *recordpb.Group, r *recordpb.Schedule, ready func(*recordpb.Volume) bool) (list []*recordpb.Volume) {
-	kept := map[string]uint32{}
-	hasReady := map[string]bool{}
-	for _, v := range slices.Backward(layout.Snapshots(c)) {
-		if v.Snapshot.Schedule != r.Name {
-			continue
-		}
-		source := string(v.Snapshot.Source)
-		lastReady := !hasReady[source] && ready(v)
-		if v.Snapshot.Broken != "" || kept[source] >= r.Keep && !lastReady {
-			list = append(list, v)
-			continue
-		}
-		kept[source]++
-		hasReady[source] = hasReady[source] || lastReady
-	}
-	return list
 }
