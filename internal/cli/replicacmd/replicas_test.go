@@ -1,8 +1,10 @@
 package replicacmd
 
 import (
+	"strings"
 	"testing"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -21,6 +23,18 @@ func TestBandwidthsAndSpans(t *testing.T) {
 	} {
 		if d, err := parseSpan(text); OnlyIf(err == nil, roughly(d)) != want {
 			t.Errorf("%q is %v, %v", text, d, err)
+		}
+	}
+}
+
+// A Secondary can't know what people did at the Primary after the link ended.
+func TestExplainPromisesNothingBeyondTheLink(t *testing.T) {
+	fitness := &v1.ReplicaFitness{Verdict: "fit", Loss: "unflushed"}
+	secondary := &v1.ReplicaInfo{Role: "secondary", Usable: true, Fitness: fitness}
+	for _, connected := range []bool{true, false} {
+		text := explainLoss(secondary, &v1.ReplicaMember{Connected: connected})
+		if !strings.Contains(text, "loses nothing") || strings.Contains(text, "stopped the link") == connected {
+			t.Errorf("connected %v: %s", connected, text)
 		}
 	}
 }

@@ -254,6 +254,9 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 		return "no takeover is possible: " + whyUnfit(f) + heard
 	case !SecondaryUsable(r, m):
 		return "it is not known here whether a takeover is possible"
+	case f.GetLoss() == "unflushed" && r.GetRole() != "primary" && !m.GetConnected():
+		return "a takeover loses nothing that was flushed while the link was up. Later writes are lost if somebody " +
+			"there has stopped the link, changed its setting or deleted the replica"
 	case f.GetLoss() == "unflushed" || m.GetSynchronous():
 		return "a takeover loses nothing that was flushed" + heard
 	case r.GetRole() != "primary":

@@ -141,8 +141,8 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer, left []str
 		say("The volumes do not match any state that the Primary ever had.")
 	case loss == replicapb.Fitness_LOSS_UNFLUSHED:
 		say("The link was synchronous when it ended, so this site has every flush that site %s had answered. Its last "+
-			"write is of %s. If somebody there has stopped the link or changed its setting since, the later writes "+
-			"are not here.", old, when)
+			"write is of %s. If somebody there has stopped the link, changed its setting or deleted the replica "+
+			"since, the later writes are not here.", old, when)
 	case a.GetListed():
 		say("The link was synchronous when this site last heard of it. Its last write is of %s. The setting lets site "+
 			"%s go on alone: if it did, its later writes are not here.", when, old)
