@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sort"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 )
 
 // Network namespaces are named as iproute2 names them, so that
@@ -17,29 +18,6 @@ import (
 const netnsDir = "/run/netns"
 
 func netnsPath(name string) string { return filepath.Join(netnsDir, name) }
-
-// inThread runs f on an OS thread of its own that ends afterwards, so that f
-// may change the thread's namespaces.
-func inThread(f func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread() // not unlocked: the thread ends with the goroutine
-		if unix.Gettid() != os.Getpid() {
-			done <- f()
-			return
-		}
-		// The first thread can't end. While it is held here, another goroutine gets another one.
-		inner := make(chan error, 1)
-		go func() {
-			runtime.LockOSThread()
-			inner <- f()
-		}()
-		err := <-inner
-		runtime.UnlockOSThread()
-		done <- err
-	}()
-	return <-done
-}
 
 // shareNetnsDir makes the directory of the names a shared mount, as iproute2 does before its first one. Done later, by
 // another tool, that would put a copy of each name over the one that is there, which then could never be removed.
@@ -71,7 +49,7 @@ func makeNetns(name string) error {
 		return fmt.Errorf("network namespace %s: %w", name, err)
 	}
 	f.Close()
-	err = inThread(func() error {
+	err = thread.Run(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
 		}
@@ -121,7 +99,7 @@ func startInNetns(name string, start func() error) error {
 		return fmt.Errorf("network namespace %s: %w", name, err)
 	}
 	defer unix.Close(fd)
-	return inThread(func() error {
+	return thread.Run(func() error {
 		if err := unix.Setns(fd, unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("enter network namespace %s: %w", name, err)
 		}
@@ -141,7 +119,7 @@ var nodeNamespaces = []struct {
 
 // startInProcess starts a process in all namespaces of process pid.
 func startInProcess(pid int, start func() error) error {
-	return inThread(func() error {
+	return thread.Run(func() error {
 		fds := make([]int, len(nodeNamespaces))
 		for i, n := range nodeNamespaces {
 			fd, err := unix.Open(fmt.Sprintf("/proc/%d/ns/%s", pid, n.file), unix.O_RDONLY|unix.O_CLOEXEC, 0)

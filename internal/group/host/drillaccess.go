@@ -2,10 +2,11 @@ package host
 
 import (
 	"errors"
-	"runtime"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 )
 
 // ReachableBy notes which of the programs and directories found so far a service's user can't use. The drill itself
@@ -38,15 +39,7 @@ type UsedPath struct {
 
 // accessAs asks the kernel, which also knows access lists, whether a user may use a path.
 func accessAs(cred *syscall.Credential, path string, mode uint32) error {
-	result := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so the thread ends with its changed identity
-		if unix.Gettid() == unix.Getpid() {
-			// The first thread can't end. While it is held here, another one does the work.
-			defer runtime.UnlockOSThread()
-			result <- accessAs(cred, path, mode)
-			return
-		}
+	return thread.Run(func() error {
 		groups := make([]int, len(cred.Groups))
 		for i, g := range cred.Groups {
 			groups[i] = int(g)
@@ -56,7 +49,6 @@ func accessAs(cred *syscall.Credential, path string, mode uint32) error {
 		if err == nil {
 			err = unix.Faccessat2(unix.AT_FDCWD, path, mode, unix.AT_EACCESS)
 		}
-		result <- err
-	}()
-	return <-result
+		return err
+	})
 }

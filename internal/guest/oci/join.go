@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 )
 
 // An Entrance leads into a running container. A program that enters this way is a child of this process, in a control
@@ -26,7 +27,7 @@ type Entrance struct {
 
 // Do calls start on a thread whose children are born in the container.
 func (e Entrance) Do(start func() error) error {
-	return OnOwnThread(func() error {
+	return thread.Run(func() error {
 		if err := e.enter(); err != nil {
 			return err
 		}
@@ -92,22 +93,6 @@ func (e Entrance) dropCapabilities() error {
 	}
 	sets[0].Inheritable, sets[1].Inheritable = 0, 0
 	return errors.Join(unix.Capset(&header, &sets[0]), unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
-}
-
-// OnOwnThread calls f on a thread that ends afterwards, so that f may change the thread's namespaces.
-func OnOwnThread(f func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		if unix.Gettid() != unix.Getpid() {
-			done <- f()
-			return
-		}
-		// The first thread never ends, and /proc/self shows its namespaces.
-		defer runtime.UnlockOSThread()
-		done <- OnOwnThread(f)
-	}()
-	return <-done
 }
 
 // FindRuntime returns the first runtime that this machine has.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/guest/oci"
+	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 )
 
 // Boot is what was found and done to make a copy boot.
@@ -59,7 +60,7 @@ func (m *Import) MakeBootable(ctx context.Context, macs []string) (_ Boot, err e
 		s.findPartitions(ctx, d)
 	}
 	// Mounts in a namespace of their own go with this process, however it ends.
-	err = oci.OnOwnThread(func() error {
+	err = thread.Run(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return err
 		}
