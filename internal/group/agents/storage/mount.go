@@ -78,6 +78,8 @@ var mountKind = host.Kind{
 		"is a fault. A file system of the node that another mount namespace still holds counts as online. The deep " +
 		"monitor reads the directory, so that a server that no longer answers is noticed. " +
 		"Offline first unmounts whatever is mounted below the mount point, by the same rules (KillUsers). " +
+		"With KillUsers it also unmounts unused copies that other mount namespaces have inherited. A container that " +
+		"has the file system at another path must end first: make it a resource of the group. " +
 		"In a parallel or hybrid group a file system on a block device is mounted only if it is made for several " +
 		"nodes (gfs2, ocfs2 …), is never written (squashfs …; ro with noload or norecovery), or OwnDevice says that " +
 		"each node has its own. " +

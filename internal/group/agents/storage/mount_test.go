@@ -323,7 +323,42 @@ func TestMountApart(t *testing.T) {
 	r.Do("Mount", agent.Offline, a)
 }
 
-// Another mount namespace keeps the device in use: it is not offline until that has gone.
+// A program that has merely inherited the mount in a private namespace must not hold up a switch or a reboot.
+func TestOfflineUnmountsInheritedCopies(t *testing.T) {
+	if !agenttest.WithMounts(t) {
+		return
+	}
+	r := newRig(t, "sessions")
+	point, other := t.TempDir(), t.TempDir()
+	a := map[string]string{"MountPoint": point, "BlockDevice": agenttest.Disk(t), "FSType": "ext4"}
+	offline := agent.Call{Type: "Mount", Entry: agent.Offline, Attributes: a}
+	r.Do("Mount", agent.Online, a)
+	inNamespace(t, "true")
+	inNamespace(t, "mkdir -p "+other+point+" && mount --bind "+point+" "+other+point)
+	a["KillUsers"] = "false"
+	r.WantErr(offline, "in the mount namespace of process")
+	a["KillUsers"] = "true"
+	r.Do("Mount", agent.Offline, a)
+	r.Do("Mount", agent.Online, a) // it refuses a device that is in use
+
+	inNamespace(t, "mount --bind "+point+" "+other)
+	r.WantErr(offline, "is still mounted at "+other+" in")
+}
+
+// inNamespace starts a process in a private mount namespace, and returns when that has run a shell command.
+func inNamespace(t *testing.T, command string) *exec.Cmd {
+	ready := filepath.Join(t.TempDir(), "ready")
+	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", command+" && touch "+ready+" && exec sleep 1000")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	agenttest.Until(t, "there is another namespace", func() bool { _, err := os.Stat(ready); return err == nil })
+	return cmd
+}
+
+// A process in another mount namespace keeps the device in use: it is not offline until that has gone.
 func TestMountLingers(t *testing.T) {
 	if !agenttest.WithMounts(t) {
 		return
@@ -333,13 +368,7 @@ func TestMountLingers(t *testing.T) {
 	point := t.TempDir()
 	a := map[string]string{"MountPoint": point, "BlockDevice": dev, "FSType": "ext4"}
 	r.Do("Mount", agent.Online, a)
-	ready := filepath.Join(t.TempDir(), "ready")
-	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", "touch "+ready+"; exec sleep 1000")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	agenttest.Until(t, "there is another namespace", func() bool { _, err := os.Stat(ready); return err == nil })
+	cmd := inNamespace(t, "cd "+point)
 	where := fmt.Sprintf("%s is still mounted at %s in the mount namespace of process %d", dev, point, cmd.Process.Pid)
 	r.WantErr(agent.Call{Type: "Mount", Entry: agent.Offline, Attributes: a}, where)
 	if res := r.WantState("Mount", a, agenttest.Online); !strings.Contains(res.Message, where) {

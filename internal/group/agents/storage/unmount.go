@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +28,9 @@ func (m fileSystem) offline(ctx context.Context, kill bool, termWait time.Durati
 	}
 	if !did && m.Record().Stage == "" {
 		return nil
+	}
+	if kill {
+		m.unmountInherited()
 	}
 	where, err := m.elsewhere()
 	if err != nil {
@@ -283,50 +285,4 @@ func (s mountSearch) maps(dir string) bool {
 		}
 	}
 	return false
-}
-
-// elsewhere says which other mount namespace of this machine has the device mounted; empty: none.
-func (m fileSystem) elsewhere() (string, error) {
-	var st unix.Stat_t
-	if !strings.HasPrefix(m.device, "/") || m.fstype == "bind" {
-		return "", nil
-	}
-	if err := unix.Stat(m.device, &st); err != nil {
-		if errors.Is(err, unix.ENOENT) {
-			return "", nil
-		}
-		return "", fmt.Errorf("%s: %w", m.device, err)
-	}
-	if st.Mode&unix.S_IFMT != unix.S_IFBLK {
-		return "", nil
-	}
-	major, minor := unix.Major(st.Rdev), unix.Minor(st.Rdev)
-	own, err := os.Readlink("/proc/self/ns/mnt")
-	if err != nil {
-		return "", err
-	}
-	seen := map[string]bool{own: true}
-	where := ""
-	err = host.EachProcess(func(p host.ProcStat) {
-		dir := filepath.Join("/proc", strconv.Itoa(p.Pid))
-		ns, err := os.Readlink(dir + "/ns/mnt")
-		if err != nil || seen[ns] || where != "" {
-			return
-		}
-		seen[ns] = true
-		all, err := mounts.Read(dir + "/mountinfo")
-		if err != nil {
-			return
-		}
-		for _, x := range all {
-			if x.Major == major && x.Minor == minor {
-				name, _ := os.ReadFile(dir + "/comm")
-				where = fmt.Sprintf("%s is still mounted at %s in the mount namespace of process %d (%s): end that, "+
-					"or let its mounts follow those of the node", m.device, x.Point, p.Pid,
-					strings.TrimSpace(string(name)))
-				return
-			}
-		}
-	})
-	return where, err
 }
