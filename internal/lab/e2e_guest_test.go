@@ -114,6 +114,8 @@ func TestMigrationIsRefused(t *testing.T) {
 			t.Fatalf("after %q, n1 has %v instead of %v, and n2 %v", why, after, before, f.processes("n2", group))
 		}
 	}
+	f.awaitCLI("n1", "/run/own.raw is not the disk that the guest writes on n1", "status")
+	f.awaitCLI("n1", "OwnDisks: true", "node", "stop", "n1", "--evacuate", "--dry-run")
 	refused("own", "/run/own.raw is not the disk that the guest writes")
 	refused("only", "this node has no /run/only.raw")
 	for onTarget, why := range map[string]string{

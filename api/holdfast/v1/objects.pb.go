@@ -2838,7 +2838,9 @@ type ResourceStatus struct {
 	// Another copy of one of them is catching up. A stop of the node waits for that.
 	Copying bool `protobuf:"varint,85,opt,name=copying,proto3" json:"copying,omitempty"`
 	// The node has yet to end its first drill since it has started, or since the attributes have changed.
-	Undrilled     bool `protobuf:"varint,86,opt,name=undrilled,proto3" json:"undrilled,omitempty"`
+	Undrilled bool `protobuf:"varint,86,opt,name=undrilled,proto3" json:"undrilled,omitempty"`
+	// What stands at the paths of a guest's disks on this node, by that drill. Only compare the values between nodes.
+	Disks         map[string]string `protobuf:"bytes,87,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3046,6 +3048,13 @@ func (x *ResourceStatus) GetUndrilled() bool {
 		return x.Undrilled
 	}
 	return false
+}
+
+func (x *ResourceStatus) GetDisks() map[string]string {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
 }
 
 // Bid says how fit the copy of a promotable resource on one node is to lead.
@@ -4113,7 +4122,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1d.holdfast.v1.User.GroupsEntryR\x06groups\x1aL\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xef\b\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xe7\t\n" +
 	"\x0eResourceStatus\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.holdfast.v1.ResourceStateR\x05state\x129\n" +
 	"\bactivity\x18\x02 \x01(\x0e2\x1d.holdfast.v1.ResourceActivityR\bactivity\x12*\n" +
@@ -4147,11 +4156,16 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\vsole_copies\x18T \x01(\tR\n" +
 	"soleCopies\x12\x18\n" +
 	"\acopying\x18U \x01(\bR\acopying\x12\x1c\n" +
-	"\tundrilled\x18V \x01(\bR\tundrilled\x1a7\n" +
+	"\tundrilled\x18V \x01(\bR\tundrilled\x12<\n" +
+	"\x05disks\x18W \x03(\v2&.holdfast.v1.ResourceStatus.DisksEntryR\x05disks\x1a7\n" +
 	"\tInfoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"DisksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xea\x03\n" +
 	"\x03Bid\x12\x16\n" +
@@ -4366,7 +4380,7 @@ func file_api_holdfast_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FailFastAction)(0),         // 0: holdfast.v1.FailFastAction
 	(SnmpVersion)(0),            // 1: holdfast.v1.SnmpVersion
@@ -4423,40 +4437,41 @@ var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	nil,                         // 52: holdfast.v1.User.GroupsEntry
 	nil,                         // 53: holdfast.v1.ResourceStatus.InfoEntry
 	nil,                         // 54: holdfast.v1.ResourceStatus.AttributesEntry
-	(*durationpb.Duration)(nil), // 55: google.protobuf.Duration
-	(*ResourceType)(nil),        // 56: holdfast.v1.ResourceType
-	(*Group)(nil),               // 57: holdfast.v1.Group
+	nil,                         // 55: holdfast.v1.ResourceStatus.DisksEntry
+	(*durationpb.Duration)(nil), // 56: google.protobuf.Duration
+	(*ResourceType)(nil),        // 57: holdfast.v1.ResourceType
+	(*Group)(nil),               // 58: holdfast.v1.Group
 }
 var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
-	55, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
-	55, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
-	55, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
+	56, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
+	56, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
+	56, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
 	17, // 3: holdfast.v1.Cluster.timers:type_name -> holdfast.v1.Timers
-	55, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
+	56, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
 	2,  // 5: holdfast.v1.Cluster.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	55, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	56, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
 	27, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
 	22, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
 	44, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
-	55, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
+	56, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
 	0,  // 11: holdfast.v1.Cluster.fail_fast_action:type_name -> holdfast.v1.FailFastAction
 	21, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
 	19, // 13: holdfast.v1.Cluster.console:type_name -> holdfast.v1.Console
-	55, // 14: holdfast.v1.Console.session_length:type_name -> google.protobuf.Duration
+	56, // 14: holdfast.v1.Console.session_length:type_name -> google.protobuf.Duration
 	20, // 15: holdfast.v1.Console.openid:type_name -> holdfast.v1.OpenId
 	45, // 16: holdfast.v1.OpenId.users:type_name -> holdfast.v1.OpenId.UsersEntry
 	11, // 17: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
-	55, // 18: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
+	56, // 18: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
 	23, // 19: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
 	24, // 20: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
 	25, // 21: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
 	26, // 22: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
-	55, // 23: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
+	56, // 23: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
 	1,  // 24: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
-	55, // 25: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
+	56, // 25: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
 	46, // 26: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
 	47, // 27: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
-	55, // 28: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
+	56, // 28: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
 	30, // 29: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
 	31, // 30: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
 	48, // 31: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
@@ -4465,11 +4480,11 @@ var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
 	49, // 34: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
 	50, // 35: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
 	51, // 36: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
-	55, // 37: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
+	56, // 37: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
 	18, // 38: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
 	33, // 39: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
-	56, // 40: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
-	57, // 41: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
+	57, // 40: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
+	58, // 41: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
 	3,  // 42: holdfast.v1.User.role:type_name -> holdfast.v1.Role
 	52, // 43: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
 	4,  // 44: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
@@ -4480,21 +4495,22 @@ var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
 	54, // 49: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
 	37, // 50: holdfast.v1.ResourceStatus.bid:type_name -> holdfast.v1.Bid
 	7,  // 51: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
-	6,  // 52: holdfast.v1.Bid.replication:type_name -> holdfast.v1.Replication
-	38, // 53: holdfast.v1.Bid.followers:type_name -> holdfast.v1.Follower
-	16, // 54: holdfast.v1.Follower.state:type_name -> holdfast.v1.Follower.State
-	11, // 55: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
-	40, // 56: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
-	41, // 57: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
-	12, // 58: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
-	13, // 59: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
-	15, // 60: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
-	3,  // 61: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	55, // 52: holdfast.v1.ResourceStatus.disks:type_name -> holdfast.v1.ResourceStatus.DisksEntry
+	6,  // 53: holdfast.v1.Bid.replication:type_name -> holdfast.v1.Replication
+	38, // 54: holdfast.v1.Bid.followers:type_name -> holdfast.v1.Follower
+	16, // 55: holdfast.v1.Follower.state:type_name -> holdfast.v1.Follower.State
+	11, // 56: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
+	40, // 57: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
+	41, // 58: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
+	12, // 59: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
+	13, // 60: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
+	15, // 61: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
+	3,  // 62: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_objects_proto_init() }
@@ -4522,7 +4538,7 @@ func file_api_holdfast_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_objects_proto_rawDesc), len(file_api_holdfast_v1_objects_proto_rawDesc)),
 			NumEnums:      17,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

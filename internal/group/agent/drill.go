@@ -2,6 +2,7 @@ package agent
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -38,11 +39,18 @@ type Pending struct {
 type drillState struct {
 	due time.Duration
 	// failures in a row. One alone may have met a daemon that was still starting.
-	failures         int
-	unready, account string
+	failures int
+	unready  string
+	drillFacts
 	// awaited: nobody knows yet whether this node could start the resource. Status does not say "healthy" meanwhile,
 	// so that drill is not delayed.
 	awaited bool
+}
+
+// drillFacts are what the cluster compares between nodes. They hold until a drill finds others.
+type drillFacts struct {
+	account string
+	disks   *info
 }
 
 // drillSoon forgets the last result, which was about another state. A failed one must be repeated first.
@@ -51,19 +59,35 @@ func (x *resource) drillSoon(now time.Duration) {
 		x.drillAnew(now)
 		return
 	}
-	x.drill = drillState{due: now + drillDelay, account: x.drill.account}
+	x.drill = drillState{due: now + drillDelay, drillFacts: x.drill.drillFacts}
 }
 
 // drillAnew forgets all that is known of this node's readiness, as for a new resource or new attributes.
 func (x *resource) drillAnew(now time.Duration) {
-	x.drill = drillState{due: now, awaited: true, account: x.drill.account}
+	x.drill = drillState{due: now, awaited: true, drillFacts: x.drill.drillFacts}
 	if x.state == online {
 		x.drill.due += drillDelay
 		x.drill.awaited = false
 	}
 }
 
-// undrilled: this node stands by, and its drill has no result yet.
+// LinksChanged tells that a link to another node has failed or returned. What runs here may have migrated over it, so
+// its drill is repeated.
+func (r *Runtime) LinksChanged(now time.Duration) {
+	for _, name := range slices.Sorted(maps.Keys(r.groups)) {
+		for _, x := range r.groups[name].resources {
+			if x.state == online && x.typ.GetMigrate() {
+				x.drill.due = min(x.drill.due, now+drillDelay)
+				x.drill.awaited = x.drill.unready == ""
+				r.mark(x)
+				r.change(x)
+			}
+		}
+	}
+	r.settle(now)
+}
+
+// undrilled: the drill has no result yet, on a node that stands by or whose links have changed.
 func (x *resource) undrilled() bool { return x.drill.awaited && x.drillWanted() }
 
 // drillWanted: the resource is at rest, and so is its group.
@@ -118,8 +142,14 @@ func (r *Runtime) drilled(x *resource, now time.Duration, d Done, asked bool) {
 		}
 	}
 	x.drill.account = fit(d.Account, maxMessage)
+	if opaque {
+		d.Disks = nil
+	}
+	if !maps.Equal(d.Disks, x.drill.disks.get()) {
+		x.drill.disks = makeInfo(d.Disks)
+	}
 	if lacks == "" {
-		x.drill = drillState{due: after(now, drillEvery), account: x.drill.account}
+		x.drill = drillState{due: after(now, drillEvery), drillFacts: x.drill.drillFacts}
 		return
 	}
 	x.drill.failures++

@@ -36,7 +36,7 @@ import (
 //	incarnation N
 //	evicted
 //	start RESOURCE, die RESOURCE [what=TEXT]   it runs, or stops running, by itself (what: and a notice tells)
-//	clear, probe GROUP [RESOURCE]; flush GROUP [force]; stopped REASON
+//	clear, probe GROUP [RESOURCE]; flush GROUP [force]; stopped REASON; links
 //	clearadminwait GROUP [RESOURCE] [fault]
 //	act TOKEN RESOURCE ACTION [ARGUMENT ...]
 //	notify RESOURCE
@@ -150,6 +150,9 @@ func (w *world) do(t *testing.T, d *datadriven.TestData) {
 		w.act()
 	case "clear":
 		w.r.Clear(w.now, arg(0), arg(1))
+		w.act()
+	case "links":
+		w.r.LinksChanged(w.now)
 		w.act()
 	case "probe":
 		w.r.Probe(w.now, arg(0), arg(1))

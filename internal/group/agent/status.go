@@ -46,6 +46,7 @@ type status struct {
 	transit          v1.Transit
 	info             *info
 	attributes       *info
+	disks            *info
 	monitors         monitorTimes
 	bid              *v1.Bid
 }
@@ -107,7 +108,7 @@ func (s *status) proto() *v1.ResourceStatus {
 		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
 		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit, Bid: s.bid,
 		Warning: s.warning, Unready: s.unready, Account: s.account, SoleCopies: s.soleCopies, Copying: s.copying,
-		Undrilled: s.undrilled,
+		Undrilled: s.undrilled, Disks: s.disks.get(),
 	}
 }
 
@@ -118,7 +119,7 @@ func (s *status) knownAs(k *v1.ResourceStatus) bool {
 		k.GetConfidence() == uint32(s.confidence) && k.GetVerdict() == s.verdict && k.GetAdminWait() == s.adminWait &&
 		k.GetIntentional() == s.intentional && k.GetUntouched() == s.untouched && k.GetTransit() == s.transit &&
 		maps.Equal(k.GetInfo(), s.info.get()) && proto.Equal(k.GetBid(), s.bid) &&
-		maps.Equal(k.GetAttributes(), s.attributes.get()) &&
+		maps.Equal(k.GetAttributes(), s.attributes.get()) && maps.Equal(k.GetDisks(), s.disks.get()) &&
 		k.GetWarning() == s.warning && k.GetUnready() == s.unready && k.GetAccount() == s.account &&
 		k.GetSoleCopies() == s.soleCopies && k.GetCopying() == s.copying && k.GetUndrilled() == s.undrilled &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
@@ -135,7 +136,7 @@ func (x *resource) bareStatus(mayAct bool) status {
 		state: x.state, activity: v1.ResourceActivity_RESOURCE_ACTIVITY_NONE,
 		unable: x.unable, timedOut: x.timedOut, message: x.message, restarts: x.restarts, changedMs: x.changedMs,
 		confidence: x.confidence, adminWait: x.adminWait, intentional: x.intentional && x.state == offline, info: x.info, attributes: x.kept, monitors: x.monitors,
-		bid: x.bid, unready: x.drill.unready, account: x.drill.account, undrilled: x.undrilled(),
+		bid: x.bid, unready: x.drill.unready, account: x.drill.account, disks: x.drill.disks, undrilled: x.undrilled(),
 	}
 	if x.state == online {
 		s.warning = x.warning

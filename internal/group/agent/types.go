@@ -240,6 +240,8 @@ type Result struct {
 	// Unready, of a drill, is what the node lacks for a migration, wherever the resource runs. Account is the user that
 	// it runs as there, with its uid.
 	Unready, Account string
+	// Disks, of a drill, identifies what stands at the paths of a guest's disks.
+	Disks map[string]string
 	// Wait so long after online or offline before the first monitor.
 	Wait time.Duration
 	// Watched, of a monitor: a change of what it found will be told by a Notice, so polling may be slow.

@@ -28,6 +28,7 @@ type Findings struct {
 	Found []UsedPath
 	// See agent.Result.
 	Unready, Account string
+	Disks            map[string]string
 }
 
 func (d *Findings) OK(format string, args ...any) {
@@ -99,7 +100,7 @@ func (k *Kind) runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result
 	}
 	return agent.Result{
 		Err: strings.Join(d.Bad, "; "), Output: strings.Join(append(d.good, d.unchecked...), "\n"),
-		Unready: d.Unready, Account: d.Account,
+		Unready: d.Unready, Account: d.Account, Disks: d.Disks,
 	}
 }
 

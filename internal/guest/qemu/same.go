@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -46,8 +47,8 @@ func (c Config) Hardware() map[string]string {
 	}
 }
 
-// written are the files and devices that the guest writes.
-func (c Config) written() (paths []string) {
+// Written are the files and devices that the guest writes.
+func (c Config) Written() (paths []string) {
 	for _, d := range c.Disks {
 		if d.Network == "" && !d.ReadOnly {
 			paths = append(paths, d.Path)
@@ -84,6 +85,33 @@ func identity(path string) string {
 	return ""
 }
 
+// localFileSystems can be mounted by only one node at a time.
+var localFileSystems = []uint32{
+	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC,
+	unix.OVERLAYFS_SUPER_MAGIC, zfsMagic,
+}
+
+const zfsMagic = 0x2fc12fc1
+
+// DiskIdentity differs between two nodes only if they have different disks at the path. It is empty if nothing is
+// known. Unlike [Config.MarkDisks] it writes nothing, so it can't tell two network file systems apart.
+func DiskIdentity(path string) string {
+	if isDevice(path) {
+		return identity(path)
+	}
+	var fs unix.Statfs_t
+	var file unix.Statx_t
+	if unix.Statfs(path, &fs) != nil || unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME,
+		&file) != nil {
+		return ""
+	}
+	if !slices.Contains(localFileSystems, uint32(fs.Type)) {
+		return "shared file"
+	}
+	// The device's number is left out: it changes when a file system moves to another node.
+	return fmt.Sprintf("file %d of %d.%09d", file.Ino, file.Btime.Sec, file.Btime.Nsec)
+}
+
 // MarkDisks returns what [Config.SameDisks] needs on the target, and how to remove the marks afterwards.
 func (c Config) MarkDisks() (tokens []string, remove func(), err error) {
 	var marks []string
@@ -92,7 +120,7 @@ func (c Config) MarkDisks() (tokens []string, remove func(), err error) {
 			_ = os.Remove(mark)
 		}
 	}
-	for _, path := range c.written() {
+	for _, path := range c.Written() {
 		if isDevice(path) {
 			tokens = append(tokens, identity(path))
 			continue
@@ -113,7 +141,7 @@ func (c Config) MarkDisks() (tokens []string, remove func(), err error) {
 
 // SameDisks says whether this node has the very disks that the source writes.
 func (c Config) SameDisks(tokens []string) error {
-	paths := c.written()
+	paths := c.Written()
 	if len(paths) != len(tokens) {
 		return errors.New("the two nodes give the guest different disks")
 	}

@@ -41,6 +41,7 @@ type disk struct {
 		Pool   string `xml:"pool,attr"`
 		Policy string `xml:"startupPolicy,attr"`
 	} `xml:"source"`
+	ReadOnly *struct{} `xml:"readonly"`
 }
 
 type card struct {
@@ -48,13 +49,29 @@ type card struct {
 	Network string `xml:"network,attr"`
 }
 
+func (d *Domain) definition() (def definition, _ error) {
+	text, err := d.l.DomainGetXMLDesc(d.id, libvirt.DomainXMLInactive)
+	if err != nil {
+		return def, err
+	}
+	err = xml.Unmarshal([]byte(text), &def)
+	return def, err
+}
+
+// Written are the files and devices that the domain's definition lets the guest write.
+func (d *Domain) Written() (paths []string, _ error) {
+	def, err := d.definition()
+	for _, disk := range def.Disks {
+		if path := disk.Source.File + disk.Source.Dev; path != "" && disk.ReadOnly == nil {
+			paths = append(paths, path)
+		}
+	}
+	return paths, err
+}
+
 // Check returns what this node lacks to start the domain. It changes nothing.
 func (d *Domain) Check(ctx context.Context) []error {
-	var def definition
-	text, err := d.l.DomainGetXMLDesc(d.id, libvirt.DomainXMLInactive)
-	if err == nil {
-		err = xml.Unmarshal([]byte(text), &def)
-	}
+	def, err := d.definition()
 	if err != nil {
 		return []error{err}
 	}

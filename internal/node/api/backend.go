@@ -94,6 +94,9 @@ type Condition struct {
 	Node string
 }
 
+// DiskFull is the code of the condition that a node's state directory or run directory has too little room.
+const DiskFull = "disk-full"
+
 // Refusal is the answer no: nothing was changed.
 type Refusal struct {
 	// Code is "HFnnnn", from the table in docs/reference/codes.md.

@@ -63,20 +63,23 @@ func (s *groupServer) Drill(ctx context.Context, req *connect.Request[v1.DrillGr
 	}
 	d := &drill{server: s.server, look: l, g: g, node: m.GetNode()}
 	d.placement(s.env(l))
+	if why := l.shortOfSpace(d.node); why != "" {
+		d.found("space", "", "", v1.DrillResult_DRILL_RESULT_FAILED, why)
+	}
 	if err := d.probed(); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		if err := d.resources(ctx, limit); err != nil {
 			return nil, err
 		}
-		d.accounts(ctx)
+		d.compare(ctx)
 		d.sender(ctx)
 	}
 	return connect.NewResponse(d.report()), nil
 }
 
-// accounts compares the users of the node, as its checks have just found them, with those where the group runs.
-func (d *drill) accounts(ctx context.Context) {
+// compare the users and disks of the node, as its checks have just found them, with those where the group runs.
+func (d *drill) compare(ctx context.Context) {
 	l, err := d.server.look(ctx)
 	if err != nil {
 		l = d.look
@@ -84,6 +87,9 @@ func (d *drill) accounts(ctx context.Context) {
 	for _, r := range d.g.GetResources() {
 		if why := l.otherAccount(d.g, r, d.node); why != "" {
 			d.found("account", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
+		}
+		if why := l.otherDisk(d.g, r, d.node); why != "" {
+			d.found("disks", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
 	}
 }

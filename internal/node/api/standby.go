@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,17 +33,48 @@ func (l *look) otherAccount(g *v1.Group, r *v1.Resource, node string) string {
 	return fmt.Sprintf("user %s here, but %s on %s, where it owns the group's files", here, there, active)
 }
 
+// otherDisk says that a guest would find another disk on a node than the one that it writes; empty: it would not.
+func (l *look) otherDisk(g *v1.Group, r *v1.Resource, node string) string {
+	if g.GetParallel() {
+		return ""
+	}
+	nodes := l.GetGroupStatus()[g.GetName()].GetNodes()
+	active := l.orderedOn(g.GetName())
+	here := nodes[node].GetResources()[r.GetName()].GetDisks()
+	there := nodes[active].GetResources()[r.GetName()].GetDisks()
+	for _, path := range state.SortedKeys(here) {
+		if there[path] != "" && there[path] != here[path] {
+			return fmt.Sprintf("%s is not the disk that the guest writes on %s, so a failover would boot it from "+
+				"other data: use a volume or shared storage, or accept that with OwnDisks: true", path, active)
+		}
+	}
+	return ""
+}
+
+// shortOfSpace says which directory of a node has no room for what a start writes; empty: none.
+func (l *look) shortOfSpace(node string) string {
+	for _, c := range l.local.Conditions {
+		if c.Code == DiskFull && c.Node == node {
+			return strings.TrimPrefix(c.Message, node+": ")
+		}
+	}
+	return ""
+}
+
 // unready says the first thing that a member lacks for a group; empty: nothing that is known.
 func (l *look) unready(g *v1.Group, node string) string {
 	if state.MemberOf(l.State, node) == nil {
 		return ""
+	}
+	if why := l.shortOfSpace(node); why != "" {
+		return why
 	}
 	on := l.GetGroupStatus()[g.GetName()].GetNodes()[node]
 	for _, r := range g.GetResources() {
 		if why := on.GetResources()[r.GetName()].GetUnready(); why != "" {
 			return r.GetName() + ": " + why
 		}
-		if why := l.otherAccount(g, r, node); why != "" {
+		if why := cmp.Or(l.otherAccount(g, r, node), l.otherDisk(g, r, node)); why != "" {
 			return r.GetName() + ": " + why
 		}
 	}
@@ -120,6 +152,9 @@ func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []strin
 			}
 			if l.undrilled(g, node) {
 				all = append(all, stillChecks(node, g.GetName()))
+			}
+			if sourcesLive && l.undrilled(g, m.GetBefore()) {
+				all = append(all, fmt.Sprintf("it is not known yet whether %s can send %s", m.GetBefore(), g.GetName()))
 			}
 			why := l.unready(g, m.GetBefore())
 			if sourcesLive && strings.Contains(why, agent.CannotMigrateTo(node)+":") {

@@ -29,7 +29,7 @@ func TestStandbyWithAnotherUID(t *testing.T) {
 			"n2": on(v1.Want_WANT_OFFLINE, c.standby),
 		}}}
 		got := ""
-		for _, f := range (&look{State: s}).judgeStandbys() {
+		for _, f := range (&look{State: s, local: &Local{}}).judgeStandbys() {
 			got += f.text
 		}
 		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
@@ -51,8 +51,27 @@ func TestStandbyBeforeItsFirstDrill(t *testing.T) {
 			"n1": {Want: v1.Want_WANT_ONLINE},
 			"n2": {Probed: c.probed, Resources: map[string]*v1.ResourceStatus{"db": {Undrilled: c.undrilled}}},
 		}}}
-		if found := (&look{State: s}).judgeUndrilled(); len(found) != c.findings {
+		if found := (&look{State: s, local: &Local{}}).judgeUndrilled(); len(found) != c.findings {
 			t.Errorf("%s: %v", name, found)
 		}
+	}
+}
+
+// The status and the dry runs know of a standby without room.
+func TestStandbyWithoutSpace(t *testing.T) {
+	s := clusterOf(2)
+	s.Groups = map[string]*v1.Group{"shop": {Name: "shop", SystemList: []string{"n1", "n2"}}}
+	s.GroupStatus = map[string]*statepb.GroupStatus{"shop": {Nodes: map[string]*statepb.GroupOnNode{
+		"n1": {Want: v1.Want_WANT_ONLINE}, "n2": {Probed: true},
+	}}}
+	l := &look{State: s, local: &Local{}}
+	l.local.Conditions = []Condition{{Code: DiskFull, Node: "n2", Message: "n2: /run/holdfast is full"}}
+	const want = "n2 is not ready for shop: /run/holdfast is full"
+	if found := l.judgeStandbys(); len(found) != 1 || found[0].text != want {
+		t.Errorf("status: %v", found)
+	}
+	move := []*v1.SimulatedGroup{{Group: "shop", Before: "n1", After: "n2"}}
+	if doubts := l.doubts(move, true); len(doubts) != 1 || doubts[0] != want {
+		t.Errorf("dry run: %v", doubts)
 	}
 }

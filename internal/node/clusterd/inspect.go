@@ -30,6 +30,8 @@ const (
 	inspectEvery = 3 * time.Second
 	// lowSpace is too little for the next snapshot of a large state.
 	lowSpace = 64 << 20
+	// lowRunSpace is too little for the records and files that agents write at a start.
+	lowRunSpace = 1 << 20
 	// The log's disk is slow when more than half of the last syncsKept writes took longer than slowSync.
 	slowSync  = 50 * time.Millisecond
 	syncsKept = 16
@@ -63,7 +65,8 @@ func (n *node) inspect() {
 		if (&backend{n}).ask(ctx, read) != nil {
 			return
 		}
-		space, readable, found := spaceTrouble(n.id.Dir), "", n.probe(ctx, doubts)
+		space := spaceTrouble(n.id.Dir, n.o.RunDir)
+		readable, found := "", n.probe(ctx, doubts)
 		for _, path := range files {
 			if err := secret.CheckFile(path); err != nil {
 				readable = err.Error()
@@ -76,19 +79,31 @@ func (n *node) inspect() {
 		before = found
 		n.post(func() {
 			n.inspection.blocked = blocked
-			n.setTrouble("disk-full", space)
+			n.setTrouble(api.DiskFull, space)
 			n.setTrouble("secret-readable", readable)
 		})
 	}
 }
 
-func spaceTrouble(dir string) string {
-	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 || fs.Bfree*uint64(fs.Bsize) >= lowSpace {
-		return ""
+func spaceTrouble(stateDir, runDir string) string {
+	switch {
+	case hasLessRoom(stateDir, lowSpace):
+		return fmt.Sprintf("%s has less than %d MiB free, and a node with a full disk stops its groups: "+
+			"free some space", stateDir, lowSpace>>20)
+	case hasLessRoom(runDir, lowRunSpace):
+		return fmt.Sprintf("%s has less than %d MiB free, and nothing can start while it is full: free some space",
+			runDir, lowRunSpace>>20)
 	}
-	return fmt.Sprintf("%s has less than %d MiB free, and a node with a full disk stops its groups: free some space",
-		dir, lowSpace>>20)
+	return ""
+}
+
+// hasLessRoom is also true when the file system can't take another file.
+func hasLessRoom(dir string, bytes uint64) bool {
+	var fs unix.Statfs_t
+	if unix.Statfs(dir, &fs) != nil {
+		return false
+	}
+	return fs.Blocks > 0 && fs.Bfree*uint64(fs.Bsize) < bytes || fs.Files > 0 && fs.Ffree == 0
 }
 
 // synced notes how long a write of the log took. Leases need no disk, but each step of a failover does.

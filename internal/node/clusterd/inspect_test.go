@@ -17,6 +17,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 )
 
 func reports(code, node, words string) func(*v1.StatusResponse) bool {
@@ -64,5 +65,19 @@ func TestSlowDiskIsReportedWhileItLasts(t *testing.T) {
 		if slow := n.inspection.troubles["n1"]["slow-disk"] != ""; slow != step.slow {
 			t.Errorf("step %d: slow is %v", i, slow)
 		}
+	}
+}
+
+func TestFullRunDirectoryIsReported(t *testing.T) {
+	if !agenttest.WithMounts(t) {
+		return
+	}
+	for options, full := range map[string]bool{"size=8m": false, "size=512k": true, "size=8m,nr_inodes=1": true} {
+		run := t.TempDir()
+		agenttest.Runs(t, "mount", "-t", "tmpfs", "-o", options, "none", run)
+		if got := spaceTrouble(t.TempDir(), run); strings.HasPrefix(got, run) != full {
+			t.Errorf("%s: %q", options, got)
+		}
+		agenttest.Runs(t, "umount", run)
 	}
 }

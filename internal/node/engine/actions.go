@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -126,4 +127,21 @@ func (e *Engine) flapping(was, is *guardpb.Peers) {
 			}
 		}
 	}
+}
+
+// linksDiffer reports whether a link has gone down or come up while its peer was reached over another one. A peer that
+// comes or goes as a whole does not count.
+func linksDiffer(was, is *guardpb.Peers) bool {
+	down := func(l guardpb.LinkState) bool { return l == guardpb.LinkState_LINK_STATE_DOWN }
+	alike := func(a, b guardpb.LinkState) bool { return down(a) == down(b) }
+	reached := func(p *guardpb.PeerState) bool { return slices.Contains(p.GetLinks(), guardpb.LinkState_LINK_STATE_UP) }
+	for _, before := range was.GetPeers() {
+		for _, now := range is.GetPeers() {
+			if now.GetNode() == before.GetNode() && reached(before) && reached(now) &&
+				!slices.EqualFunc(before.GetLinks(), now.GetLinks(), alike) {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -122,3 +122,24 @@ func TestEventsAreBounded(t *testing.T) {
 		t.Fatalf("%d wait", n)
 	}
 }
+
+func TestOnlyASingleLinkRepeatsDrills(t *testing.T) {
+	peers := func(links string) *guardpb.Peers {
+		states := map[rune]guardpb.LinkState{
+			'u': guardpb.LinkState_LINK_STATE_UP, 't': guardpb.LinkState_LINK_STATE_TROUBLE,
+			'd': guardpb.LinkState_LINK_STATE_DOWN,
+		}
+		p := &guardpb.PeerState{Node: "n2"}
+		for _, l := range links {
+			p.Links = append(p.Links, states[l])
+		}
+		return &guardpb.Peers{Peers: []*guardpb.PeerState{p}}
+	}
+	for change, want := range map[[2]string]bool{
+		{"tu", "du"}: true, {"du", "uu"}: true, {"uu", "tu"}: false, {"tt", "dd"}: false, {"dd", "uu"}: false,
+	} {
+		if got := linksDiffer(peers(change[0]), peers(change[1])); got != want {
+			t.Errorf("%v: %v", change, got)
+		}
+	}
+}

@@ -170,6 +170,9 @@ func (e *Engine) fromGuard(f *guardpb.FromGuard) {
 	case *guardpb.FromGuard_Peers:
 		e.jeopardy(g.peers, b.Peers)
 		e.flapping(g.peers, b.Peers)
+		if linksDiffer(g.peers, b.Peers) {
+			e.groups.runtime.LinksChanged(e.now)
+		}
 		g.peers = b.Peers
 	case *guardpb.FromGuard_Lease:
 		g.lease = b.Lease

@@ -2,6 +2,7 @@ package guest
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -28,6 +29,29 @@ func TestDrillInsideOfAContainer(t *testing.T) {
 		if got := strings.Join(d.Bad, "; "); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q", program, got)
 		}
+	}
+}
+
+func TestDrillIdentifiesDisks(t *testing.T) {
+	dir := t.TempDir()
+	first, second := dir+"/first", dir+"/second"
+	if err := errors.Join(os.WriteFile(first, nil, 0o600), os.WriteFile(second, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	disks := func(own string, pending ...agent.Pending) map[string]string {
+		d := &host.Findings{Pending: pending}
+		drillDisks(map[string]string{"OwnDisks": own}, []string{first, second, dir + "/none"}, d)
+		return d.Disks
+	}
+	if got := disks("false"); len(got) != 2 || got[first] == got[second] {
+		t.Errorf("two files: %v", got)
+	}
+	if got := disks("true"); len(got) > 0 {
+		t.Errorf("with OwnDisks: %v", got)
+	}
+	mount := agent.Pending{Name: "images", Type: "Mount", Attributes: map[string]string{"MountPoint": dir}}
+	if got := disks("false", mount); len(got) > 0 {
+		t.Errorf("a mount will cover them: %v", got)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/virt"
 )
 
@@ -153,7 +154,16 @@ func TestLibvirt(t *testing.T) {
 			t.Errorf("the drill does not say %q: %s", want, lacks)
 		}
 	}
+	writing := strings.Replace(fmt.Sprintf(testDomain, linux, disk), "<readonly/>", "", 1)
+	a.check(os.WriteFile(dir+"/writing.xml", []byte(writing), 0o600))
+	a.virsh("define", dir+"/writing.xml")
+	if r := a.ask(drill); len(r.Disks) != 1 || r.Disks[disk] != qemu.DiskIdentity(disk) {
+		t.Errorf("the drill does not identify the disk that the guest writes: %+v", r)
+	}
 	a.virsh("define", dir+"/web.xml")
+	if r := a.ask(drill); len(r.Disks) > 0 {
+		t.Errorf("each node may have its own copy of a read-only disk: %+v", r)
+	}
 	b.virsh("autostart", "web")
 	if r := b.becomes(agent.Call{}, agenttest.Offline, 0, "shut off"); !strings.Contains(r.Unguarded, "autostart") {
 		t.Errorf("autostart is not warned of: %+v", r)

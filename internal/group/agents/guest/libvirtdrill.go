@@ -25,7 +25,9 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		if c.Autostarts() {
 			f.Fails("%s", autostartAdvice(a))
 		}
-		return nil
+		paths, err := c.Written()
+		drillDisks(a, paths, f)
+		return err
 	})
 	if err != nil {
 		f.Missing("%v", err)

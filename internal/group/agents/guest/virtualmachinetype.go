@@ -177,6 +177,7 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 	for _, err := range m.check(ctx) {
 		d.Missing("%v", err)
 	}
+	drillDisks(a, m.config.Written(), d)
 	switch {
 	case len(d.Bad) > 0:
 	case m.usesKVM():
