@@ -119,6 +119,28 @@ func TestSecondaryThatDiffersIsUnfit(t *testing.T) {
 	c.eventually("east is usable", func() bool { return east.show().Usable && west.show().Usable })
 }
 
+// The finding of a verification goes with the content: into snapshots, and out of the replica.
+func TestCopyThatDiffersIsTorn(t *testing.T) {
+	c, east, west := twoSites(t)
+	west.furnish()
+	west.put("db", 4, 1, 'x')
+	east.replicate(&v1.NewSecondary{Equal: true})
+	east.do(&v1.VerifyReplicaRequest{})
+	west.says("differed from the Primary")
+	west.snapshot("db", "s")
+	if got := west.statesOfSnapshots()["s"]; got != "torn" {
+		t.Errorf("UNSAFE: its snapshot is %s", got)
+	}
+	east.do(&v1.RemoveSecondaryRequest{Site: "west"})
+	c.eventually("west has left", func() bool { return len(layout.ReplicaLogs(west.config())) == 0 })
+	if got := west.health("db"); got != degradedVolume {
+		t.Errorf("UNSAFE: the volume that has left is %s", got)
+	}
+	east.do(&v1.AddSecondaryRequest{Secondary: &v1.NewSecondary{Site: "west", Existing: true}})
+	east.settles()
+	c.eventually("the mark has gone", func() bool { return !layout.Find(west.config(), "db").Torn })
+}
+
 func TestRevertNamesAVolumeThatItDrops(t *testing.T) {
 	c, east, west := twoSites(t)
 	east.replicate(&v1.NewSecondary{})

@@ -164,7 +164,8 @@ func (r replica) release(ctx context.Context, state *iodpb.StateResponse) error 
 					log.Replica.Former = append(slices.DeleteFunc(log.Replica.Former, gone), v.Id)
 				}
 				v.Incomplete = slices.Contains(live.GetUnfinished(), v.Binding.GetNumber())
-				v.Torn = markedTorn(v, live) || !v.Incomplete && halfWritten(next, v, live, false)
+				v.Torn = markedTorn(v, live) || differed(next, v, live) ||
+					!v.Incomplete && halfWritten(next, v, live, false)
 				v.Binding = nil
 				for _, s := range layout.SnapshotsOf(next, v) {
 					s.Snapshot.Use = 0 // it may be the only usable state

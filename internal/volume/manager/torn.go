@@ -42,6 +42,12 @@ func halfWritten(c *recordpb.Group, v *recordpb.Volume, live *replicapb.State, s
 	return now || slices.Contains(live.MixedAhead, number)
 }
 
+// differed says whether a Secondary's volumes were not those of its Primary when they were last verified.
+func differed(c *recordpb.Group, v *recordpb.Volume, live *replicapb.State) bool {
+	config := layout.LogOf(c, v).GetReplica().GetConfig()
+	return live.GetRole() == roleSecondary && layout.MemberNamed(config, c.Site.GetName()).GetDiffers()
+}
+
 // tornNow says whether a snapshot that is taken of a volume now is torn.
 func tornNow(c *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse, settled bool) bool {
 	if v.Binding == nil {
@@ -53,7 +59,7 @@ func tornNow(c *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse, 
 		// The restore has just ended, and the log is about to get its outcome from the records.
 		return layout.Configured(layout.LogOf(c, v).Replica.Config, v.Binding.Number).GetTorn()
 	}
-	return markedTorn(v, live) || halfWritten(c, v, live, settled)
+	return markedTorn(v, live) || differed(c, v, live) || halfWritten(c, v, live, settled)
 }
 
 // inheritTorn gives the snapshots that a change takes or refreshes the marks of their sources.

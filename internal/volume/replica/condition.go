@@ -75,7 +75,7 @@ func (r *replica) logFlaws() (all []*replicapb.Flaw) {
 		}
 		if beingAdded(v) && !state.isSource(r.table.Member, v) {
 			all = append(all, flaw(replicapb.Flaw_KIND_INCOMPLETE,
-				"volume %s was added, and only %d %% of it are copied", v.Name, 100*(v.Length-v.Uncopied)/v.Length))
+				"volume %s was added, and is not copied completely yet", v.Name))
 		}
 	}
 	return all
