@@ -27,6 +27,20 @@ func TestBandwidthsAndSpans(t *testing.T) {
 	}
 }
 
+func TestExplainPromisesNoProtectionThatIsOff(t *testing.T) {
+	strict := &v1.ReplicaSettings{Synchronous: new("fail")}
+	for want, m := range map[string]*v1.ReplicaMember{
+		"writes wait":  {State: "replicating", Synchronous: true},
+		"writes go on": {State: "stopped"},
+		"but only if":  {State: "disconnected"},
+	} {
+		m.Settings = strict
+		if got := explainCut(m); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", m.State, got)
+		}
+	}
+}
+
 // A Secondary can't know what people did at the Primary after the link ended.
 func TestExplainPromisesNothingBeyondTheLink(t *testing.T) {
 	fitness := &v1.ReplicaFitness{Verdict: "fit", Loss: "unflushed"}

@@ -233,7 +233,7 @@ func explainReplica(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 		kit.Pairs(w, [2]string{"  Why", why}, [2]string{"  Now", m.GetSummary()},
 			[2]string{"  Last error", OnlyIf(!m.GetConnected(), m.GetTraffic().GetError())},
 			[2]string{"  If " + from + " is lost", explainLoss(r, m)},
-			[2]string{"  While the link is down", explainCut(s)}, [2]string{"  Next", next})
+			[2]string{"  While the link is down", explainCut(m)}, [2]string{"  Next", next})
 	}
 }
 
@@ -263,6 +263,8 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 		return "a takeover loses what was written after " + cmp.Or(TimeOf(r.GetLastWrite()), "the first copy")
 	case m.GetState() == "resynchronising":
 		return "a takeover loses all that the resynchronisation has yet to copy"
+	case describeBehind(m) == "":
+		return "a takeover loses the writes that have not arrived; it is not known how many"
 	case m.GetBehindBytes() == 0:
 		return "a takeover loses what is on its way, which is nothing now"
 	}
@@ -273,8 +275,13 @@ func losesTerm(r *v1.ReplicaInfo) string {
 	return "loses all that " + r.GetPrimary() + " has written since it became the Primary"
 }
 
-func explainCut(s *v1.ReplicaSettings) string {
-	switch {
+func explainCut(m *v1.ReplicaMember) string {
+	switch s := m.GetSettings(); {
+	case m.GetState() == "stopped":
+		return "writes go on: no protection counts while the link is stopped"
+	case s.GetSynchronous() == "fail" && !m.GetSynchronous():
+		return "writes fail (synchronous is fail), but only if the link has been synchronous since the last " +
+			"takeover or stop"
 	case s.GetSynchronous() == "fail":
 		return "writes wait for the link's time-out, and then fail (synchronous is fail)"
 	case s.GetLatencyProtection() == "fail":

@@ -82,6 +82,7 @@ func (r replica) planRepair(ctx context.Context, q *v1.RepairReplicaRequest, tok
 			"it: holdfast replica repair %[1]s %s", r, r.log().Name)
 	case p.onlyLog() && (leads || live.GetRescuable() || token != 0):
 		p.how = rescuing()
+		p.weighStrictMembers(live)
 	case live != nil && live.Role == 0 && !containsVolume(p.parts, r.id):
 		return nil, refused("the log of replica %s is not known to have failed, and may have writes that no other "+
 			"site has: %s. Repeat this when holdfast replica status %[1]s shows a role", r, r.fault(live))
@@ -96,6 +97,23 @@ func (r replica) planRepair(ctx context.Context, q *v1.RepairReplicaRequest, tok
 	p.weighSnapshots()
 	_, err = r.g.draft(p.apply)
 	return p, err
+}
+
+// weighStrictMembers before a Primary's log is replaced while it works. The Primary then starts anew, and answers
+// nothing until these members have caught up.
+func (p *repair) weighStrictMembers(live *replicapb.State) {
+	const noticeableLag = 1 << 20
+	if len(p.named) == 0 {
+		return // the log has failed, so nothing is answered now either
+	}
+	for _, l := range live.GetLinks() {
+		settings := layout.MemberNamed(p.r.config(), l.Member).GetSettings()
+		strict := l.Listed && settings.GetSynchronous() == replicapb.Protection_PROTECTION_FAIL
+		if strict && (!l.Connected || l.LagBytes > noticeableLag) {
+			p.risks = append(p.risks, fmt.Sprintf("reads and writes may fail until site %s has caught up, because its "+
+				"setting is synchronous fail; run holdfast replica wait %s first", l.Member, p.r))
+		}
+	}
 }
 
 // planHandOver: only a Secondary can be filled, so another site has to be the Primary meanwhile.

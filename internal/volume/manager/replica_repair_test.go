@@ -219,6 +219,27 @@ func TestLastCopyOfAMirroredLogDies(t *testing.T) {
 	west.has("db", "ab..")
 }
 
+func TestPlannedLogReplacementNamesAStrictMemberThatLags(t *testing.T) {
+	_, east, west := apart(t, &v1.ReplicaSettings{Synchronous: new("fail")})
+	risks := func() string {
+		q := &v1.RepairReplicaRequest{Volumes: []string{"db.srl"}, Disks: []string{"data01"}, DryRun: true}
+		return strings.Join(east.do(q).(*v1.RepairReplicaResponse).Risks, "; ")
+	}
+	if got := risks(); got != "" {
+		t.Errorf("west has caught up: %s", got)
+	}
+	west.disks[logDisk].Latency = time.Second
+	for at := range int64(2) {
+		write := block.Request{Op: block.Write, Offset: at * mib, Length: mib, Data: make([]byte, mib)}
+		if err := east.submit("db", write); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := risks(); !strings.Contains(got, "may fail until site west has caught up") {
+		t.Errorf("west lags: %q", got)
+	}
+}
+
 func TestAbandonWithADeadDataDisk(t *testing.T) {
 	for _, role := range []string{"primary", "secondary"} {
 		t.Run(role, func(t *testing.T) {
