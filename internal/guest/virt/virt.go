@@ -156,6 +156,12 @@ func (d *Domain) Migrate(uri string, bandwidth uint64) error {
 	const how = libvirt.MigrateLive | libvirt.MigratePeer2peer | libvirt.MigratePaused | libvirt.MigrateAutoConverge |
 		libvirt.MigrateAbortOnError
 	_, err := d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, limits, nil, how)
+	// The memory takes a port of its own, which firewalls often lack. The connection to the other libvirt is slower,
+	// but has just worked. libvirt has no code of its own for this error.
+	if err != nil && strings.Contains(err.Error(), "unable to connect to server at") {
+		_, err = d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, limits, nil,
+			how|libvirt.MigrateTunnelled)
+	}
 	return err
 }
 
