@@ -15,12 +15,6 @@ import (
 // DrillAction checks whether a resource would find what it needs on this node. It starts and changes nothing.
 const DrillAction = "drill"
 
-// CannotMigrate begins what a node lacks only as the source of a migration. It could start the resource all the same.
-const CannotMigrate = "it can't migrate"
-
-// CannotMigrateTo begins that report for one target.
-func CannotMigrateTo(node string) string { return CannotMigrate + " to " + node }
-
 const (
 	// drillDelay keeps drills out of the way of the change that has caused them.
 	drillDelay = 3 * time.Second

@@ -82,6 +82,20 @@ func (w *work) evacuate(h *spot) {
 	w.takeOff(h, w.book.Cause, c.why)
 }
 
+// unreadyForEvacuation says what a node's drills have found lacking, if an evacuation looks for a place. That can leave
+// the group where it is. After a failure, or when a node stops, even such a node is worth a try.
+func (w *work) unreadyForEvacuation(sp *spot) string {
+	for node, e := range w.evacuations { // at most one matches
+		h := w.home()
+		stillThere := h != nil && h.node == node
+		onItsWay := h == nil && w.book.GetEvacuation() == e.op.GetId()
+		if node != sp.node && (stillThere || onItsWay) {
+			return state.Standby{Group: w.g, Status: w.st, Node: sp.node, Active: node}.Unready()
+		}
+	}
+	return ""
+}
+
 // ends says which group would go offline for good if the instance moved from h to another node (nil: somewhere); empty:
 // none.
 func (w *work) ends(h, to *spot) string {

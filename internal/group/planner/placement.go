@@ -260,6 +260,9 @@ func (w *work) rejectAgain(sp *spot) string {
 	if slices.Contains(w.book.Tried, sp.node) && w.book.GetBoundFor() != sp.node {
 		return fmt.Sprintf("%s has failed on %s since it was last online: to try again, holdfast group online %s --node %s", g, sp.node, g, sp.node)
 	}
+	if why := w.unreadyForEvacuation(sp); why != "" {
+		return fmt.Sprintf("%s is not ready (%s): repair that, or move %s with holdfast group switch", sp.node, why, g)
+	}
 	near, where := w.near()
 	if near != nil && w.staysNear() && !near(sp.node) {
 		return fmt.Sprintf("%s leaves %s only by hand: holdfast group online %s --node %s", g, strings.TrimSuffix(where, ", where it ran"), g, sp.node)

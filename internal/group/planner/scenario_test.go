@@ -29,6 +29,7 @@ import (
 //	run [quiet]                     agents and plans in turn until nothing changes; quiet: prints nothing of that
 //	report n1 web [ip=STATE[/ACTIVITY]] ... [msg="..."] [old]         old: made before the newest order was seen
 //	stuck n1 web ip
+//	unready n1 web ip
 //	bid n1 web [generation=2] [position=9] [old]       of its resource with leads=NAME; old: to the ballot before
 //	bid ... [sees=(n2:CURRENT:9)] [confirms]           of a leader; record web: what is kept of it
 //	protocol                                           raises it to the newest
@@ -153,6 +154,8 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 		b.record(word(0))
 	case "protocol":
 		b.s.Protocol = state.LeadProtocol
+	case "unready":
+		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Unready = "there is no directory /srv"
 	case "stuck":
 		st := b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)]
 		st.State, st.UnableToOffline, st.Activity = v1.ResourceState_RESOURCE_STATE_ONLINE, true, v1.ResourceActivity_RESOURCE_ACTIVITY_NONE

@@ -93,19 +93,23 @@ var localFileSystems = []uint32{
 
 const zfsMagic = 0x2fc12fc1
 
+// IsLocalFile reports whether a file lies on a file system that no other node can have mounted now.
+func IsLocalFile(path string) bool {
+	var fs unix.Statfs_t
+	return !isDevice(path) && unix.Statfs(path, &fs) == nil && slices.Contains(localFileSystems, uint32(fs.Type))
+}
+
 // DiskIdentity differs between two nodes only if they have different disks at the path. It is empty if nothing is
 // known. Unlike [Config.MarkDisks] it writes nothing, so it can't tell two network file systems apart.
 func DiskIdentity(path string) string {
 	if isDevice(path) {
 		return identity(path)
 	}
-	var fs unix.Statfs_t
 	var file unix.Statx_t
-	if unix.Statfs(path, &fs) != nil || unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME,
-		&file) != nil {
+	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME, &file) != nil {
 		return ""
 	}
-	if !slices.Contains(localFileSystems, uint32(fs.Type)) {
+	if !IsLocalFile(path) {
 		return "shared file"
 	}
 	// The device's number is left out: it changes when a file system moves to another node.

@@ -49,8 +49,11 @@ type card struct {
 	Network string `xml:"network,attr"`
 }
 
-func (d *Domain) definition() (def definition, _ error) {
-	text, err := d.l.DomainGetXMLDesc(d.id, libvirt.DomainXMLInactive)
+// definition of the next start.
+func (d *Domain) definition() (definition, error) { return d.describe(libvirt.DomainXMLInactive) }
+
+func (d *Domain) describe(flags libvirt.DomainXMLFlags) (def definition, _ error) {
+	text, err := d.l.DomainGetXMLDesc(d.id, flags)
 	if err != nil {
 		return def, err
 	}
@@ -64,6 +67,22 @@ func (d *Domain) Written() (paths []string, _ error) {
 	for _, disk := range def.Disks {
 		if path := disk.Source.File + disk.Source.Dev; path != "" && disk.ReadOnly == nil {
 			paths = append(paths, path)
+		}
+	}
+	return paths, err
+}
+
+// AttachedLive are the files that the running domain has, and its definition does not, such as an inserted CD.
+func (d *Domain) AttachedLive() (paths []string, _ error) {
+	defined, err := d.definition()
+	if err != nil {
+		return nil, err
+	}
+	running, err := d.describe(0)
+	for _, has := range running.Disks {
+		same := func(other disk) bool { return other.Source.File == has.Source.File }
+		if has.Source.File != "" && !slices.ContainsFunc(defined.Disks, same) {
+			paths = append(paths, has.Source.File)
 		}
 	}
 	return paths, err

@@ -85,10 +85,10 @@ func (d *drill) compare(ctx context.Context) {
 		l = d.look
 	}
 	for _, r := range d.g.GetResources() {
-		if why := l.otherAccount(d.g, r, d.node); why != "" {
+		if why := l.standby(d.g, d.node).OtherAccount(r); why != "" {
 			d.found("account", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
-		if why := l.otherDisk(d.g, r, d.node); why != "" {
+		if why := l.standby(d.g, d.node).OtherDisk(r); why != "" {
 			d.found("disks", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
 	}

@@ -9,46 +9,11 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
-// Each node runs the drills of its resources by itself, and reports what it lacks. Status and group drill read that.
-
-// otherAccount says that a resource would run with another uid on a node than where the group is online, although it
-// takes its files along; empty: it would not.
-func (l *look) otherAccount(g *v1.Group, r *v1.Resource, node string) string {
-	bringsFiles := func(other *v1.Resource) bool {
-		return other.GetType() == "Mount" && other.GetAttributes()["FSType"] != "tmpfs"
-	}
-	if g.GetParallel() || !slices.ContainsFunc(g.GetResources(), bringsFiles) {
-		return ""
-	}
-	nodes := l.GetGroupStatus()[g.GetName()].GetNodes()
-	active := l.orderedOn(g.GetName())
-	here := nodes[node].GetResources()[r.GetName()].GetAccount()
-	there := nodes[active].GetResources()[r.GetName()].GetAccount()
-	if here == "" || there == "" || here == there {
-		return ""
-	}
-	return fmt.Sprintf("user %s here, but %s on %s, where it owns the group's files", here, there, active)
-}
-
-// otherDisk says that a guest would find another disk on a node than the one that it writes; empty: it would not.
-func (l *look) otherDisk(g *v1.Group, r *v1.Resource, node string) string {
-	if g.GetParallel() {
-		return ""
-	}
-	nodes := l.GetGroupStatus()[g.GetName()].GetNodes()
-	active := l.orderedOn(g.GetName())
-	here := nodes[node].GetResources()[r.GetName()].GetDisks()
-	there := nodes[active].GetResources()[r.GetName()].GetDisks()
-	for _, path := range state.SortedKeys(here) {
-		if there[path] != "" && there[path] != here[path] {
-			return fmt.Sprintf("%s is not the disk that the guest writes on %s, so a failover would boot it from "+
-				"other data: use a volume or shared storage, or accept that with OwnDisks: true", path, active)
-		}
-	}
-	return ""
+func (l *look) standby(g *v1.Group, node string) state.Standby {
+	return state.Standby{Group: g, Status: l.GetGroupStatus()[g.GetName()], Node: node,
+		Active: l.orderedOn(g.GetName())}
 }
 
 // shortOfSpace says which directory of a node has no room for what a start writes; empty: none.
@@ -61,24 +26,20 @@ func (l *look) shortOfSpace(node string) string {
 	return ""
 }
 
-// unready says the first thing that a member lacks for a group; empty: nothing that is known.
+// unready says the first thing that a member lacks to start a group; empty: nothing that is known.
 func (l *look) unready(g *v1.Group, node string) string {
 	if state.MemberOf(l.State, node) == nil {
 		return ""
 	}
-	if why := l.shortOfSpace(node); why != "" {
-		return why
+	return cmp.Or(l.shortOfSpace(node), l.standby(g, node).Unready())
+}
+
+// cannotSend says what a member lacks to migrate a group to others; empty: nothing that is known.
+func (l *look) cannotSend(g *v1.Group, node string) string {
+	if state.MemberOf(l.State, node) == nil {
+		return ""
 	}
-	on := l.GetGroupStatus()[g.GetName()].GetNodes()[node]
-	for _, r := range g.GetResources() {
-		if why := on.GetResources()[r.GetName()].GetUnready(); why != "" {
-			return r.GetName() + ": " + why
-		}
-		if why := cmp.Or(l.otherAccount(g, r, node), l.otherDisk(g, r, node)); why != "" {
-			return r.GetName() + ": " + why
-		}
-	}
-	return ""
+	return l.standby(g, node).CannotSend()
 }
 
 // judgeStandbys finds the nodes that are not ready for a group that runs. A group that nobody has started may simply
@@ -90,11 +51,10 @@ func (l *look) judgeStandbys() (found []finding) {
 			continue
 		}
 		for _, node := range g.GetSystemList() {
-			switch why := l.unready(g, node); {
-			case strings.Contains(why, agent.CannotMigrate):
-				found = append(found, finding{text: fmt.Sprintf("%s is not ready to send %s: %s", node, name, why)})
-			case why != "":
+			if why := l.unready(g, node); why != "" {
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready for %s: %s", node, name, why)})
+			} else if why := l.cannotSend(g, node); why != "" {
+				found = append(found, finding{text: fmt.Sprintf("%s is not ready to send %s: %s", node, name, why)})
 			}
 		}
 	}
@@ -146,8 +106,7 @@ func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []strin
 			if node == "" || slices.Contains(before, node) {
 				continue
 			}
-			// That the target could not send it on does not keep it from arriving.
-			if why := l.unready(g, node); why != "" && !strings.Contains(why, agent.CannotMigrate) {
+			if why := l.unready(g, node); why != "" {
 				all = append(all, fmt.Sprintf("%s is not ready for %s: %s", node, g.GetName(), why))
 			}
 			if l.undrilled(g, node) {
@@ -156,8 +115,8 @@ func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []strin
 			if sourcesLive && l.undrilled(g, m.GetBefore()) {
 				all = append(all, fmt.Sprintf("it is not known yet whether %s can send %s", m.GetBefore(), g.GetName()))
 			}
-			why := l.unready(g, m.GetBefore())
-			if sourcesLive && strings.Contains(why, agent.CannotMigrateTo(node)+":") {
+			why := l.cannotSend(g, m.GetBefore())
+			if sourcesLive && strings.Contains(why, state.CannotMigrateTo(node)+":") {
 				all = append(all, fmt.Sprintf("%s is not ready to send %s: %s", m.GetBefore(), g.GetName(), why))
 			}
 		}

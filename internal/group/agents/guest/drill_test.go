@@ -74,7 +74,7 @@ func TestDrillReachesTheOtherMembers(t *testing.T) {
 	unready := func(transport string, others ...string) string {
 		f := &host.Findings{Host: r.Host, Key: host.Key{Group: "g", Resource: "r"}, Nodes: others}
 		uri := transport + "://" + port.Addr().String() + "/system"
-		drillTargets(t.Context(), map[string]string{"MigrateURI": uri}, f)
+		drillTargets(t.Context(), map[string]string{"MigrateURI": uri}, nil, f)
 		return f.Unready
 	}
 	if why := unready("qemu+tls", "n2"); why != "" {

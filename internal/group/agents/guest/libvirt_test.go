@@ -128,6 +128,7 @@ func TestLibvirt(t *testing.T) {
 	linux := fmt.Sprintf("<kernel>%s</kernel><initrd>%s</initrd><cmdline>%s</cmdline>", kernel, initrd,
 		counterArguments)
 	a.check(errors.Join(os.WriteFile(dir+"/web.xml", fmt.Appendf(nil, testDomain, linux, disk), 0o600),
+		os.WriteFile(dir+"/other.xml", fmt.Appendf(nil, testDomain, "", makeImage(t, "raw", "other")), 0o600),
 		os.WriteFile(dir+"/bare.xml", fmt.Appendf(nil, testDomain, "", disk), 0o600)))
 	drill := agent.Call{Entry: agent.Action, Name: agent.DrillAction}
 	for _, n := range []*libvirtNode{a, b} {
@@ -211,6 +212,13 @@ func TestLibvirt(t *testing.T) {
 		t.Errorf("a move to a node without libvirt: %+v", r)
 	}
 	a.isHealthy()
+	a.virsh("define", dir+"/other.xml")
+	a.Host.Cluster = members{}
+	if r := a.ask(agent.Call{Entry: agent.Action, Name: agent.DrillAction, Nodes: []string{"n2"}}); !strings.Contains(
+		r.Unready, "it can't migrate to n2: it runs with "+disk) {
+		t.Errorf("the drill misses a file that only the running domain has: %+v", r)
+	}
+	a.virsh("define", dir+"/bare.xml")
 	if r := a.ask(agent.Call{Entry: agent.Migrate, Peer: "b"}); r.Err != "" {
 		t.Fatal(r.Err)
 	}
@@ -231,6 +239,10 @@ func TestLibvirt(t *testing.T) {
 		t.Errorf("%+v, with process groups %v", r, b.protected())
 	}
 	a.isHealthy()
+
+	t.Log("from here on, a firewall lacks libvirt's ports for the memory")
+	agenttest.Runs(t, "nft", "add table inet test; add chain inet test in { type filter hook input priority 0; }; "+
+		"add rule inet test in tcp dport 49152-49215 tcp flags syn / syn,ack reject")
 
 	t.Log("a guest that a person has paused stays so, and no longer than that")
 	moves := func(from, to *libvirtNode, want string) {

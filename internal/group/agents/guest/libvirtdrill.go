@@ -7,17 +7,20 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/virt"
 )
 
 // drillLibvirt checks that this node could start the domain, and could send it to the other members.
 func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
+	var local []string
 	err := domain{a: a}.with(ctx, func(c *virt.Domain) error {
 		for _, err := range c.Check(ctx) {
 			f.Missing("%v", err)
@@ -26,7 +29,12 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 			f.Fails("%s", autostartAdvice(a))
 		}
 		paths, err := c.Written()
+		if err != nil {
+			return err
+		}
 		drillDisks(a, paths, f)
+		attached, err := c.AttachedLive()
+		local = slices.DeleteFunc(attached, func(path string) bool { return !qemu.IsLocalFile(path) })
 		return err
 	})
 	if err != nil {
@@ -34,22 +42,28 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 	} else if len(f.Bad) == 0 {
 		f.OK("domain %s is defined here, and its memory, disks and bridges are here", a["Domain"])
 	}
-	drillTargets(ctx, a, f)
+	drillTargets(ctx, a, local, f)
 }
 
 func autostartAdvice(a map[string]string) string {
 	return "libvirt starts it when this node boots; run: virsh autostart --disable " + a["Domain"]
 }
 
-// drillTargets notes the members that libvirt could not reach. It skips nodes that are away or leave.
-func drillTargets(ctx context.Context, a map[string]string, f *host.Findings) {
+// drillTargets notes the members that libvirt could not reach. It skips nodes that are away or leave. local are
+// files of this node that only the running domain has: no other node's drill knows of them.
+func drillTargets(ctx context.Context, a map[string]string, local []string, f *host.Findings) {
 	var unreachable []string
 	for _, node := range f.Nodes {
 		if node == f.Host.Node || !isRunning(ctx, f.Host, node) {
 			continue
 		}
-		if err := reachLibvirt(ctx, migrateURI(a, node), f); err != nil {
-			unreachable = append(unreachable, fmt.Sprintf("%s: %v", agent.CannotMigrateTo(node), err))
+		err := reachLibvirt(ctx, migrateURI(a, node), f)
+		if err == nil && len(local) > 0 {
+			err = fmt.Errorf("it runs with %s, which is not on shared storage and not in its definition: detach that, "+
+				"or add it to the definition on each node", local[0])
+		}
+		if err != nil {
+			unreachable = append(unreachable, fmt.Sprintf("%s: %v", state.CannotMigrateTo(node), err))
 		}
 	}
 	if len(unreachable) > 0 {

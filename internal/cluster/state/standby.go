@@ -1,0 +1,86 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+)
+
+// Each node runs the drills of its resources by itself, and reports what it lacks. Status, dry runs and evacuations all
+// go by the judgement here.
+
+// CannotMigrate begins what a node lacks only as the source of a migration. It could start the resource all the same.
+const CannotMigrate = "it can't migrate"
+
+// CannotMigrateTo begins that report for one target.
+func CannotMigrateTo(node string) string { return CannotMigrate + " to " + node }
+
+// A Standby is a node that may have to take a group from the active node.
+type Standby struct {
+	Group        *v1.Group
+	Status       *pb.GroupStatus
+	Node, Active string
+}
+
+func (s Standby) statusOn(node string, r *v1.Resource) *v1.ResourceStatus {
+	return s.Status.GetNodes()[node].GetResources()[r.GetName()]
+}
+
+// Unready says the first thing that the node lacks to start the group; empty: nothing that is known.
+func (s Standby) Unready() string {
+	for _, r := range s.Group.GetResources() {
+		lacks := s.statusOn(s.Node, r).GetUnready()
+		if strings.HasPrefix(lacks, CannotMigrate) {
+			lacks = ""
+		}
+		if why := cmp.Or(lacks, s.OtherAccount(r), s.OtherDisk(r)); why != "" {
+			return r.GetName() + ": " + why
+		}
+	}
+	return ""
+}
+
+// CannotSend says what the node lacks to migrate the group to others; empty: nothing that is known.
+func (s Standby) CannotSend() string {
+	for _, r := range s.Group.GetResources() {
+		if lacks := s.statusOn(s.Node, r).GetUnready(); strings.HasPrefix(lacks, CannotMigrate) {
+			return r.GetName() + ": " + lacks
+		}
+	}
+	return ""
+}
+
+// OtherAccount says that a resource would run with another uid than on the active node, although the group takes its
+// files along; empty: it would not.
+func (s Standby) OtherAccount(r *v1.Resource) string {
+	here, there := s.statusOn(s.Node, r).GetAccount(), s.statusOn(s.Active, r).GetAccount()
+	if here == "" || there == "" || here == there {
+		return ""
+	}
+	bringsFiles := func(other *v1.Resource) bool {
+		return other.GetType() == "Mount" && other.GetAttributes()["FSType"] != "tmpfs"
+	}
+	if s.Group.GetParallel() || !slices.ContainsFunc(s.Group.GetResources(), bringsFiles) {
+		return ""
+	}
+	return fmt.Sprintf("user %s here, but %s on %s, where it owns the group's files", here, there, s.Active)
+}
+
+// OtherDisk says that a guest would find another disk than the one that it writes; empty: it would not.
+func (s Standby) OtherDisk(r *v1.Resource) string {
+	if s.Group.GetParallel() {
+		return ""
+	}
+	here, there := s.statusOn(s.Node, r).GetDisks(), s.statusOn(s.Active, r).GetDisks()
+	for _, path := range SortedKeys(here) {
+		if there[path] != "" && there[path] != here[path] {
+			return fmt.Sprintf("%s is not the disk that the guest writes on %s, so a failover would boot it from "+
+				"other data: use a volume or shared storage, or accept that with OwnDisks: true", path, s.Active)
+		}
+	}
+	return ""
+}
