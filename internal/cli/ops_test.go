@@ -175,9 +175,12 @@ func TestDryRunsKnowTheDrills(t *testing.T) {
 				st.GroupStatus["shop"].Nodes[c.node].Resources["shop-server"].Unready = c.unready
 			})
 			r.Do(command + " --dry-run")
-			got := r.String()
-			if !strings.Contains(got, c.want) || c.want == "" && strings.Contains(got, "is not ready") {
-				t.Errorf("want %q in\n%s", c.want, got)
+			got, want := r.String(), c.want
+			if command == "node evacuate n1" && strings.Contains(want, "n2 is not ready for") { // it takes n3 instead
+				want = "not there: n2 is not ready (shop-server: there is no /bin/shop)"
+			}
+			if !strings.Contains(got, want) || want == "" && strings.Contains(got, "is not ready") {
+				t.Errorf("want %q in\n%s", want, got)
 			}
 		}
 	}
