@@ -151,6 +151,8 @@ func TestPlannedRepairOfALogKeepsTheLinkSynchronous(t *testing.T) {
 		}
 	}
 	east.events = nil
+	east.refuses(repair, "may fail until site west has caught up")
+	repair.Force = true
 	east.do(repair)
 	east.put("db", 0, 1, 'b')
 	if events := fmt.Sprint(east.events); strings.Contains(events, "resync") {
