@@ -11,7 +11,7 @@ import (
 )
 
 // Each node runs the drills of its resources by itself, and reports what it lacks. Status, dry runs and evacuations all
-// go by the judgement here.
+// go by the judgement here. A full disk is not in the replicated state, so only status and dry runs know of it.
 
 // CannotMigrate begins what a node lacks only as the source of a migration. It could start the resource all the same.
 const CannotMigrate = "it can't migrate"
