@@ -71,14 +71,27 @@ func (r *Runtime) LinksChanged(now time.Duration) {
 	for _, name := range slices.Sorted(maps.Keys(r.groups)) {
 		for _, x := range r.groups[name].resources {
 			if x.state == online && x.typ.GetMigrate() {
-				x.drill.due = min(x.drill.due, now+drillDelay)
-				x.drill.awaited = x.drill.unready == ""
-				r.mark(x)
-				r.change(x)
+				r.doubtDrill(x, now+drillDelay)
 			}
 		}
 	}
 	r.settle(now)
+}
+
+// noteAttached repeats the drill of a running guest that has gained or lost a device, which other nodes may lack.
+func (r *Runtime) noteAttached(x *resource, now time.Duration, attached string) {
+	if attached != x.attached && x.state == online {
+		r.doubtDrill(x, now)
+	}
+	x.attached = attached
+}
+
+// doubtDrill has the drill repeated by a deadline. A good result does not count until then.
+func (r *Runtime) doubtDrill(x *resource, deadline time.Duration) {
+	x.drill.due = min(x.drill.due, deadline)
+	x.drill.awaited = x.drill.unready == ""
+	r.mark(x)
+	r.change(x)
 }
 
 // undrilled: the drill has no result yet, on a node that stands by or whose links have changed.

@@ -203,6 +203,7 @@ func (r *Runtime) monitored(x *resource, now time.Duration, res Result) {
 		x.soleCopies = fit(res.SoleCopies, maxMessage)
 		x.copying = res.Copying
 		r.warnUnguarded(x, now, res.Unguarded)
+		r.noteAttached(x, now, res.Attached)
 	}
 	// Before what it found is acted on: that may change the state, and with it these begin anew.
 	if x.phase == steady && x.asked && found != unknown {

@@ -222,8 +222,8 @@ type resource struct {
 	bidAt time.Duration
 	// ballot that the monitor under way answers.
 	ballot uint64
-	// unguarded is the last Result.Unguarded.
-	unguarded string
+	// unguarded and attached are those of the last Result.
+	unguarded, attached string
 	// warning, soleCopies and copying are those of the last monitor.
 	warning, soleCopies string
 	copying             bool

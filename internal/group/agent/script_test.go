@@ -29,7 +29,7 @@ import (
 //	remove group=NAME
 //	behave [GROUP/]RESOURCE [ENTRY=ok|err|hang|noeffect|unknown|broken|always|lies (it works, and says that it failed)] [shows=DUR] [takes=DUR (online)] [ENTRYtakes=DUR]
 //	       [watched] [unwatched] [partly] [confidence=N] [intentional] [plain] [nothingleft] [verdict=NAME|none] [info=key:value,key:value]
-//	       [lastwords=TEXT] [killedafter=LIMIT] [unguarded=TEXT] [mends (an action does, and warns)]
+//	       [lastwords=TEXT] [killedafter=LIMIT] [unguarded=TEXT] [attached=TEXT] [mends (an action does, and warns)]
 //	order GROUP intent=N want=online|offline|nothing [RESOURCE=online|offline] [takeover]
 //	      [await=NODE] [send=NODE] [receive=NODE] [sent=NODE]      its part in the move of what goes on running
 //	lease held|lost
@@ -267,6 +267,8 @@ func (w *world) behave(t *testing.T, d *datadriven.TestData, th *thing) {
 			th.says.KilledAfter = v
 		case "mends":
 			th.says.Mended = true
+		case "attached":
+			th.says.Attached = v
 		case "unguarded":
 			th.says.Unguarded = v
 		case "nothingleft":

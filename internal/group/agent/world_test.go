@@ -499,6 +499,7 @@ func (w *world) complete(p completion) {
 	}
 	res.LastWords, res.Log = th.says.LastWords, th.says.Log
 	res.KilledAfter, res.Unguarded = th.says.KilledAfter, th.says.Unguarded
+	res.Attached = th.says.Attached
 	if p.call.Entry == Action && th.says.Mended {
 		res.Mended, res.Warnings = true, []Warning{{"resource.data-discarded", "it was made anew"}}
 	}

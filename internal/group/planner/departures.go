@@ -3,6 +3,7 @@ package planner
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -129,13 +130,14 @@ func (w *work) movesLive(h *spot, evacuation uint64) bool {
 	case w.notClear(to) != "":
 		return false
 	}
+	w.book.MigratesAgain = w.book.GetEvacuation() == evacuation
 	w.book.MigratesTo, w.book.Stayed, w.book.Evacuation = to.node, "", evacuation
 	w.depart(h)
 	return true
 }
 
-// leavesLive migrates the instance off a node that is being stopped. After a failure it is stopped and started like
-// any other: its node goes in any case.
+// leavesLive migrates the instance off a node that is being stopped. It tries twice, since another link or another
+// target may work. Then the instance is stopped and started like any other: its node goes in any case.
 func (w *work) leavesLive(h *spot) bool {
 	i := slices.IndexFunc(w.stops, func(s *nodeStop) bool { return s.op.GetNode() == h.node })
 	switch {
@@ -143,10 +145,25 @@ func (w *work) leavesLive(h *spot) bool {
 		return true
 	case w.runningOperation().GetKind() == opMigrate && w.awaited() != nil:
 		return true // an administrator moves it already
-	case i < 0 || w.book.GetParting() != "" || w.departing(h) || w.book.GetEvacuation() == w.stops[i].op.GetId():
+	case i < 0 || w.book.GetParting() != "" || w.departing(h):
 		return false
 	}
-	return w.movesLive(h, w.stops[i].op.GetId())
+	b, stop := w.book, w.stops[i].op.GetId()
+	switch {
+	case b.GetEvacuation() != stop:
+	case b.GetStayed() == "":
+		return false
+	case !w.backAfterMigration(h):
+		return true
+	case b.GetMigratesAgain() || strings.Contains(b.GetStayed(), state.Cancelled):
+		return false
+	}
+	return w.movesLive(h, stop)
+}
+
+// backAfterMigration: the source has followed the order that ended a failed migration.
+func (w *work) backAfterMigration(h *spot) bool {
+	return h.order == nil && h.confirmed() && len(h.moving) == 0 && !h.takes(send)
 }
 
 // servesGuest says which guest needs this group on a node that is being stopped; empty: none does. The group must not

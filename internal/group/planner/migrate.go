@@ -296,7 +296,7 @@ func (w *work) inherit() bool {
 		return true
 	}
 	if come {
-		w.bring(to, nil, fmt.Sprintf("an administrator moved %s there from %s while it ran", g, from))
+		w.bring(to, nil, fmt.Sprintf("%s has moved there from %s while it ran", g, from))
 		to.order.Migration = &statepb.Migration{Step: receive, Peer: from}
 		w.book.FailedOver = false
 		return true

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/digitalocean/go-libvirt"
 	"github.com/digitalocean/go-libvirt/socket/dialers"
@@ -211,31 +212,48 @@ func (d *Domain) Execute(_ context.Context, command string, arguments, out any) 
 	return json.Unmarshal([]byte(answer[0]), &struct{ Return any }{out})
 }
 
-// Follow calls changed when the domain's state changes, and rebooted when it resets, until the connection ends.
+// Follow calls changed when the domain's state or devices change, and rebooted when it resets, until the connection
+// ends.
 func (d *Domain) Follow(ctx context.Context, changed, rebooted func()) error {
-	states, err := d.l.SubscribeEvents(ctx, libvirt.DomainEventIDLifecycle, nil)
-	if err != nil {
-		return err
-	}
-	resets, err := d.l.SubscribeEvents(ctx, libvirt.DomainEventIDReboot, nil)
-	if err != nil {
-		d.hangUp()
-	}
-	for states != nil || resets != nil {
-		select {
-		case e, open := <-states:
-			if !open {
-				states = nil
-			} else if m, ok := e.(*libvirt.DomainEventCallbackLifecycleMsg); ok && m.Msg.Dom.Name == d.id.Name {
-				changed()
-			}
-		case e, open := <-resets:
-			if !open {
-				resets = nil
-			} else if m, ok := e.(*libvirt.DomainEventCallbackRebootMsg); ok && m.Msg.Dom.Name == d.id.Name {
-				rebooted()
-			}
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	for _, kind := range []libvirt.DomainEventID{
+		libvirt.DomainEventIDLifecycle, libvirt.DomainEventIDReboot,
+		libvirt.DomainEventIDDeviceAdded, libvirt.DomainEventIDDeviceRemoved, libvirt.DomainEventIDTrayChange,
+	} {
+		events, err := d.l.SubscribeEvents(ctx, kind, nil)
+		if err != nil {
+			d.hangUp()
+			return err
 		}
+		tell := changed
+		if kind == libvirt.DomainEventIDReboot {
+			tell = rebooted
+		}
+		readers.Go(func() {
+			for event := range events {
+				if domainOf(event) == d.id.Name {
+					tell()
+				}
+			}
+		})
 	}
-	return err
+	return nil
+}
+
+// domainOf names the domain that an event is about.
+func domainOf(event any) string {
+	switch e := event.(type) {
+	case *libvirt.DomainEventCallbackLifecycleMsg:
+		return e.Msg.Dom.Name
+	case *libvirt.DomainEventCallbackRebootMsg:
+		return e.Msg.Dom.Name
+	case *libvirt.DomainEventCallbackDeviceAddedMsg:
+		return e.Dom.Name
+	case *libvirt.DomainEventCallbackDeviceRemovedMsg:
+		return e.Msg.Dom.Name
+	case *libvirt.DomainEventCallbackTrayChangeMsg:
+		return e.Msg.Dom.Name
+	}
+	return ""
 }

@@ -3321,6 +3321,8 @@ type Instance struct {
 	MigratesTo string `protobuf:"bytes,80,opt,name=migrates_to,json=migratesTo,proto3" json:"migrates_to,omitempty"`
 	// Why its last migration has failed; empty: it has not.
 	Stayed string `protobuf:"bytes,81,opt,name=stayed,proto3" json:"stayed,omitempty"`
+	// The stop of its node has begun a second migration, after the first had failed.
+	MigratesAgain bool `protobuf:"varint,82,opt,name=migrates_again,json=migratesAgain,proto3" json:"migrates_again,omitempty"`
 	// Of a leader group: the open ballot, 0 if none is, and the reading of clock_ms when it opened.
 	Ballot   uint64 `protobuf:"varint,40,opt,name=ballot,proto3" json:"ballot,omitempty"`
 	BallotMs int64  `protobuf:"varint,41,opt,name=ballot_ms,json=ballotMs,proto3" json:"ballot_ms,omitempty"`
@@ -3618,6 +3620,13 @@ func (x *Instance) GetStayed() string {
 		return x.Stayed
 	}
 	return ""
+}
+
+func (x *Instance) GetMigratesAgain() bool {
+	if x != nil {
+		return x.MigratesAgain
+	}
+	return false
 }
 
 func (x *Instance) GetBallot() uint64 {
@@ -9512,7 +9521,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.state.v1.InstanceR\x05value:\x028\x01\x1a;\n" +
 	"\rDisabledEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\x97\v\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xbe\v\n" +
 	"\bInstance\x12\x14\n" +
 	"\x05tried\x18\x02 \x03(\tR\x05tried\x12\x1f\n" +
 	"\vlast_online\x18\x03 \x01(\tR\n" +
@@ -9561,7 +9570,8 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"evacuation\x12\x1f\n" +
 	"\vmigrates_to\x18P \x01(\tR\n" +
 	"migratesTo\x12\x16\n" +
-	"\x06stayed\x18Q \x01(\tR\x06stayed\x12\x16\n" +
+	"\x06stayed\x18Q \x01(\tR\x06stayed\x12%\n" +
+	"\x0emigrates_again\x18R \x01(\bR\rmigratesAgain\x12\x16\n" +
 	"\x06ballot\x18( \x01(\x04R\x06ballot\x12\x1b\n" +
 	"\tballot_ms\x18) \x01(\x03R\bballotMs\x12\x1e\n" +
 	"\n" +

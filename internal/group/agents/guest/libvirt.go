@@ -248,6 +248,7 @@ func (d domain) migrate(ctx context.Context, call agent.Call) error {
 func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 	var state string
 	var autostarts bool
+	var attached []string
 	var p host.Process
 	var err error
 	// libvirt takes a moment to notice that QEMU has begun or ended.
@@ -255,6 +256,9 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 		err = d.briefly(ctx, func(c *virt.Domain) (err error) {
 			state, err = c.State()
 			autostarts = c.Autostarts()
+			if state == "running" {
+				attached, _ = c.AttachedLive() // the drill reports a failure
+			}
 			return err
 		})
 		p = d.process()
@@ -275,6 +279,7 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 	if err == nil {
 		links.Of(d.Host).of(d.Key()).follow(d.Host.Context(), d.open, func() { d.Host.Notice(d.Key(), "") })
 	}
+	r.Attached = strings.Join(attached, "\n")
 	if autostarts {
 		r.Unguarded = autostartAdvice(d.a)
 	}
