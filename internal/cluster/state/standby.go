@@ -19,6 +19,10 @@ const CannotMigrate = "it can't migrate"
 // CannotMigrateTo begins that report for one target.
 func CannotMigrateTo(node string) string { return CannotMigrate + " to " + node }
 
+// CannotMigrateAsItIs begins it for a guest that no node could take live, because of its devices or its state. That may
+// be intended, so only dry runs tell it.
+const CannotMigrateAsItIs = CannotMigrate + " as it is"
+
 // A Standby is a node that may have to take a group from the active node.
 type Standby struct {
 	Group        *v1.Group

@@ -230,7 +230,7 @@ type Result struct {
 	Warnings []Warning
 	// Mended, of an action: it has removed what made the resource fail, so a fault is cleared.
 	Mended bool
-	// Attached, of a monitor, names what a running guest has beyond its definition. A change repeats the drill.
+	// Attached, of a monitor, names what may keep a running guest from migrating. A change repeats the drill.
 	Attached string
 	// Unguarded, of a monitor, says what else on this node may start the service, and how to prevent that.
 	Unguarded string

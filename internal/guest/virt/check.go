@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/digitalocean/go-libvirt"
@@ -28,6 +29,7 @@ type definition struct {
 	Emulator string `xml:"devices>emulator"`
 	Disks    []disk `xml:"devices>disk"`
 	Cards    []card `xml:"devices>interface>source"`
+	hostDevices
 }
 
 type disk struct {
@@ -47,6 +49,7 @@ type disk struct {
 type card struct {
 	Bridge  string `xml:"bridge,attr"`
 	Network string `xml:"network,attr"`
+	Dev     string `xml:"dev,attr"`
 }
 
 // definition of the next start.
@@ -104,6 +107,7 @@ func (d *Domain) Check(ctx context.Context) []error {
 	for _, card := range def.Cards {
 		errs = append(errs, d.checkCard(card))
 	}
+	errs = append(errs, def.hostDevices.check()...)
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 
@@ -142,6 +146,9 @@ func (d *Domain) checkCard(c card) error {
 			return fmt.Errorf("the network %s of libvirt is not active: run virsh net-start %[1]s", c.Network)
 		}
 		return nil
+	}
+	if _, err := net.InterfaceByName(c.Dev); c.Dev != "" && !filepath.IsAbs(c.Dev) && err != nil {
+		return fmt.Errorf("this node has no network card %s", c.Dev)
 	}
 	// It may be a bridge of Open vSwitch.
 	if _, err := net.InterfaceByName(c.Bridge); c.Bridge != "" && err != nil {

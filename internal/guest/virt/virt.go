@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -157,13 +158,20 @@ func (d *Domain) Migrate(uri string, bandwidth uint64) error {
 	const how = libvirt.MigrateLive | libvirt.MigratePeer2peer | libvirt.MigratePaused | libvirt.MigrateAutoConverge |
 		libvirt.MigrateAbortOnError
 	_, err := d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, limits, nil, how)
-	// The memory takes a port of its own, which firewalls often lack. The connection to the other libvirt is slower,
-	// but has just worked. libvirt has no code of its own for this error.
-	if err != nil && strings.Contains(err.Error(), "unable to connect to server at") {
+	if lacksOwnConnection(err) {
 		_, err = d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, limits, nil,
 			how|libvirt.MigrateTunnelled)
 	}
 	return err
+}
+
+// lacksOwnConnection says whether a migration has failed for want of the memory's own connection. That goes to the name
+// which the target gives itself, and to a port which firewalls often lack. The connection to the other libvirt is
+// slower, but has just worked. libvirt has no codes of its own for these errors.
+func lacksOwnConnection(err error) bool {
+	return err != nil && slices.ContainsFunc([]string{
+		"unable to connect to server at", "Unable to resolve address", "hostname on destination resolved to localhost",
+	}, func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 
 // pauseMark is the namespace of an element in the metadata of a running domain, which migrates with it.

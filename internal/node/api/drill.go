@@ -14,6 +14,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 )
@@ -115,7 +116,8 @@ func (d *drill) sender(ctx context.Context) {
 		if err != nil {
 			l = d.look
 		}
-		if why := l.GetGroupStatus()[group].GetNodes()[active].GetResources()[r.GetName()].GetUnready(); why != "" {
+		why := l.GetGroupStatus()[group].GetNodes()[active].GetResources()[r.GetName()].GetUnready()
+		if why != "" && !strings.HasPrefix(why, state.CannotMigrateAsItIs) {
 			d.found("sender", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, "on "+active+", "+why)
 		}
 	}

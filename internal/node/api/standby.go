@@ -53,7 +53,7 @@ func (l *look) judgeStandbys() (found []finding) {
 		for _, node := range g.GetSystemList() {
 			if why := l.unready(g, node); why != "" {
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready for %s: %s", node, name, why)})
-			} else if why := l.cannotSend(g, node); why != "" {
+			} else if why := l.cannotSend(g, node); why != "" && !strings.Contains(why, state.CannotMigrateAsItIs) {
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready to send %s: %s", node, name, why)})
 			}
 		}
@@ -116,7 +116,8 @@ func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []strin
 				all = append(all, fmt.Sprintf("it is not known yet whether %s can send %s", m.GetBefore(), g.GetName()))
 			}
 			why := l.cannotSend(g, m.GetBefore())
-			if sourcesLive && strings.Contains(why, state.CannotMigrateTo(node)+":") {
+			stuck := strings.Contains(why, state.CannotMigrateAsItIs)
+			if sourcesLive && (stuck || strings.Contains(why, state.CannotMigrateTo(node)+":")) {
 				all = append(all, fmt.Sprintf("%s is not ready to send %s: %s", m.GetBefore(), g.GetName(), why))
 			}
 		}

@@ -258,6 +258,7 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 			autostarts = c.Autostarts()
 			if state == "running" {
 				attached, _ = c.AttachedLive() // the drill reports a failure
+				attached = append(attached, c.Tie())
 			}
 			return err
 		})

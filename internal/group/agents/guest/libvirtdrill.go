@@ -21,6 +21,7 @@ import (
 // drillLibvirt checks that this node could start the domain, and could send it to the other members.
 func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 	var local []string
+	var tie string
 	err := domain{a: a}.with(ctx, func(c *virt.Domain) error {
 		for _, err := range c.Check(ctx) {
 			f.Missing("%v", err)
@@ -33,6 +34,7 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 			return err
 		}
 		drillDisks(a, paths, f)
+		tie = c.Tie()
 		attached, err := c.AttachedLive()
 		local = slices.DeleteFunc(attached, func(path string) bool { return !qemu.IsLocalFile(path) })
 		return err
@@ -41,6 +43,11 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		f.Missing("%v", err)
 	} else if len(f.Bad) == 0 {
 		f.OK("domain %s is defined here, and its memory, disks and bridges are here", a["Domain"])
+	}
+	if tie != "" {
+		f.Unready = state.CannotMigrateAsItIs + ": it has " + tie
+		f.OK("a failover or reboot boots it anew: %s", f.Unready)
+		return
 	}
 	drillTargets(ctx, a, local, f)
 }

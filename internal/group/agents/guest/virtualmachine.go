@@ -279,6 +279,7 @@ func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
 		r.Warning = m.tendHardware(ctx, call)
 	default:
 		r = m.guest().paused(state)
+		r.Attached = state
 	}
 	if !main.Alive() {
 		return m.ended(ctx)

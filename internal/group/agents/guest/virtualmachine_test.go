@@ -190,6 +190,9 @@ func TestVirtualMachineLife(t *testing.T) {
 	t.Log("a person pauses it")
 	g.admin("stop")
 	g.becomes(repair, agenttest.Online, 20, "paused")
+	if r := g.ask(agent.Call{Entry: agent.Action, Name: agent.DrillAction}); !strings.Contains(r.Unready, "is paused") {
+		t.Errorf("the drill does not say that a paused guest can't migrate: %+v", r)
+	}
 	g.admin("cont")
 
 	t.Log("its application dies, and is restarted only when that is allowed")

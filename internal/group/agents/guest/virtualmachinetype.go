@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -178,6 +179,11 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 		d.Missing("%v", err)
 	}
 	drillDisks(a, m.config.Written(), d)
+	if m.Record().Main.Alive() && m.Record().Stage == "" {
+		if now, err := m.status(ctx); err == nil && now != "running" {
+			d.Unready = fmt.Sprintf("%s: the guest is %s", state.CannotMigrateAsItIs, now)
+		}
+	}
 	switch {
 	case len(d.Bad) > 0:
 	case m.usesKVM():
