@@ -13,7 +13,7 @@ ALL ?=
 export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
-.PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest
+.PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
 .PHONY: console console-pictures bench-console bench-all
 
@@ -41,6 +41,9 @@ demo-replica: build ## two sites; the link fails, the log overflows, a site lose
 demo-guest: build ## a virtual machine moves while a client reads, and its target and its node die; then a container
 	./bin/holdfast lab demo-guest
 	./bin/holdfast lab demo-container
+
+demo-fs: build ## three nodes write to one directory and one SQLite database; power, a pause and killed daemons
+	./bin/holdfast lab demo-fs
 
 demo-volume: build ## a mirrored volume on three disks; its daemons are killed, a disk fails and is replaced
 	./bin/holdfast lab demo-volume
@@ -78,6 +81,10 @@ test-arm64: ## as root: builds the arm64 package, and runs it and the tests of t
 test-import: ## as root: imports nine sample clusters, runs each in a lab, and kills a node
 	$(GO) run ./internal/dev/testrun -only needs
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
+
+test-fs: ## as root: ROUNDS=N of overlapping faults under a cluster file system, from SEED or from a fresh one
+	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \
+		-fs-rounds $(or $(ROUNDS),200) -first $(or $(SEED),$$(date +%s))
 
 test-upgrade: ## as root: upgrades under load from both releases; FROM=all adds each later format; or FROM="COMMIT ..."
 	$(GO) run ./internal/dev/testrun -only needs
@@ -129,6 +136,9 @@ sim-databases: ## SEEDS=N seeds of a database that replicates by itself, from SE
 sim-snapshots: ## SEEDS=N seeds of snapshots from SEED on, or from a fresh one: the whole manager, then the layer alone
 	$(GO) test ./internal/volume/manager -run SnapshotSimulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 	$(GO) test ./internal/volume/snapshot -run RandomHistories -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
+
+sim-fs: ## SEEDS=N seeds of a cluster file system from SEED on, or from a fresh one
+	$(GO) test ./internal/dev/sim/files -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 
 sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh one
 	$(GO) test ./internal/volume/replica -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)

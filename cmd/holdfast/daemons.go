@@ -9,8 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/clusterd"
+	"github.com/holdfast-ha/holdfast/internal/node/fsd"
 	"github.com/holdfast-ha/holdfast/internal/node/guardd"
 	"github.com/holdfast-ha/holdfast/internal/node/iod"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
@@ -81,7 +83,30 @@ func daemons() []*cobra.Command {
 			protect()
 			return vold.Run(ctx, vold.Options{StateDir: stateDir, RunDir: runDir})
 		})
-	return []*cobra.Command{guard, clusterd, volumed, iod, vold, helper}
+	return []*cobra.Command{
+		guard, clusterd, volumed, iod, vold, helper,
+		fsDaemon(mountdir.Keeper, "Hold a mount of a cluster file system; a CFSMount resource starts it", fsd.Keep),
+		fsDaemon(mountdir.Client, "Answer the kernel for such a mount; fs-keeper starts it", fsd.Answer),
+		fsDaemon(mountdir.Server, "Serve a cluster file system when the node is chosen; fs-keeper starts it", fsd.Serve),
+	}
+}
+
+// fsDaemon is one of the daemons of a cluster file system's mount.
+func fsDaemon(name, short string, run func(context.Context, fsd.Options) error) *cobra.Command {
+	var c *cobra.Command
+	c = daemon(name, short, func(ctx context.Context, stateDir, runDir string) error {
+		if name == mountdir.Keeper { // the others inherit both
+			if err := keeper.BecomeFlusher(); err != nil {
+				slog.Warn(err.Error())
+			}
+			protect()
+		}
+		ctx, stop := supervise.Signals(context.WithoutCancel(ctx))
+		defer stop()
+		return run(ctx, fsd.Options{StateDir: stateDir, RunDir: runDir, Volume: c.Flags().Arg(0)})
+	})
+	c.Use, c.Args, c.Hidden = name+" GROUP/VOLUME", cobra.ExactArgs(1), true
+	return c
 }
 
 // protect a daemon of the volumes from the lack of memory.

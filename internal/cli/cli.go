@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/clustercmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/vxvm"
+	"github.com/holdfast-ha/holdfast/internal/cli/fscmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/groupcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/guestcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -64,7 +65,7 @@ func rootCommand(a *kit.App, more ...*cobra.Command) *cobra.Command {
 	root := a.NewRoot(slices.Concat(
 		[]*cobra.Command{
 			a.OperationCommand(), versionCommand(a), setupcmd.Command(a), upgradecmd.Command(a), topcmd.Command(a),
-			guestcmd.Command(a), replicacmd.Command(a), vxvm.VxdmpadmCommand(a),
+			guestcmd.Command(a), replicacmd.Command(a), fscmd.Command(a), vxvm.VxdmpadmCommand(a),
 		},
 		clustercmd.Commands(a),
 		groupcmd.Commands(a),

@@ -14,7 +14,7 @@ var sections = []struct{ title, commands string }{
 	{"Configuration", "setup upgrade apply diff export import user notifier compat"},
 	{"Service", "group resource type package signal guest"},
 	{"Cluster", "cluster node link quorum lockdisk fence"},
-	{"Storage", "disk dg volume plex volset snapshot replica path task inspect"},
+	{"Storage", "disk dg volume plex volset fs snapshot replica path task inspect"},
 	{"Daemon", "guard clusterd volumed vold iod arbiter"},
 }
 

@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
@@ -95,7 +97,28 @@ func (c cgroup) freeze(frozen bool) error {
 	if err := c.write("cgroup.freeze", v); err != nil {
 		return err
 	}
-	return c.await("frozen", frozen, 5*time.Second)
+	const step, limit = 100 * time.Millisecond, 5 * time.Second
+	for waited := step; ; waited += step {
+		// A thread that waits for a frozen FUSE daemon never counts as frozen, and never runs either.
+		if err := c.await("frozen", frozen, step); err == nil || frozen && !c.runs() {
+			return nil
+		} else if waited >= limit {
+			return fmt.Errorf("%s does not freeze or thaw within %v", c, limit)
+		}
+	}
+}
+
+// runs says whether any thread in it can run.
+func (c cgroup) runs() bool {
+	for _, pid := range c.processes() {
+		threads, _ := procfs.AllThreads(pid) // it may have ended
+		for _, thread := range threads {
+			if stat, err := thread.Stat(); err == nil && stat.State == "R" {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // remove kills what is left in it and removes it with all below.

@@ -26,6 +26,7 @@ type Client struct {
 	explain   v1.ExplainServiceClient
 	events    v1.EventServiceClient
 	operation v1.OperationServiceClient
+	clusterFS v1.ClusterFSServiceClient
 	volumes   v1.VolumeServiceClient
 	replicas  v1.ReplicaServiceClient
 }
@@ -47,6 +48,7 @@ func (l *Lab) Client(node string) (*Client, error) {
 		explain:   v1.NewExplainServiceClient(h, base),
 		events:    v1.NewEventServiceClient(h, base),
 		operation: v1.NewOperationServiceClient(h, base),
+		clusterFS: v1.NewClusterFSServiceClient(h, base),
 		volumes:   v1.NewVolumeServiceClient(vold, base),
 		replicas:  v1.NewReplicaServiceClient(vold, base),
 	}, nil
@@ -114,6 +116,22 @@ func (c *Client) Volume(ctx context.Context, name string) (*v1.VolumeInfo, error
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
 	return r.Msg.Volume, nil
+}
+
+// ClusterFS is the cluster file system on a volume.
+func (c *Client) ClusterFS(ctx context.Context, volume string) (*v1.ClusterFS, error) {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	r, err := c.clusterFS.List(ctx, connect.NewRequest(&v1.ListClusterFSRequest{}))
+	if err != nil {
+		return nil, fmt.Errorf("node %s: %w", c.node, err)
+	}
+	for _, fs := range r.Msg.GetFileSystems() {
+		if fs.GetVolume() == volume {
+			return fs, nil
+		}
+	}
+	return nil, fmt.Errorf("node %s knows no file system %s", c.node, volume)
 }
 
 // Replica is the only one of a disk group, as the node's site knows it.

@@ -36,6 +36,9 @@ func TestMain(m *testing.M) {
 		case "hear": // one datagram
 			hear(os.Args[3])
 			return
+		case "use-fs": // a cluster file system
+			useFS(os.Args[3], os.Args[4])
+			return
 		case "count", "read-count": // in a block of a device
 			at, err := strconv.ParseInt(os.Args[4], 10, 64)
 			if err == nil {

@@ -17,6 +17,10 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
+	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 )
 
 // NodeState is what a node of a lab is, as a machine.
@@ -153,6 +157,7 @@ func (l *Lab) powerOff(p *nodePlan, r *nodeRecord) error {
 	defer keepMounts(r)()
 	var errs []error
 	if p.Netns != "" {
+		clusterMounts(r)()
 		errs = append(errs, cgroup(p.Cgroup).remove(), unplug(&l.rec.Plan, p.Netns, p.Ports))
 	} else {
 		errs = append(errs, l.killPlain(p, r))
@@ -169,6 +174,28 @@ func keepMounts(r *nodeRecord) (release func()) {
 		return func() {} // it is off
 	}
 	return func() { _ = f.Close() }
+}
+
+// clusterMounts finds a node's mounts of cluster file systems. They must be aborted when it is off: a keeper that was
+// killed while it waited for its client would keep them, and itself, for ever.
+func clusterMounts(r *nodeRecord) (abort func()) {
+	var all []mounts.Mount
+	if r.Init.alive() {
+		all, _ = mounts.Read(fmt.Sprintf("/proc/%d/mountinfo", r.Init.PID)) // it may have ended
+	}
+	return func() {
+		for _, m := range all {
+			if m.FSType == "fuse."+clusterfs.Subtype && !ownMount(m) {
+				_ = fuse.Abort(m.Device())
+			}
+		}
+	}
+}
+
+// ownMount says whether the machine itself has a mount, which the node has only inherited.
+func ownMount(m mounts.Mount) bool {
+	own, _ := mounts.Read(mounts.Own)
+	return slices.ContainsFunc(own, func(o mounts.Mount) bool { return o.Device() == m.Device() })
 }
 
 // killPlain ends a loopback node: the tree of its first process, then orphans.
@@ -213,9 +240,11 @@ func (l *Lab) Kill(name string) (time.Duration, error) {
 		if err := setPorts(&l.rec.Plan, p, allLinks(p), false); err != nil {
 			return err
 		}
+		abort := clusterMounts(r)
 		if err := cgroup(p.Cgroup).kill(); err != nil {
 			return fmt.Errorf("kill node %s: %w", name, err)
 		}
+		abort()
 		return l.powerOff(p, r)
 	})
 	return at, err

@@ -17,6 +17,12 @@ import (
 
 // mayDetach refuses what could not be taken up again as it was left.
 func (a *applier) mayDetach(node string) *Refused {
+	for _, volume := range SortedKeys(a.s.GetMounted()) {
+		if SessionOf(a.s.Mounted[volume], node) != nil {
+			return refuse(CodeConflict, "%s mounts the cluster file system %s, which does not work without the "+
+				"cluster: run holdfast fs unmount %[2]s --nodes %[1]s first", node, volume)
+		}
+	}
 	for _, name := range SortedKeys(a.s.GroupStatus) {
 		gs := a.s.GroupStatus[name]
 		if gs.GetMaintenance() == node {

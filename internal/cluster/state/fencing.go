@@ -176,6 +176,7 @@ func (a *applier) stopped(node string, p pb.Proof) {
 	}
 	a.settleFence(node)
 	a.loseCopies(node, DetachedOn(a.s, node))
+	a.endSessionsOf(node)
 	a.planChanged()
 	how := map[pb.Proof]string{
 		pb.Proof_PROOF_GOODBYE:   "its guard said so",

@@ -85,6 +85,7 @@ func (a *applier) guardStarted(c *pb.GuardStarted) *Refused {
 	if c.GetRebooted() {
 		a.forgetGroups(c.GetNode())
 		a.loseCopies(c.GetNode(), nil)
+		a.endSessionsOf(c.GetNode())
 		a.endMaintenances(c.GetNode(), "the node was started again")
 		a.endActions(c.GetNode())
 		a.status(c.GetNode()).Reset_ = ""
@@ -287,6 +288,7 @@ func (a *applier) leave(c *pb.Leave) *Refused {
 		}
 		a.loseCopies(c.GetNode(), nil)
 	}
+	a.endSessionsOf(c.GetNode())
 	a.endNodeStops(c.GetNode(), v1.OperationState_OPERATION_STATE_DONE, c.GetNode()+" has left the cluster")
 	a.nodeTrigger("sysoffline", c.GetNode(), "EXITED")
 	if c.GetResignedRaftId() != 0 {

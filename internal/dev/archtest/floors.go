@@ -63,6 +63,14 @@ var folders = []folder{
 			"peer",
 			"arbiter",
 		}},
+	{path: "internal/clusterfs", why: "the cores of the cluster file system know neither kernel nor cluster",
+		floors: []string{
+			"fspb live",
+			".",
+			"locks link mountdir",
+			"client server xfs",
+			"store fusefs",
+		}},
 	{path: "internal/group", why: "deciding and doing know the state, and not each other",
 		floors: []string{
 			"planner agent attr",
@@ -89,7 +97,7 @@ var folders = []folder{
 		floors: []string{
 			"kit top",
 			"volumecmd guestcmd arbitercmd inspectcmd lockdiskcmd compat/tool",
-			"replicacmd",
+			"replicacmd fscmd",
 			"groupcmd",
 			"clustercmd",
 			"setupcmd upgradecmd topcmd compat/vcs compat/serviceguard compat/pacemaker compat/vxvm",
@@ -111,6 +119,9 @@ var cores = []string{
 	"internal/cluster/witness",
 	"internal/cluster/lockdisk",
 	"internal/cluster/notify",
+	"internal/clusterfs/locks",
+	"internal/clusterfs/client",
+	"internal/clusterfs/server",
 	"internal/group/planner",
 	"internal/group/agent",
 	"internal/volume/block",
@@ -135,6 +146,7 @@ var cores = []string{
 	"internal/node/engine",
 	"internal/dev/sim",
 	"internal/dev/sim/volumes",
+	"internal/dev/sim/files",
 }
 
 // forbiddenImports of cores, trees included.

@@ -20,6 +20,8 @@ type Options struct {
 	Node string
 	// RunDir holds records; it is gone after a reboot. No other node may use it.
 	RunDir string
+	// StateDir has the node's identity, for the daemons that agents start.
+	StateDir string
 	// LogDir holds what services print, and outlives a reboot. Empty: a directory in RunDir.
 	LogDir string
 	// AttachedDir holds notes of the volumes that resources have attached, and outlives a reboot. Empty: in RunDir.
@@ -30,7 +32,8 @@ type Options struct {
 	OCFRoot string
 	// APISocket is where this node serves its API.
 	APISocket string
-	// Program answers the commands of Pacemaker that promotable agents call. Empty: this one.
+	// Program answers the commands of Pacemaker that promotable agents call, and has the daemons of cluster file
+	// systems. Empty: this one.
 	Program string
 	// Cluster may be nil: then no promotable OCF resource starts.
 	Cluster Cluster

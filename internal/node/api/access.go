@@ -97,6 +97,9 @@ var permissions = map[string]permission{
 	"DocumentService/Parse": {guest, someone},
 	"DocumentService/Print": {guest, someone},
 
+	"ClusterFSService/List":  {guest, cluster},
+	"ClusterFSService/Watch": {guest, cluster},
+
 	// What volumes.go passes on to vold.
 	"DiskGroupService/List":        {guest, cluster},
 	"DiskGroupService/Show":        {guest, cluster},
@@ -230,8 +233,9 @@ func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		resp, err := next(ctx, req)
 		if err != nil {
 			// Daemons repeat what fails, and report it themselves.
-			if audit.Changes(req) && !strings.HasPrefix(procedureName(req.Spec()), "MonitorService/") &&
-				!fromAgent(ctx, req) {
+			name := procedureName(req.Spec())
+			ofDaemon := strings.HasPrefix(name, "MonitorService/") || name == "ClusterFSService/Change"
+			if audit.Changes(req) && !ofDaemon && !fromAgent(ctx, req) {
 				a.s.noteMishap(ctx, auditOf(ctx, req.Spec(), req.Any()), err)
 			}
 			return nil, err

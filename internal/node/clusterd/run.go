@@ -177,7 +177,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 		Look:    n.look, MayStart: n.mayStart, Guard: n.protectNow, Cluster: forAgents{&backend{n}},
 		OpenStream: func(ctx context.Context, node string) (net.Conn, error) { return transport.OpenStream(ctx, node) },
 		ToolDir:    filepath.Join(n.o.StateDir, "ocf"), APISocket: filepath.Join(n.o.RunDir, APISocket),
-		AttachedDir: filepath.Join(n.o.StateDir, identity.DirAttached),
+		AttachedDir: filepath.Join(n.o.StateDir, identity.DirAttached), StateDir: n.o.StateDir,
 		Vold: host.VolumeDaemon{
 			Process: func() int { return keeper.Vold(n.o.RunDir) },
 			Keeper:  func() int { return keeper.Process(n.o.RunDir) },

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/linux/rights"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpb"
 )
 
@@ -80,35 +81,18 @@ func (p packets) send(m proto.Message, files []int) error {
 	if err != nil {
 		return err
 	}
-	var rights []byte
-	if len(files) > 0 {
-		rights = unix.UnixRights(files...)
-	}
 	_ = p.SetWriteDeadline(time.Now().Add(ioLimit))
-	_, _, err = p.WriteMsgUnix(b, rights, nil)
-	return err
+	return rights.Send(p.UnixConn, b, files...)
 }
 
 func (p packets) receive(m proto.Message) (files []int, err error) {
-	b, rights := make([]byte, maxPacket), make([]byte, unix.CmsgSpace(4*MaxFiles))
-	n, rn, flags, _, err := p.ReadMsgUnix(b, rights)
+	b := make([]byte, maxPacket)
+	n, files, err := rights.Receive(p.UnixConn, b, MaxFiles)
 	if err != nil {
 		return nil, err
 	}
-	if n == 0 {
-		return nil, net.ErrClosed
-	}
-	messages, err := unix.ParseSocketControlMessage(rights[:rn])
-	for _, c := range messages {
-		fds, perr := unix.ParseUnixRights(&c)
-		err = errors.Join(err, perr)
-		files = append(files, fds...)
-	}
-	if flags&(unix.MSG_TRUNC|unix.MSG_CTRUNC) != 0 {
-		err = errors.Join(err, errors.New("keeper: a message is too long"))
-	}
-	if err = errors.Join(err, proto.Unmarshal(b[:n], m)); err != nil {
-		_ = Item{Files: files}.Close()
+	if err := proto.Unmarshal(b[:n], m); err != nil {
+		rights.Close(files)
 		return nil, err
 	}
 	return files, nil

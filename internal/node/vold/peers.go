@@ -80,9 +80,9 @@ func (p *peers) Admit(view *v1.ClusterView) error {
 		if p.servers[address] != nil {
 			continue
 		}
-		l, err := tls.Listen("tcp", address, p.serverTLS())
+		l, err := net.Listen("tcp", address)
 		if faults = append(faults, err); err == nil {
-			p.servers[address] = p.serve(l)
+			p.servers[address] = p.serve(tls.NewListener(sharePort(l, p.RunDir), p.serverTLS()))
 		}
 	}
 	return errors.Join(faults...)

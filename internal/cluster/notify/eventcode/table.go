@@ -31,6 +31,12 @@ var Table = []Code{
 	{"fence.storage", one(warning), "A lost node was cut off from its storage; it may still run.",
 		"Restart it before it gets its storage back."},
 
+	{"fs.expelled", one(failure), "A node loses its mount of a cluster file system, and its programs there end.",
+		"The message says why. The node mounts it again; `holdfast fs show` tells whether that has worked."},
+	{"fs.resigned", one(failure), "The server of a cluster file system has met an I/O error, and another takes over.",
+		"Check the volume with `holdfast volume show`, and the node's kernel log for XFS."},
+	{"fs.served", one(information), "A node has begun to serve a cluster file system.", ""},
+
 	{"group.admin-wait-cleared", one(information), "An administrator released a group or resource from admin wait.",
 		""},
 	{"group.attached", one(information), "A detached group's node is back, and the cluster manages the group again.",

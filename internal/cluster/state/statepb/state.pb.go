@@ -504,7 +504,11 @@ type State struct {
 	// By node; those of the whole cluster under the empty name.
 	NodeAttributes map[string]*NodeAttributes `protobuf:"bytes,92,rep,name=node_attributes,json=nodeAttributes,proto3" json:"node_attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Of promotable OCF resources, by name.
-	Clones        map[string]*Clone `protobuf:"bytes,93,rep,name=clones,proto3" json:"clones,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Clones map[string]*Clone `protobuf:"bytes,93,rep,name=clones,proto3" json:"clones,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The cluster file systems that some node mounts, by their volumes: GROUP/VOLUME.
+	Mounted map[string]*v1.MountedFS `protobuf:"bytes,94,rep,name=mounted,proto3" json:"mounted,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The last number that a session or a server of any of them has got.
+	LastFsNumber  uint64 `protobuf:"varint,95,opt,name=last_fs_number,json=lastFsNumber,proto3" json:"last_fs_number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -866,6 +870,20 @@ func (x *State) GetClones() map[string]*Clone {
 		return x.Clones
 	}
 	return nil
+}
+
+func (x *State) GetMounted() map[string]*v1.MountedFS {
+	if x != nil {
+		return x.Mounted
+	}
+	return nil
+}
+
+func (x *State) GetLastFsNumber() uint64 {
+	if x != nil {
+		return x.LastFsNumber
+	}
+	return 0
 }
 
 // NodeAttributes are what OCF agents have noted about a node, by name.
@@ -4172,6 +4190,7 @@ type Command struct {
 	//	*Command_EndSession
 	//	*Command_SetNodeAttribute
 	//	*Command_TellClone
+	//	*Command_ChangeMounted
 	Change isCommand_Change `protobuf_oneof:"change"`
 	// Who asked for it, if a person did. Becomes an event if it is applied.
 	Audit         *Audit `protobuf:"bytes,49,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -4730,6 +4749,15 @@ func (x *Command) GetTellClone() *TellClone {
 	return nil
 }
 
+func (x *Command) GetChangeMounted() *v1.ChangeMountedFSRequest {
+	if x != nil {
+		if x, ok := x.Change.(*Command_ChangeMounted); ok {
+			return x.ChangeMounted
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *Audit {
 	if x != nil {
 		return x.Audit
@@ -4957,6 +4985,10 @@ type Command_TellClone struct {
 	TellClone *TellClone `protobuf:"bytes,93,opt,name=tell_clone,json=tellClone,proto3,oneof"`
 }
 
+type Command_ChangeMounted struct {
+	ChangeMounted *v1.ChangeMountedFSRequest `protobuf:"bytes,94,opt,name=change_mounted,json=changeMounted,proto3,oneof"`
+}
+
 func (*Command_Configure) isCommand_Change() {}
 
 func (*Command_GuardStarted) isCommand_Change() {}
@@ -5064,6 +5096,8 @@ func (*Command_EndSession) isCommand_Change() {}
 func (*Command_SetNodeAttribute) isCommand_Change() {}
 
 func (*Command_TellClone) isCommand_Change() {}
+
+func (*Command_ChangeMounted) isCommand_Change() {}
 
 // Steady forgets the evictions of a member that has been one for long enough.
 type Steady struct {
@@ -9166,7 +9200,7 @@ var File_internal_cluster_state_statepb_state_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"\xf2\x1f\n" +
+	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"\xad!\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.holdfast.v1.ClusterR\acluster\x129\n" +
@@ -9223,7 +9257,9 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\tpasswords\x18Z \x03(\v2'.holdfast.state.v1.State.PasswordsEntryR\tpasswords\x12R\n" +
 	"\x0eended_sessions\x18[ \x03(\v2+.holdfast.state.v1.State.EndedSessionsEntryR\rendedSessions\x12U\n" +
 	"\x0fnode_attributes\x18\\ \x03(\v2,.holdfast.state.v1.State.NodeAttributesEntryR\x0enodeAttributes\x12<\n" +
-	"\x06clones\x18] \x03(\v2$.holdfast.state.v1.State.ClonesEntryR\x06clones\x1aK\n" +
+	"\x06clones\x18] \x03(\v2$.holdfast.state.v1.State.ClonesEntryR\x06clones\x12?\n" +
+	"\amounted\x18^ \x03(\v2%.holdfast.state.v1.State.MountedEntryR\amounted\x12$\n" +
+	"\x0elast_fs_number\x18_ \x01(\x04R\flastFsNumber\x1aK\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
@@ -9280,7 +9316,10 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2!.holdfast.state.v1.NodeAttributesR\x05value:\x028\x01\x1aS\n" +
 	"\vClonesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
-	"\x05value\x18\x02 \x01(\v2\x18.holdfast.state.v1.CloneR\x05value:\x028\x01\"\xad\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.holdfast.state.v1.CloneR\x05value:\x028\x01\x1aR\n" +
+	"\fMountedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.holdfast.v1.MountedFSR\x05value:\x028\x01\"\xad\x02\n" +
 	"\x0eNodeAttributes\x12H\n" +
 	"\aforever\x18\x01 \x03(\v2..holdfast.state.v1.NodeAttributes.ForeverEntryR\aforever\x12U\n" +
 	"\funtil_reboot\x18\x02 \x03(\v22.holdfast.state.v1.NodeAttributes.UntilRebootEntryR\vuntilReboot\x1a:\n" +
@@ -9638,7 +9677,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x05value:\x028\x01\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xa9\x1b\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xf7\x1b\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x1a\n" +
@@ -9707,7 +9746,8 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"endSession\x12S\n" +
 	"\x12set_node_attribute\x18\\ \x01(\v2#.holdfast.state.v1.SetNodeAttributeH\x00R\x10setNodeAttribute\x12=\n" +
 	"\n" +
-	"tell_clone\x18] \x01(\v2\x1c.holdfast.state.v1.TellCloneH\x00R\ttellClone\x12.\n" +
+	"tell_clone\x18] \x01(\v2\x1c.holdfast.state.v1.TellCloneH\x00R\ttellClone\x12L\n" +
+	"\x0echange_mounted\x18^ \x01(\v2#.holdfast.v1.ChangeMountedFSRequestH\x00R\rchangeMounted\x12.\n" +
 	"\x05audit\x181 \x01(\v2\x18.holdfast.state.v1.AuditR\x05auditB\b\n" +
 	"\x06change\"5\n" +
 	"\x06Steady\x12\x12\n" +
@@ -10074,174 +10114,177 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 138)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
-	(RotationPhase)(0),           // 0: holdfast.state.v1.RotationPhase
-	(NodePhase)(0),               // 1: holdfast.state.v1.NodePhase
-	(Proof)(0),                   // 2: holdfast.state.v1.Proof
-	(MigrationStep)(0),           // 3: holdfast.state.v1.MigrationStep
-	(Copy_Role)(0),               // 4: holdfast.state.v1.Copy.Role
-	(PointTrouble_Kind)(0),       // 5: holdfast.state.v1.PointTrouble.Kind
-	(Rotate_What)(0),             // 6: holdfast.state.v1.Rotate.What
-	(*State)(nil),                // 7: holdfast.state.v1.State
-	(*NodeAttributes)(nil),       // 8: holdfast.state.v1.NodeAttributes
-	(*SetNodeAttribute)(nil),     // 9: holdfast.state.v1.SetNodeAttribute
-	(*Clone)(nil),                // 10: holdfast.state.v1.Clone
-	(*Copy)(nil),                 // 11: holdfast.state.v1.Copy
-	(*CloneNotification)(nil),    // 12: holdfast.state.v1.CloneNotification
-	(*TellClone)(nil),            // 13: holdfast.state.v1.TellClone
-	(*Password)(nil),             // 14: holdfast.state.v1.Password
-	(*SetPassword)(nil),          // 15: holdfast.state.v1.SetPassword
-	(*EndSession)(nil),           // 16: holdfast.state.v1.EndSession
-	(*DiskGroupRecord)(nil),      // 17: holdfast.state.v1.DiskGroupRecord
-	(*Signal)(nil),               // 18: holdfast.state.v1.Signal
-	(*SignalValue)(nil),          // 19: holdfast.state.v1.SignalValue
-	(*TriggerRun)(nil),           // 20: holdfast.state.v1.TriggerRun
-	(*Freeze)(nil),               // 21: holdfast.state.v1.Freeze
-	(*Witness)(nil),              // 22: holdfast.state.v1.Witness
-	(*FormerPoints)(nil),         // 23: holdfast.state.v1.FormerPoints
-	(*Points)(nil),               // 24: holdfast.state.v1.Points
-	(*Invitation)(nil),           // 25: holdfast.state.v1.Invitation
-	(*Secret)(nil),               // 26: holdfast.state.v1.Secret
-	(*Rotation)(nil),             // 27: holdfast.state.v1.Rotation
-	(*Standing)(nil),             // 28: holdfast.state.v1.Standing
-	(*PointTrouble)(nil),         // 29: holdfast.state.v1.PointTrouble
-	(*Requests)(nil),             // 30: holdfast.state.v1.Requests
-	(*View)(nil),                 // 31: holdfast.state.v1.View
-	(*Member)(nil),               // 32: holdfast.state.v1.Member
-	(*NodeStatus)(nil),           // 33: holdfast.state.v1.NodeStatus
-	(*Pace)(nil),                 // 34: holdfast.state.v1.Pace
-	(*Fence)(nil),                // 35: holdfast.state.v1.Fence
-	(*Silence)(nil),              // 36: holdfast.state.v1.Silence
-	(*GroupStatus)(nil),          // 37: holdfast.state.v1.GroupStatus
-	(*Instance)(nil),             // 38: holdfast.state.v1.Instance
-	(*Lead)(nil),                 // 39: holdfast.state.v1.Lead
-	(*CatchUp)(nil),              // 40: holdfast.state.v1.CatchUp
-	(*GroupOnNode)(nil),          // 41: holdfast.state.v1.GroupOnNode
-	(*Command)(nil),              // 42: holdfast.state.v1.Command
-	(*Steady)(nil),               // 43: holdfast.state.v1.Steady
-	(*EndJoin)(nil),              // 44: holdfast.state.v1.EndJoin
-	(*WantPoints)(nil),           // 45: holdfast.state.v1.WantPoints
-	(*SetPointPaths)(nil),        // 46: holdfast.state.v1.SetPointPaths
-	(*SetPoints)(nil),            // 47: holdfast.state.v1.SetPoints
-	(*Configure)(nil),            // 48: holdfast.state.v1.Configure
-	(*GuardStarted)(nil),         // 49: holdfast.state.v1.GuardStarted
-	(*Statement)(nil),            // 50: holdfast.state.v1.Statement
-	(*Evict)(nil),                // 51: holdfast.state.v1.Evict
-	(*Evictee)(nil),              // 52: holdfast.state.v1.Evictee
-	(*Stays)(nil),                // 53: holdfast.state.v1.Stays
-	(*Leave)(nil),                // 54: holdfast.state.v1.Leave
-	(*Join)(nil),                 // 55: holdfast.state.v1.Join
-	(*Promote)(nil),              // 56: holdfast.state.v1.Promote
-	(*Proven)(nil),               // 57: holdfast.state.v1.Proven
-	(*Report)(nil),               // 58: holdfast.state.v1.Report
-	(*GroupReport)(nil),          // 59: holdfast.state.v1.GroupReport
-	(*Plan)(nil),                 // 60: holdfast.state.v1.Plan
-	(*LoadChange)(nil),           // 61: holdfast.state.v1.LoadChange
-	(*Order)(nil),                // 62: holdfast.state.v1.Order
-	(*Migration)(nil),            // 63: holdfast.state.v1.Migration
-	(*GroupChange)(nil),          // 64: holdfast.state.v1.GroupChange
-	(*PlaceChange)(nil),          // 65: holdfast.state.v1.PlaceChange
-	(*GroupFlags)(nil),           // 66: holdfast.state.v1.GroupFlags
-	(*OperationChange)(nil),      // 67: holdfast.state.v1.OperationChange
-	(*Operate)(nil),              // 68: holdfast.state.v1.Operate
-	(*SetFrozen)(nil),            // 69: holdfast.state.v1.SetFrozen
-	(*TriggerDone)(nil),          // 70: holdfast.state.v1.TriggerDone
-	(*Notified)(nil),             // 71: holdfast.state.v1.Notified
-	(*SetSignal)(nil),            // 72: holdfast.state.v1.SetSignal
-	(*WriteDiskGroup)(nil),       // 73: holdfast.state.v1.WriteDiskGroup
-	(*SetLoad)(nil),              // 74: holdfast.state.v1.SetLoad
-	(*Enable)(nil),               // 75: holdfast.state.v1.Enable
-	(*SetSwitching)(nil),         // 76: holdfast.state.v1.SetSwitching
-	(*ClearAdminWait)(nil),       // 77: holdfast.state.v1.ClearAdminWait
-	(*SetMaintenance)(nil),       // 78: holdfast.state.v1.SetMaintenance
-	(*OperationDone)(nil),        // 79: holdfast.state.v1.OperationDone
-	(*Clear)(nil),                // 80: holdfast.state.v1.Clear
-	(*Flush)(nil),                // 81: holdfast.state.v1.Flush
-	(*Probe)(nil),                // 82: holdfast.state.v1.Probe
-	(*AnnounceSilence)(nil),      // 83: holdfast.state.v1.AnnounceSilence
-	(*SilenceOver)(nil),          // 84: holdfast.state.v1.SilenceOver
-	(*TimersSettled)(nil),        // 85: holdfast.state.v1.TimersSettled
-	(*SetPace)(nil),              // 86: holdfast.state.v1.SetPace
-	(*Shorten)(nil),              // 87: holdfast.state.v1.Shorten
-	(*ClusterStarted)(nil),       // 88: holdfast.state.v1.ClusterStarted
-	(*Note)(nil),                 // 89: holdfast.state.v1.Note
-	(*Audit)(nil),                // 90: holdfast.state.v1.Audit
-	(*Invite)(nil),               // 91: holdfast.state.v1.Invite
-	(*Enroll)(nil),               // 92: holdfast.state.v1.Enroll
-	(*Withdraw)(nil),             // 93: holdfast.state.v1.Withdraw
-	(*RemoveNode)(nil),           // 94: holdfast.state.v1.RemoveNode
-	(*SetUser)(nil),              // 95: holdfast.state.v1.SetUser
-	(*DeleteUser)(nil),           // 96: holdfast.state.v1.DeleteUser
-	(*Stand)(nil),                // 97: holdfast.state.v1.Stand
-	(*Rotate)(nil),               // 98: holdfast.state.v1.Rotate
-	(*Destroy)(nil),              // 99: holdfast.state.v1.Destroy
-	(*FenceStarted)(nil),         // 100: holdfast.state.v1.FenceStarted
-	(*FenceDone)(nil),            // 101: holdfast.state.v1.FenceDone
-	(*Unfence)(nil),              // 102: holdfast.state.v1.Unfence
-	(*ConfirmDown)(nil),          // 103: holdfast.state.v1.ConfirmDown
-	(*Backup)(nil),               // 104: holdfast.state.v1.Backup
-	(*SealedAuthority)(nil),      // 105: holdfast.state.v1.SealedAuthority
-	nil,                          // 106: holdfast.state.v1.State.NodesEntry
-	nil,                          // 107: holdfast.state.v1.State.TypesEntry
-	nil,                          // 108: holdfast.state.v1.State.GroupsEntry
-	nil,                          // 109: holdfast.state.v1.State.LearnersEntry
-	nil,                          // 110: holdfast.state.v1.State.NodeStatusEntry
-	nil,                          // 111: holdfast.state.v1.State.GroupStatusEntry
-	nil,                          // 112: holdfast.state.v1.State.RequestsEntry
-	nil,                          // 113: holdfast.state.v1.State.CertificatesEntry
-	nil,                          // 114: holdfast.state.v1.State.InvitationsEntry
-	nil,                          // 115: holdfast.state.v1.State.UsersEntry
-	nil,                          // 116: holdfast.state.v1.State.StandingsEntry
-	nil,                          // 117: holdfast.state.v1.State.NotifiedEntry
-	nil,                          // 118: holdfast.state.v1.State.SignalsEntry
-	nil,                          // 119: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                          // 120: holdfast.state.v1.State.PasswordsEntry
-	nil,                          // 121: holdfast.state.v1.State.EndedSessionsEntry
-	nil,                          // 122: holdfast.state.v1.State.NodeAttributesEntry
-	nil,                          // 123: holdfast.state.v1.State.ClonesEntry
-	nil,                          // 124: holdfast.state.v1.NodeAttributes.ForeverEntry
-	nil,                          // 125: holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	nil,                          // 126: holdfast.state.v1.Clone.CopiesEntry
-	nil,                          // 127: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                          // 128: holdfast.state.v1.Signal.NodesEntry
-	nil,                          // 129: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                          // 130: holdfast.state.v1.Witness.TroublesEntry
-	nil,                          // 131: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                          // 132: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                          // 133: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                          // 134: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                          // 135: holdfast.state.v1.Instance.VetoesEntry
-	nil,                          // 136: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                          // 137: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                          // 138: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                          // 139: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                          // 140: holdfast.state.v1.Plan.ResetsEntry
-	nil,                          // 141: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                          // 142: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                          // 143: holdfast.state.v1.SetLoad.LoadEntry
-	(*v1.Cluster)(nil),           // 144: holdfast.v1.Cluster
-	(*v1.Operation)(nil),         // 145: holdfast.v1.Operation
-	(*v1.Event)(nil),             // 146: holdfast.v1.Event
-	(*v1.Decision)(nil),          // 147: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),  // 148: google.protobuf.Duration
-	(*v1.FenceOperation)(nil),    // 149: holdfast.v1.FenceOperation
-	(v1.SignalState)(0),          // 150: holdfast.v1.SignalState
-	(*v1.CoordinationPoint)(nil), // 151: holdfast.v1.CoordinationPoint
-	(*v1.Node)(nil),              // 152: holdfast.v1.Node
-	(v1.Replication)(0),          // 153: holdfast.v1.Replication
-	(*v1.Follower)(nil),          // 154: holdfast.v1.Follower
-	(v1.Want)(0),                 // 155: holdfast.v1.Want
-	(*v1.Configuration)(nil),     // 156: holdfast.v1.Configuration
-	(v1.OperationState)(0),       // 157: holdfast.v1.OperationState
-	(*v1.User)(nil),              // 158: holdfast.v1.User
-	(v1.FenceResult)(0),          // 159: holdfast.v1.FenceResult
-	(*v1.ResourceType)(nil),      // 160: holdfast.v1.ResourceType
-	(*v1.Group)(nil),             // 161: holdfast.v1.Group
-	(*v1.ResourceStatus)(nil),    // 162: holdfast.v1.ResourceStatus
+	(RotationPhase)(0),                // 0: holdfast.state.v1.RotationPhase
+	(NodePhase)(0),                    // 1: holdfast.state.v1.NodePhase
+	(Proof)(0),                        // 2: holdfast.state.v1.Proof
+	(MigrationStep)(0),                // 3: holdfast.state.v1.MigrationStep
+	(Copy_Role)(0),                    // 4: holdfast.state.v1.Copy.Role
+	(PointTrouble_Kind)(0),            // 5: holdfast.state.v1.PointTrouble.Kind
+	(Rotate_What)(0),                  // 6: holdfast.state.v1.Rotate.What
+	(*State)(nil),                     // 7: holdfast.state.v1.State
+	(*NodeAttributes)(nil),            // 8: holdfast.state.v1.NodeAttributes
+	(*SetNodeAttribute)(nil),          // 9: holdfast.state.v1.SetNodeAttribute
+	(*Clone)(nil),                     // 10: holdfast.state.v1.Clone
+	(*Copy)(nil),                      // 11: holdfast.state.v1.Copy
+	(*CloneNotification)(nil),         // 12: holdfast.state.v1.CloneNotification
+	(*TellClone)(nil),                 // 13: holdfast.state.v1.TellClone
+	(*Password)(nil),                  // 14: holdfast.state.v1.Password
+	(*SetPassword)(nil),               // 15: holdfast.state.v1.SetPassword
+	(*EndSession)(nil),                // 16: holdfast.state.v1.EndSession
+	(*DiskGroupRecord)(nil),           // 17: holdfast.state.v1.DiskGroupRecord
+	(*Signal)(nil),                    // 18: holdfast.state.v1.Signal
+	(*SignalValue)(nil),               // 19: holdfast.state.v1.SignalValue
+	(*TriggerRun)(nil),                // 20: holdfast.state.v1.TriggerRun
+	(*Freeze)(nil),                    // 21: holdfast.state.v1.Freeze
+	(*Witness)(nil),                   // 22: holdfast.state.v1.Witness
+	(*FormerPoints)(nil),              // 23: holdfast.state.v1.FormerPoints
+	(*Points)(nil),                    // 24: holdfast.state.v1.Points
+	(*Invitation)(nil),                // 25: holdfast.state.v1.Invitation
+	(*Secret)(nil),                    // 26: holdfast.state.v1.Secret
+	(*Rotation)(nil),                  // 27: holdfast.state.v1.Rotation
+	(*Standing)(nil),                  // 28: holdfast.state.v1.Standing
+	(*PointTrouble)(nil),              // 29: holdfast.state.v1.PointTrouble
+	(*Requests)(nil),                  // 30: holdfast.state.v1.Requests
+	(*View)(nil),                      // 31: holdfast.state.v1.View
+	(*Member)(nil),                    // 32: holdfast.state.v1.Member
+	(*NodeStatus)(nil),                // 33: holdfast.state.v1.NodeStatus
+	(*Pace)(nil),                      // 34: holdfast.state.v1.Pace
+	(*Fence)(nil),                     // 35: holdfast.state.v1.Fence
+	(*Silence)(nil),                   // 36: holdfast.state.v1.Silence
+	(*GroupStatus)(nil),               // 37: holdfast.state.v1.GroupStatus
+	(*Instance)(nil),                  // 38: holdfast.state.v1.Instance
+	(*Lead)(nil),                      // 39: holdfast.state.v1.Lead
+	(*CatchUp)(nil),                   // 40: holdfast.state.v1.CatchUp
+	(*GroupOnNode)(nil),               // 41: holdfast.state.v1.GroupOnNode
+	(*Command)(nil),                   // 42: holdfast.state.v1.Command
+	(*Steady)(nil),                    // 43: holdfast.state.v1.Steady
+	(*EndJoin)(nil),                   // 44: holdfast.state.v1.EndJoin
+	(*WantPoints)(nil),                // 45: holdfast.state.v1.WantPoints
+	(*SetPointPaths)(nil),             // 46: holdfast.state.v1.SetPointPaths
+	(*SetPoints)(nil),                 // 47: holdfast.state.v1.SetPoints
+	(*Configure)(nil),                 // 48: holdfast.state.v1.Configure
+	(*GuardStarted)(nil),              // 49: holdfast.state.v1.GuardStarted
+	(*Statement)(nil),                 // 50: holdfast.state.v1.Statement
+	(*Evict)(nil),                     // 51: holdfast.state.v1.Evict
+	(*Evictee)(nil),                   // 52: holdfast.state.v1.Evictee
+	(*Stays)(nil),                     // 53: holdfast.state.v1.Stays
+	(*Leave)(nil),                     // 54: holdfast.state.v1.Leave
+	(*Join)(nil),                      // 55: holdfast.state.v1.Join
+	(*Promote)(nil),                   // 56: holdfast.state.v1.Promote
+	(*Proven)(nil),                    // 57: holdfast.state.v1.Proven
+	(*Report)(nil),                    // 58: holdfast.state.v1.Report
+	(*GroupReport)(nil),               // 59: holdfast.state.v1.GroupReport
+	(*Plan)(nil),                      // 60: holdfast.state.v1.Plan
+	(*LoadChange)(nil),                // 61: holdfast.state.v1.LoadChange
+	(*Order)(nil),                     // 62: holdfast.state.v1.Order
+	(*Migration)(nil),                 // 63: holdfast.state.v1.Migration
+	(*GroupChange)(nil),               // 64: holdfast.state.v1.GroupChange
+	(*PlaceChange)(nil),               // 65: holdfast.state.v1.PlaceChange
+	(*GroupFlags)(nil),                // 66: holdfast.state.v1.GroupFlags
+	(*OperationChange)(nil),           // 67: holdfast.state.v1.OperationChange
+	(*Operate)(nil),                   // 68: holdfast.state.v1.Operate
+	(*SetFrozen)(nil),                 // 69: holdfast.state.v1.SetFrozen
+	(*TriggerDone)(nil),               // 70: holdfast.state.v1.TriggerDone
+	(*Notified)(nil),                  // 71: holdfast.state.v1.Notified
+	(*SetSignal)(nil),                 // 72: holdfast.state.v1.SetSignal
+	(*WriteDiskGroup)(nil),            // 73: holdfast.state.v1.WriteDiskGroup
+	(*SetLoad)(nil),                   // 74: holdfast.state.v1.SetLoad
+	(*Enable)(nil),                    // 75: holdfast.state.v1.Enable
+	(*SetSwitching)(nil),              // 76: holdfast.state.v1.SetSwitching
+	(*ClearAdminWait)(nil),            // 77: holdfast.state.v1.ClearAdminWait
+	(*SetMaintenance)(nil),            // 78: holdfast.state.v1.SetMaintenance
+	(*OperationDone)(nil),             // 79: holdfast.state.v1.OperationDone
+	(*Clear)(nil),                     // 80: holdfast.state.v1.Clear
+	(*Flush)(nil),                     // 81: holdfast.state.v1.Flush
+	(*Probe)(nil),                     // 82: holdfast.state.v1.Probe
+	(*AnnounceSilence)(nil),           // 83: holdfast.state.v1.AnnounceSilence
+	(*SilenceOver)(nil),               // 84: holdfast.state.v1.SilenceOver
+	(*TimersSettled)(nil),             // 85: holdfast.state.v1.TimersSettled
+	(*SetPace)(nil),                   // 86: holdfast.state.v1.SetPace
+	(*Shorten)(nil),                   // 87: holdfast.state.v1.Shorten
+	(*ClusterStarted)(nil),            // 88: holdfast.state.v1.ClusterStarted
+	(*Note)(nil),                      // 89: holdfast.state.v1.Note
+	(*Audit)(nil),                     // 90: holdfast.state.v1.Audit
+	(*Invite)(nil),                    // 91: holdfast.state.v1.Invite
+	(*Enroll)(nil),                    // 92: holdfast.state.v1.Enroll
+	(*Withdraw)(nil),                  // 93: holdfast.state.v1.Withdraw
+	(*RemoveNode)(nil),                // 94: holdfast.state.v1.RemoveNode
+	(*SetUser)(nil),                   // 95: holdfast.state.v1.SetUser
+	(*DeleteUser)(nil),                // 96: holdfast.state.v1.DeleteUser
+	(*Stand)(nil),                     // 97: holdfast.state.v1.Stand
+	(*Rotate)(nil),                    // 98: holdfast.state.v1.Rotate
+	(*Destroy)(nil),                   // 99: holdfast.state.v1.Destroy
+	(*FenceStarted)(nil),              // 100: holdfast.state.v1.FenceStarted
+	(*FenceDone)(nil),                 // 101: holdfast.state.v1.FenceDone
+	(*Unfence)(nil),                   // 102: holdfast.state.v1.Unfence
+	(*ConfirmDown)(nil),               // 103: holdfast.state.v1.ConfirmDown
+	(*Backup)(nil),                    // 104: holdfast.state.v1.Backup
+	(*SealedAuthority)(nil),           // 105: holdfast.state.v1.SealedAuthority
+	nil,                               // 106: holdfast.state.v1.State.NodesEntry
+	nil,                               // 107: holdfast.state.v1.State.TypesEntry
+	nil,                               // 108: holdfast.state.v1.State.GroupsEntry
+	nil,                               // 109: holdfast.state.v1.State.LearnersEntry
+	nil,                               // 110: holdfast.state.v1.State.NodeStatusEntry
+	nil,                               // 111: holdfast.state.v1.State.GroupStatusEntry
+	nil,                               // 112: holdfast.state.v1.State.RequestsEntry
+	nil,                               // 113: holdfast.state.v1.State.CertificatesEntry
+	nil,                               // 114: holdfast.state.v1.State.InvitationsEntry
+	nil,                               // 115: holdfast.state.v1.State.UsersEntry
+	nil,                               // 116: holdfast.state.v1.State.StandingsEntry
+	nil,                               // 117: holdfast.state.v1.State.NotifiedEntry
+	nil,                               // 118: holdfast.state.v1.State.SignalsEntry
+	nil,                               // 119: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                               // 120: holdfast.state.v1.State.PasswordsEntry
+	nil,                               // 121: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                               // 122: holdfast.state.v1.State.NodeAttributesEntry
+	nil,                               // 123: holdfast.state.v1.State.ClonesEntry
+	nil,                               // 124: holdfast.state.v1.State.MountedEntry
+	nil,                               // 125: holdfast.state.v1.NodeAttributes.ForeverEntry
+	nil,                               // 126: holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	nil,                               // 127: holdfast.state.v1.Clone.CopiesEntry
+	nil,                               // 128: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                               // 129: holdfast.state.v1.Signal.NodesEntry
+	nil,                               // 130: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                               // 131: holdfast.state.v1.Witness.TroublesEntry
+	nil,                               // 132: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                               // 133: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                               // 134: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                               // 135: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                               // 136: holdfast.state.v1.Instance.VetoesEntry
+	nil,                               // 137: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                               // 138: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                               // 139: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                               // 140: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                               // 141: holdfast.state.v1.Plan.ResetsEntry
+	nil,                               // 142: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                               // 143: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                               // 144: holdfast.state.v1.SetLoad.LoadEntry
+	(*v1.Cluster)(nil),                // 145: holdfast.v1.Cluster
+	(*v1.Operation)(nil),              // 146: holdfast.v1.Operation
+	(*v1.Event)(nil),                  // 147: holdfast.v1.Event
+	(*v1.Decision)(nil),               // 148: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),       // 149: google.protobuf.Duration
+	(*v1.FenceOperation)(nil),         // 150: holdfast.v1.FenceOperation
+	(v1.SignalState)(0),               // 151: holdfast.v1.SignalState
+	(*v1.CoordinationPoint)(nil),      // 152: holdfast.v1.CoordinationPoint
+	(*v1.Node)(nil),                   // 153: holdfast.v1.Node
+	(v1.Replication)(0),               // 154: holdfast.v1.Replication
+	(*v1.Follower)(nil),               // 155: holdfast.v1.Follower
+	(v1.Want)(0),                      // 156: holdfast.v1.Want
+	(*v1.ChangeMountedFSRequest)(nil), // 157: holdfast.v1.ChangeMountedFSRequest
+	(*v1.Configuration)(nil),          // 158: holdfast.v1.Configuration
+	(v1.OperationState)(0),            // 159: holdfast.v1.OperationState
+	(*v1.User)(nil),                   // 160: holdfast.v1.User
+	(v1.FenceResult)(0),               // 161: holdfast.v1.FenceResult
+	(*v1.ResourceType)(nil),           // 162: holdfast.v1.ResourceType
+	(*v1.Group)(nil),                  // 163: holdfast.v1.Group
+	(*v1.MountedFS)(nil),              // 164: holdfast.v1.MountedFS
+	(*v1.ResourceStatus)(nil),         // 165: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	144, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	145, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
 	106, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
 	107, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
 	108, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
@@ -10249,10 +10292,10 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	109, // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
 	110, // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
 	111, // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	145, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	146, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	147, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	148, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	146, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	147, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	148, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	149, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
 	32,  // 12: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
 	112, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
 	22,  // 14: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
@@ -10262,7 +10305,7 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	27,  // 18: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
 	27,  // 19: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
 	116, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	149, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	150, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
 	20,  // 22: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
 	117, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
 	118, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
@@ -10271,187 +10314,190 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	121, // 27: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
 	122, // 28: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
 	123, // 29: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
-	124, // 30: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
-	125, // 31: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	126, // 32: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
-	12,  // 33: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 34: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
-	12,  // 35: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 36: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
-	14,  // 37: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
-	127, // 38: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	128, // 39: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	150, // 40: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	148, // 41: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	129, // 42: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	148, // 43: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	151, // 44: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
-	24,  // 45: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
-	23,  // 46: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	130, // 47: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	151, // 48: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	151, // 49: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	152, // 50: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
-	0,   // 51: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
-	26,  // 52: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
-	26,  // 53: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
-	26,  // 54: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
-	29,  // 55: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
-	5,   // 56: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
-	32,  // 57: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	148, // 58: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
-	1,   // 59: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
-	35,  // 60: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
-	36,  // 61: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	131, // 62: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	21,  // 63: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	34,  // 64: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	148, // 65: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	148, // 66: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
-	2,   // 67: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	148, // 68: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	132, // 69: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	133, // 70: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
-	21,  // 71: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	134, // 72: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	135, // 73: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
-	39,  // 74: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
-	40,  // 75: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
-	153, // 76: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
-	154, // 77: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
-	155, // 78: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	136, // 79: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	137, // 80: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	63,  // 81: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	48,  // 82: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	49,  // 83: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	51,  // 84: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	53,  // 85: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	54,  // 86: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	55,  // 87: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	56,  // 88: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	57,  // 89: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	58,  // 90: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	60,  // 91: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	68,  // 92: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	69,  // 93: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	80,  // 94: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	83,  // 95: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	84,  // 96: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	85,  // 97: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	89,  // 98: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	81,  // 99: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	82,  // 100: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	88,  // 101: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	47,  // 102: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	45,  // 103: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	46,  // 104: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	86,  // 105: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	87,  // 106: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	43,  // 107: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	44,  // 108: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	91,  // 109: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	92,  // 110: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	93,  // 111: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	94,  // 112: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	95,  // 113: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	96,  // 114: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	97,  // 115: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	98,  // 116: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	99,  // 117: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	100, // 118: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	101, // 119: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	103, // 120: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	102, // 121: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	70,  // 122: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	71,  // 123: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	72,  // 124: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	74,  // 125: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	75,  // 126: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	76,  // 127: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	77,  // 128: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	78,  // 129: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	79,  // 130: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	73,  // 131: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	15,  // 132: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
-	16,  // 133: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
-	9,   // 134: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
-	13,  // 135: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
-	90,  // 136: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	151, // 137: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	138, // 138: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	156, // 139: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	148, // 140: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	148, // 141: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	52,  // 142: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	50,  // 143: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	148, // 144: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	148, // 145: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 146: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	59,  // 147: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	139, // 148: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	62,  // 149: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	64,  // 150: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	147, // 151: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	67,  // 152: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	146, // 153: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	20,  // 154: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	65,  // 155: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	66,  // 156: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	140, // 157: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	80,  // 158: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	61,  // 159: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	155, // 160: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	141, // 161: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	63,  // 162: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 163: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	38,  // 164: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	157, // 165: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	145, // 166: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	21,  // 167: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	19,  // 168: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	142, // 169: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	143, // 170: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	148, // 171: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	34,  // 172: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	148, // 173: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	146, // 174: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	25,  // 175: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	158, // 176: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	28,  // 177: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	6,   // 178: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	26,  // 179: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	159, // 180: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	105, // 181: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	152, // 182: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	160, // 183: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	161, // 184: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	32,  // 185: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	33,  // 186: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	37,  // 187: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	30,  // 188: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	25,  // 189: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	158, // 190: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	28,  // 191: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	18,  // 192: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	17,  // 193: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	14,  // 194: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
-	8,   // 195: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
-	10,  // 196: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
-	11,  // 197: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
-	19,  // 198: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	5,   // 199: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	41,  // 200: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	38,  // 201: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	162, // 202: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	155, // 203: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	162, // 204: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	155, // 205: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	206, // [206:206] is the sub-list for method output_type
-	206, // [206:206] is the sub-list for method input_type
-	206, // [206:206] is the sub-list for extension type_name
-	206, // [206:206] is the sub-list for extension extendee
-	0,   // [0:206] is the sub-list for field type_name
+	124, // 30: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
+	125, // 31: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
+	126, // 32: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	127, // 33: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
+	12,  // 34: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 35: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
+	12,  // 36: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 37: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
+	14,  // 38: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
+	128, // 39: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	129, // 40: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	151, // 41: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	149, // 42: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	130, // 43: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	149, // 44: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	152, // 45: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	24,  // 46: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
+	23,  // 47: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
+	131, // 48: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	152, // 49: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	152, // 50: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	153, // 51: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	0,   // 52: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
+	26,  // 53: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
+	26,  // 54: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
+	26,  // 55: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
+	29,  // 56: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
+	5,   // 57: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
+	32,  // 58: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
+	149, // 59: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	1,   // 60: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
+	35,  // 61: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
+	36,  // 62: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
+	132, // 63: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	21,  // 64: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	34,  // 65: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
+	149, // 66: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	149, // 67: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	2,   // 68: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
+	149, // 69: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	133, // 70: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	134, // 71: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	21,  // 72: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	135, // 73: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	136, // 74: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	39,  // 75: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
+	40,  // 76: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
+	154, // 77: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
+	155, // 78: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
+	156, // 79: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	137, // 80: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	138, // 81: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	63,  // 82: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	48,  // 83: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	49,  // 84: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	51,  // 85: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	53,  // 86: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	54,  // 87: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	55,  // 88: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	56,  // 89: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	57,  // 90: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	58,  // 91: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	60,  // 92: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	68,  // 93: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	69,  // 94: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	80,  // 95: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	83,  // 96: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	84,  // 97: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	85,  // 98: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	89,  // 99: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	81,  // 100: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	82,  // 101: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	88,  // 102: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	47,  // 103: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	45,  // 104: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	46,  // 105: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	86,  // 106: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	87,  // 107: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	43,  // 108: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	44,  // 109: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	91,  // 110: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	92,  // 111: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	93,  // 112: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	94,  // 113: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	95,  // 114: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	96,  // 115: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	97,  // 116: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	98,  // 117: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	99,  // 118: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	100, // 119: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	101, // 120: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	103, // 121: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	102, // 122: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	70,  // 123: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	71,  // 124: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	72,  // 125: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	74,  // 126: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	75,  // 127: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	76,  // 128: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	77,  // 129: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	78,  // 130: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	79,  // 131: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	73,  // 132: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	15,  // 133: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
+	16,  // 134: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
+	9,   // 135: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
+	13,  // 136: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
+	157, // 137: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
+	90,  // 138: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	152, // 139: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	139, // 140: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	158, // 141: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	149, // 142: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	149, // 143: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	52,  // 144: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	50,  // 145: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	149, // 146: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	149, // 147: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 148: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	59,  // 149: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	140, // 150: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	62,  // 151: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	64,  // 152: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	148, // 153: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	67,  // 154: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	147, // 155: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	20,  // 156: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	65,  // 157: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	66,  // 158: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	141, // 159: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	80,  // 160: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	61,  // 161: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	156, // 162: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	142, // 163: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	63,  // 164: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 165: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	38,  // 166: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	159, // 167: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	146, // 168: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	21,  // 169: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	19,  // 170: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	143, // 171: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	144, // 172: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	149, // 173: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	34,  // 174: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	149, // 175: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	147, // 176: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	25,  // 177: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	160, // 178: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	28,  // 179: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	6,   // 180: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	26,  // 181: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	161, // 182: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	105, // 183: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	153, // 184: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	162, // 185: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	163, // 186: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	32,  // 187: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	33,  // 188: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	37,  // 189: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	30,  // 190: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	25,  // 191: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	160, // 192: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	28,  // 193: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	18,  // 194: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	17,  // 195: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	14,  // 196: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	8,   // 197: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
+	10,  // 198: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
+	164, // 199: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
+	11,  // 200: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
+	19,  // 201: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	5,   // 202: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	41,  // 203: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	38,  // 204: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	165, // 205: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	156, // 206: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	165, // 207: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	156, // 208: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	209, // [209:209] is the sub-list for method output_type
+	209, // [209:209] is the sub-list for method input_type
+	209, // [209:209] is the sub-list for extension type_name
+	209, // [209:209] is the sub-list for extension extendee
+	0,   // [0:209] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -10519,6 +10565,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		(*Command_EndSession)(nil),
 		(*Command_SetNodeAttribute)(nil),
 		(*Command_TellClone)(nil),
+		(*Command_ChangeMounted)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -10526,7 +10573,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   137,
+			NumMessages:   138,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -13,6 +13,7 @@ var Family = host.Family{
 		volumeDaemonKind,
 		cvmClusterKind,
 		cvmVolDgKind,
+		cfsMountKind,
 		replicaKind,
 		replicaPrimaryKind,
 		nfsSetting.Kind(),

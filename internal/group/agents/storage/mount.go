@@ -189,6 +189,8 @@ type fileSystem struct {
 	retries               int
 	// shared: other nodes may mount it at the same time.
 	shared bool
+	// spare are the processes that serve it. They are not its users.
+	spare []int
 }
 
 func runMount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
@@ -272,6 +274,9 @@ func (m fileSystem) look() (mountFinding, error) {
 func (m fileSystem) recognise(all []mounts.Mount) (is func(mounts.Mount) bool, block bool, err error) {
 	if m.fstype == "bind" {
 		return m.recogniseBind(all), false, nil
+	}
+	if m.fstype == cfsType { // like a block device, it is one file system wherever it shows
+		return func(x mounts.Mount) bool { return x.FSType == cfsType && x.Source == m.device }, true, nil
 	}
 	var st unix.Stat_t
 	if strings.HasPrefix(m.device, "/") {

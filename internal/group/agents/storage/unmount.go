@@ -156,6 +156,11 @@ func (m fileSystem) free(ctx context.Context, f mountFinding, kill bool, termWai
 		}
 		return nil
 	}
+	return m.end(ctx, users, kill, termWait)
+}
+
+// end processes that use the file system, or say why not.
+func (m fileSystem) end(ctx context.Context, users []mountUser, kill bool, termWait time.Duration) error {
 	var names []string
 	for _, u := range users[:min(len(users), 10)] {
 		names = append(names, fmt.Sprintf("%d (%s: %s)", u.Pid, u.name, u.how))
@@ -210,9 +215,13 @@ func (m fileSystem) users(f mountFinding) ([]mountUser, error) {
 			search.devices = append(search.devices, [2]uint32{st.Dev_major, st.Dev_minor})
 		}
 	}
+	return m.find(search)
+}
+
+func (m fileSystem) find(search mountSearch) ([]mountUser, error) {
 	var out []mountUser
 	err := host.EachProcess(func(st host.ProcStat) {
-		if how := search.uses(st.Pid); how != "" {
+		if how := search.uses(st.Pid); how != "" && !slices.Contains(m.spare, st.Pid) {
 			name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", st.Pid))
 			out = append(out, mountUser{
 				Process: st.Process, name: strings.TrimSpace(string(name)), how: how,

@@ -1,0 +1,235 @@
+package fscmd
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
+)
+
+// minSize is that of the smallest XFS.
+const minSize = 300 << 20
+
+type creation struct {
+	run
+	volume, point, options string
+	nodes                  []string
+	size                   kit.SizeValue
+	mirrors                uint32
+	adopt                  bool
+}
+
+func create(a *kit.App) *cobra.Command {
+	k := creation{run: run{App: a}}
+	c := a.WithOutput(&cobra.Command{
+		Use: "create GROUP/VOLUME --size SIZE --mount DIRECTORY", Short: "Make a file system, and mount it on all nodes",
+		Long: `Make a volume in a shared disk group, XFS on it, and a group that mounts it on all nodes.
+With --adopt the command takes a volume that has XFS already, and keeps its files.`,
+		Example: `  holdfast fs create data/home --size 10G --mirrors 2 --mount /srv/home
+  holdfast fs create data/old --adopt --mount /srv/old --nodes n1,n2`,
+		Args: kit.Args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: a.WithClient(func(ctx context.Context, cluster *kit.Client, args []string) error {
+			k.cluster, k.volume = cluster, args[0]
+			if err := k.checkFlags(); err != nil {
+				return err
+			}
+			return k.create(ctx)
+		}),
+	})
+	f := c.Flags()
+	f.Var(&k.size, "size", "size of the volume, at least 300M")
+	f.Uint32Var(&k.mirrors, "mirrors", 0, "copies of the volume, each on another node where possible (default 1)")
+	f.StringVar(&k.point, "mount", "", "directory to mount it at; it must be empty or missing")
+	f.StringVar(&k.options, "options", "", "mount options: ro, nosuid, nodev, noexec, nosymfollow, sync")
+	f.StringSliceVar(&k.nodes, "nodes", nil, "nodes that mount it (default: all)")
+	f.BoolVar(&k.adopt, "adopt", false, "use an existing volume with XFS")
+	a.NamesFlag(c, "nodes", kit.NodeNames)
+	return c
+}
+
+func (k *creation) checkFlags() error {
+	_, named := clusterfs.VolumeOf(clusterfs.DeviceDir + k.volume)
+	switch {
+	case !named:
+		return kit.Usage("%q is no name of a volume: write GROUP/VOLUME", k.volume)
+	case !filepath.IsAbs(k.point):
+		return kit.Usage("--mount needs the full path of a directory, such as /srv/home")
+	case k.adopt && (k.size != 0 || k.mirrors != 0):
+		return kit.Usage("--adopt takes the volume as it is: leave --size and --mirrors out")
+	case !k.adopt && k.size < minSize:
+		return kit.Usage("--size must be at least %s, which is the smallest XFS", kit.Size(minSize))
+	}
+	k.point = filepath.Clean(k.point)
+	return nil
+}
+
+// create checks all that it can before it makes anything.
+func (k *creation) create(ctx context.Context) error {
+	change, err := k.plan(ctx)
+	if err != nil {
+		return err
+	}
+	v, err := k.openVolume(k.volume)
+	if err != nil {
+		return err
+	}
+	if k.adopt {
+		err = v.use(ctx, requireXFS)
+	} else {
+		err = v.make(ctx, int64(k.size), k.mirrors)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := kit.Call(ctx, k.cluster, k.cluster.Config.Apply, change); err != nil {
+		if !k.adopt {
+			return kit.FailureOf(err).Then("the volume is made; finish with --adopt in place of --size and --mirrors")
+		}
+		return err
+	}
+	if err := k.find(ctx, k.volume); err != nil {
+		return err
+	}
+	return k.mount(ctx, nil)
+}
+
+// plan returns the change of the configuration, which the cluster has checked.
+func (k *creation) plan(ctx context.Context) (*v1.ApplyRequest, error) {
+	config, err := k.configuration(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(k.nodes) == 0 {
+		k.nodes = kit.NodeNames(config)
+	}
+	name := "fs-" + strings.Replace(k.volume, "/", "-", 1)
+	if err := k.checkFree(ctx, config, name); err != nil {
+		return nil, err
+	}
+	base := volumeGroup(config, k.nodes)
+	attributes := map[string]string{"MountPoint": k.point, "BlockDevice": clusterfs.DeviceDir + k.volume}
+	if k.options != "" {
+		attributes["MountOpt"] = k.options
+	}
+	group := &v1.Group{
+		Name: name, Parallel: true, SystemList: k.nodes, AutoStartList: k.nodes,
+		DependsOn: []*v1.GroupDependency{{
+			Group: base.GetName(), Location: v1.GroupDependency_LOCAL, Rigidity: v1.GroupDependency_SOFT,
+		}},
+		Resources: []*v1.Resource{{Name: name, Type: clusterfs.MountType, Attributes: attributes}},
+	}
+	documents := &v1.Configuration{Groups: []*v1.Group{base, group}}
+	_, err = kit.Call(ctx, k.cluster, k.cluster.Config.Apply, &v1.ApplyRequest{Documents: documents, DryRun: true})
+	return &v1.ApplyRequest{Documents: documents}, err
+}
+
+// checkFree refuses names and places that something else has.
+func (k *creation) checkFree(ctx context.Context, config *v1.Configuration, group string) error {
+	if other := k.run; other.find(ctx, k.volume) == nil {
+		return conflict("%s is a cluster file system already", k.volume).Then("see holdfast fs show " + k.volume)
+	}
+	for _, g := range config.GetGroups() {
+		if g.GetName() == group || g.GetName() == volumeGroupName && !hasVolumes(g) {
+			return conflict("the file system needs a group named %s, and there is another of that name", g.GetName())
+		}
+		for _, r := range g.GetResources() {
+			a := r.GetAttributes()
+			shared := slices.ContainsFunc(g.GetSystemList(), func(n string) bool { return slices.Contains(k.nodes, n) })
+			if a["BlockDevice"] == clusterfs.DeviceDir+k.volume {
+				return conflict("resource %s mounts %s as a plain volume: remove that first", r.GetName(), k.volume)
+			}
+			if a["MountPoint"] == k.point && shared {
+				return conflict("resource %s mounts something else at %s: choose another directory", r.GetName(), k.point)
+			}
+		}
+	}
+	return nil
+}
+
+func (r run) configuration(ctx context.Context) (*v1.Configuration, error) {
+	m, err := kit.Call(ctx, r.cluster, r.cluster.Config.Export, &v1.ExportRequest{})
+	return m.GetConfiguration(), err
+}
+
+// volumeGroupName is the usual name of the group that runs the volume daemons.
+const volumeGroupName = "cvm"
+
+func hasVolumes(g *v1.Group) bool {
+	isCluster := func(r *v1.Resource) bool { return r.GetType() == "CVMCluster" }
+	return g.GetParallel() && slices.ContainsFunc(g.GetResources(), isCluster)
+}
+
+// volumeGroup returns the group that runs the volume daemons, as it has to be for these nodes.
+func volumeGroup(config *v1.Configuration, nodes []string) *v1.Group {
+	g := &v1.Group{Name: volumeGroupName, Parallel: true, Resources: []*v1.Resource{
+		{Name: "vold", Type: "VolumeDaemon"}, {Name: "cluster", Type: "CVMCluster", Requires: []string{"vold"}},
+	}}
+	if i := slices.IndexFunc(config.GetGroups(), hasVolumes); i >= 0 {
+		g = config.Groups[i]
+	}
+	addNodes(g, nodes)
+	return g
+}
+
+func addNodes(g *v1.Group, nodes []string) {
+	for _, node := range nodes {
+		if !slices.Contains(g.GetSystemList(), node) {
+			g.SystemList, g.AutoStartList = append(g.SystemList, node), append(g.AutoStartList, node)
+		}
+	}
+}
+
+func remove(a *kit.App) *cobra.Command {
+	var keep bool
+	c := &cobra.Command{
+		Use: "delete FS", Short: "Delete an unmounted file system with all its files", Args: kit.Args(1, 1),
+		Long: `Delete an unmounted file system: its resources, its group, and its volume with all files.
+With --keep-volume the volume stays as a plain XFS, which one node at a time can mount.`,
+	}
+	c.Flags().BoolVar(&keep, "keep-volume", false, "keep the volume and its files")
+	return withFS(a, c, func(ctx context.Context, r run, _ []string) error { return r.remove(ctx, keep) })
+}
+
+func (r run) remove(ctx context.Context, keepVolume bool) error {
+	name := r.fs.GetVolume()
+	if err := r.requireUnmounted(); err != nil {
+		return err
+	}
+	v, err := r.openVolume(name)
+	if err != nil {
+		return err
+	}
+	config, err := r.configuration(ctx)
+	if err != nil {
+		return err
+	}
+	config.Groups = slices.DeleteFunc(config.Groups, func(g *v1.Group) bool {
+		before := len(g.GetResources())
+		g.Resources = slices.DeleteFunc(g.Resources, func(x *v1.Resource) bool {
+			return slices.ContainsFunc(r.fs.GetMounts(), func(m *v1.ClusterFSMount) bool { return m.Resource == x.Name })
+		})
+		return before > 0 && len(g.Resources) == 0
+	})
+	change := &v1.ApplyRequest{Documents: config, BaseRevision: config.GetRevision(), Prune: true}
+	if _, err := kit.Call(ctx, r.cluster, r.cluster.Config.Apply, change); err != nil {
+		return err
+	}
+	if keepVolume {
+		if err := v.use(ctx, makePlain); err != nil {
+			fmt.Fprintf(r.Err, "The volume keeps its directory %s, which you may delete: %v\n", xfs.HiddenName, err)
+		}
+		return r.Did(name, name+" is a plain volume with XFS now")
+	}
+	if err := v.delete(ctx); err != nil {
+		return kit.FailureOf(err).Then("the file system's group is gone; finish with holdfast volume delete " + name)
+	}
+	return r.Did(name, "file system "+name+" is deleted")
+}

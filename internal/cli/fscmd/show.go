@@ -1,0 +1,169 @@
+package fscmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/locks"
+)
+
+func list(a *kit.App) *cobra.Command {
+	return a.WithOutput(&cobra.Command{
+		Use: "list", Short: "List cluster file systems, and where they are mounted", Args: kit.Args(0, 0),
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
+			all, err := kit.Call(ctx, c, c.ClusterFS.List, &v1.ListClusterFSRequest{})
+			if err != nil {
+				return err
+			}
+			return a.Show("fs-list/1", all, func(w io.Writer) { writeList(w, all.GetFileSystems()) })
+		}),
+	})
+}
+
+func writeList(w io.Writer, all []*v1.ClusterFS) {
+	if len(all) == 0 {
+		fmt.Fprintln(w, "There is no cluster file system. holdfast fs create makes one.")
+		return
+	}
+	rows := [][]string{{"VOLUME", "MOUNT POINT", "STATE", "SERVER", "MOUNTED ON"}}
+	for _, fs := range all {
+		rows = append(rows, []string{
+			fs.GetVolume(), fs.GetMounts()[0].GetMountPoint(), stateOf(fs), fs.GetServer(),
+			strings.Join(nodes(fs, (*v1.ClusterFSMount).GetMounted), " "),
+		})
+	}
+	kit.Table(w, rows...)
+}
+
+func stateOf(fs *v1.ClusterFS) string {
+	faulted := nodes(fs, func(m *v1.ClusterFSMount) bool { return m.GetState() == "faulted" })
+	impaired := nodes(fs, func(m *v1.ClusterFSMount) bool { return m.GetMounted() && m.GetMessage() != "" })
+	switch {
+	case fs.GetTrouble() != "":
+		return "waiting"
+	case len(faulted) > 0:
+		return "faulted on " + strings.Join(faulted, " ")
+	case len(impaired) > 0:
+		return "impaired on " + strings.Join(impaired, " ")
+	case fs.GetServer() == "":
+		return "unmounted"
+	}
+	return "served"
+}
+
+func show(a *kit.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "show FS", Short: "Show who mounts a file system, who holds locks, and who waits", Args: kit.Args(1, 1),
+		Example: "  holdfast fs show data/home\n  holdfast fs show /srv/home",
+	}
+	return withFS(a, c, func(ctx context.Context, r run, _ []string) error { return r.show(ctx) })
+}
+
+func (r run) show(ctx context.Context) error {
+	d := &v1.ClusterFSDetails{FileSystem: r.fs}
+	if err := r.addDetails(ctx, d); err != nil {
+		d.Unknown = err.Error()
+	}
+	return r.Show("fs/1", d, func(w io.Writer) { writeDetails(w, d) })
+}
+
+func (r run) addDetails(ctx context.Context, d *v1.ClusterFSDetails) error {
+	reply, err := r.ask(ctx, &fspb.Request{Op: &fspb.Request_Space{Space: &fspb.Empty{}}})
+	if err != nil {
+		return err
+	}
+	space, block := reply.GetSpace(), uint64(reply.GetSpace().GetBlockSize())
+	d.Size, d.Free = space.GetBlocks()*block, space.GetAvailableBlocks()*block
+	d.Files = space.GetFiles() - space.GetFreeFiles()
+	if reply, err = r.ask(ctx, &fspb.Request{Op: &fspb.Request_Inspect{Inspect: &fspb.Empty{}}}); err != nil {
+		return err
+	}
+	d.MoreLocks = reply.GetInspection().GetMore()
+	for _, item := range reply.GetInspection().GetLocks() {
+		lock := r.lockOf(item, item.GetLock())
+		if item.GetBlocker() != nil {
+			lock.WaitsFor = r.lockOf(item, item.GetBlocker())
+		}
+		d.Locks = append(d.Locks, lock)
+	}
+	return nil
+}
+
+func (r run) lockOf(item *fspb.Inspection_Item, l *fspb.Lock) *v1.FSLock {
+	lock := &v1.FSLock{
+		Path: strings.ToValidUTF8(string(item.GetPath()), "\uFFFD"), Inode: clusterfs.Inode(item.GetFile()),
+		Pid: l.GetPid(), Exclusive: l.GetKind() == locks.Exclusive, Flock: l.GetFlock(),
+		First: l.GetFirst(), Last: l.GetLast(),
+	}
+	holds := func(m *v1.ClusterFSMount) bool { return m.GetSession() == l.GetSession() }
+	if i := slices.IndexFunc(r.fs.GetMounts(), holds); i >= 0 {
+		lock.Node = r.fs.Mounts[i].GetNode()
+	}
+	return lock
+}
+
+func writeDetails(w io.Writer, d *v1.ClusterFSDetails) {
+	fs := d.GetFileSystem()
+	pairs := [][2]string{{"Volume", fs.GetVolume()}, {"State", stateOf(fs)}, {"Server", fs.GetServer()}}
+	switch {
+	case fs.GetTrouble() != "":
+		pairs[1][1] += ": " + fs.GetTrouble()
+	case d.GetUnknown() == "":
+		size := fmt.Sprintf("%s, %s free", kit.Size(int64(d.GetSize())), kit.Size(int64(d.GetFree())))
+		pairs = append(pairs, [2]string{"Size", size})
+	case fs.GetServer() != "":
+		pairs = append(pairs, [2]string{"Size, locks", "not known: " + d.GetUnknown()})
+	}
+	kit.Pairs(w, pairs...)
+	rows := [][]string{{"NODE", "MOUNT POINT", "OPTIONS", "STATE", "GROUP", "NOTE"}}
+	for _, m := range fs.GetMounts() {
+		state, note := m.GetState(), m.GetMessage()
+		if state == "offline" {
+			note = ""
+		}
+		rows = append(rows, []string{m.GetNode(), m.GetMountPoint(), m.GetOptions(), state, m.GetGroup(), note})
+	}
+	kit.Section(w, "Mounts", rows...)
+	rows = [][]string{{"FILE", "LOCK", "NODE", "PROCESS", "WAITS FOR"}}
+	for _, l := range d.GetLocks() {
+		waits := ""
+		if other := l.GetWaitsFor(); other != nil {
+			waits = fmt.Sprintf("process %d on %s", other.GetPid(), other.GetNode())
+		}
+		rows = append(rows, []string{fileOf(l), kindOf(l), l.GetNode(), fmt.Sprint(l.GetPid()), waits})
+	}
+	kit.Section(w, "Locks", rows...)
+	if d.GetMoreLocks() > 0 {
+		fmt.Fprintf(w, "and %d more locks\n", d.GetMoreLocks())
+	}
+}
+
+// fileOf names a lock's file. A name may have any bytes, and must not act on the terminal.
+func fileOf(l *v1.FSLock) string {
+	quoted := strconv.Quote(l.GetPath())
+	return cmp.Or(quoted[1:len(quoted)-1], fmt.Sprint("inode ", l.GetInode()))
+}
+
+func kindOf(l *v1.FSLock) string {
+	kind := kit.Either(l.GetExclusive(), "exclusive", "shared")
+	switch {
+	case l.GetFlock():
+		return kind + " flock"
+	case l.GetFirst() == 0 && l.GetLast() == locks.End:
+		return kind
+	case l.GetLast() == locks.End:
+		return fmt.Sprintf("%s, from byte %d", kind, l.GetFirst())
+	}
+	return fmt.Sprintf("%s, bytes %d to %d", kind, l.GetFirst(), l.GetLast())
+}

@@ -1,0 +1,165 @@
+package fscmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
+	"github.com/holdfast-ha/holdfast/internal/linux/disksig"
+)
+
+// volume is a file system's, as this node's vold reaches it.
+type volume struct {
+	*kit.VolumeClient
+	app  *kit.App
+	name string
+}
+
+func (r run) openVolume(name string) (volume, error) {
+	v, err := r.DialVolumes()
+	return volume{v, r.App, name}, err
+}
+
+// shared returns the volume as the cluster knows it; nil: its disk group has none of that name.
+func (v volume) shared(ctx context.Context) (*v1.SharedVolume, error) {
+	group, name, _ := strings.Cut(v.name, "/")
+	cluster, err := kit.Call(ctx, v.Client, v.Groups.ShowCluster, &v1.ShowVolumeClusterRequest{})
+	if err != nil {
+		return nil, err
+	}
+	g := kit.ByName(cluster.GetGroups(), group)
+	if g == nil {
+		return nil, kit.NotThere("shared disk group", group, kit.NamesOf(cluster.GetGroups())).
+			Then("holdfast dg create --shared makes one")
+	}
+	if g.GetMaster() == "" {
+		if _, err := kit.Call(ctx, v.Client, v.Groups.Import, &v1.ImportDiskGroupRequest{Group: group}); err != nil {
+			return nil, err
+		}
+	}
+	return kit.ByName(g.GetVolumes(), name), nil
+}
+
+// make the volume with an empty XFS. It leaves nothing if it fails.
+func (v volume) make(ctx context.Context, size int64, mirrors uint32) error {
+	mkfs, err := xfsProgram("mkfs.xfs")
+	if err != nil {
+		return err
+	}
+	if there, err := v.shared(ctx); err != nil {
+		return err
+	} else if there != nil {
+		return conflict("volume %s exists", v.name).Then("if it holds XFS, --adopt takes it with its files")
+	}
+	group, name, _ := strings.Cut(v.name, "/")
+	stop := v.app.WhileZeroing(ctx, v.VolumeClient, v.name)
+	_, err = kit.CallUnlimited(ctx, v.Client, v.Volumes.Create, &v1.CreateVolumeRequest{
+		Group: group, Name: name, Size: size, Rules: &v1.VolumeRules{Mirrors: mirrors},
+	})
+	stop()
+	if err != nil {
+		return err
+	}
+	err = v.use(ctx, func(device string) error {
+		// A larger log would take longer to replay after a crash.
+		if out, err := exec.CommandContext(ctx, mkfs, "-q", "-K", "-l", "size=64m", device).CombinedOutput(); err != nil {
+			cause, _, _ := strings.Cut(string(out), "Usage:")
+			return fmt.Errorf("mkfs.xfs has failed: %s", cmp.Or(strings.TrimSpace(cause), err.Error()))
+		}
+		return nil
+	})
+	if err != nil {
+		return errors.Join(err, v.delete(context.WithoutCancel(ctx)))
+	}
+	return nil
+}
+
+func (v volume) delete(ctx context.Context) error {
+	if there, err := v.shared(ctx); err != nil || there == nil {
+		return err
+	}
+	_, err := kit.Call(ctx, v.Client, v.Volumes.Delete, &v1.DeleteVolumeRequest{Volume: v.name})
+	return err
+}
+
+// use calls do while this node alone has the volume as a block device.
+func (v volume) use(ctx context.Context, do func(device string) error) error {
+	there, err := v.shared(ctx)
+	switch {
+	case err != nil:
+		return err
+	case there == nil:
+		return kit.NotThere("volume", v.name, nil)
+	case len(there.GetUsers()) > 0:
+		node := there.Users[0].GetNode()
+		return conflict("%s has attached %s", node, v.name).
+			Then(fmt.Sprintf("unmount it on %s, and run there: holdfast volume detach %s --here", node, v.name))
+	}
+	attached, err := kit.Call(ctx, v.Client, v.Volumes.Attach, &v1.AttachVolumeRequest{Volume: v.name, Here: true})
+	if err != nil {
+		return err
+	}
+	if err := do(attached.GetDevice()); err != nil {
+		_ = v.detach(context.WithoutCancel(ctx)) // the first error says more
+		return err
+	}
+	return v.detach(context.WithoutCancel(ctx))
+}
+
+// detach waits for udev, which looks at a device that was written.
+func (v volume) detach(ctx context.Context) error {
+	for end := time.Now().Add(5 * time.Second); ; {
+		_, err := kit.Call(ctx, v.Client, v.Volumes.Detach, &v1.DetachVolumeRequest{Volume: v.name, Here: true})
+		if err == nil || time.Now().After(end) || retry.Sleep(ctx, 50*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+func xfsProgram(name string) (string, error) {
+	for _, path := range []string{name, "/usr/sbin/" + name, "/sbin/" + name} {
+		if found, err := exec.LookPath(path); err == nil {
+			return found, nil
+		}
+	}
+	return "", conflict("this node has no %s", name).Then("install the package xfsprogs")
+}
+
+func requireXFS(device string) error {
+	f, err := os.Open(device)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	head, err := io.ReadAll(io.LimitReader(f, disksig.HeadBytes))
+	switch {
+	case err != nil:
+		return err
+	case bytes.HasPrefix(head, []byte("XFSB")):
+		return nil
+	case disksig.Find(head) == "":
+		return conflict("the volume holds no XFS")
+	}
+	return conflict("the volume holds %s, not XFS", disksig.Find(head))
+}
+
+// makePlain removes what only a server needs.
+func makePlain(device string) error {
+	disk, err := xfs.Mount(device)
+	if err != nil {
+		return err
+	}
+	defer disk.Close()
+	return disk.RemoveHidden()
+}

@@ -1,0 +1,272 @@
+package client
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
+
+const (
+	// flushAfter bounds what a new server has to be told again.
+	flushAfter = 500 * time.Millisecond
+	// changeSize is what a change counts beside its data.
+	changeSize = 1024
+	// manyFiles are flushed faster with their whole file system.
+	manyFiles = 16
+)
+
+// change is one that is stored, or whose request is not finished.
+type change struct {
+	Stored
+	request uint64
+	files   []*file
+	// sent: some connection has carried it.
+	sent    bool
+	outcome *fspb.Outcome
+	// outcomeRecord is the number of the stored outcome; 0: there is none.
+	outcomeRecord uint64
+}
+
+func (ch *change) change() *fspb.Change { return ch.Record.GetChange().GetChange() }
+
+// change stores and sends a change, and waits for its outcome. The caller has pinned the write tokens. request is the
+// kernel's; 0 for a step that may be taken twice.
+func (c *Client) change(request uint64, what *fspb.Change, data []byte) *fspb.Outcome {
+	c.Until(func() bool { return c.ready() && c.unflushed < c.Limits.Unflushed })
+	record := &fspb.Record{Kind: &fspb.Record_Change{Change: &fspb.Pending{Request: request, Change: what}}}
+	ch := c.keep(c.Store.Put(record, data), request)
+	k := c.callOf(ch)
+	k.once = true // the recovery repeats it, in its order
+	c.start(k)
+	c.Until(func() bool { return ch.outcome != nil })
+	return ch.outcome
+}
+
+func (c *Client) keep(s Stored, request uint64) *change {
+	ch := &change{Stored: s, request: request}
+	for _, h := range fs.FilesOf(ch.change()) {
+		f := c.use(h)
+		f.kept = append(f.kept, ch)
+		ch.files = append(ch.files, f)
+	}
+	c.kept[s.Number] = ch
+	c.unflushed += len(s.Data) + changeSize
+	if request != 0 {
+		c.unfinished[request] = ch
+	}
+	return ch
+}
+
+func (c *Client) callOf(ch *change) *call {
+	what := ch.change()
+	what.Repeated, ch.sent = ch.sent, true
+	return &call{
+		request: &fspb.Request{Data: ch.Data, Op: &fspb.Request_Change{Change: what}},
+		file:    ch.files[0],
+		then:    func(r *fspb.Reply) { c.changed(ch, r) },
+	}
+}
+
+// changed takes in the reply to a change or to its repetition.
+func (c *Client) changed(ch *change, r *fspb.Reply) {
+	failed := r.GetErrno() != fs.OK
+	short := r.GetCount() < uint64(len(ch.Data)) && ch.change().GetSetXattr() == nil
+	if ch.outcome == nil {
+		ch.outcome = &fspb.Outcome{Request: ch.request, Errno: r.GetErrno(), File: r.GetFile(), Count: r.GetCount()}
+		if what := ch.change(); what.GetSetAttr() != nil || what.GetLink() != nil {
+			described := ch.files[len(ch.files)-1] // the answer has its attributes, so it must not go before that
+			ch.outcome.File, described.lingerUntil = described.handle, c.Now()+linger
+		}
+	} else if (failed || short) && r.GetErrno() != fs.ESTALE { // the client itself has deleted a stale file
+		c.breakFile(ch.files[0], r.GetErrno())
+	}
+	for _, f := range ch.files {
+		// In the middle of a repetition the server's file is older than what programs have seen.
+		if f.attr != nil && len(f.kept) > 0 && f.kept[len(f.kept)-1] == ch {
+			f.attr = attrOf(r, f.handle)
+		}
+		if failed {
+			c.forgetNames(f)
+		}
+	}
+	if r.GetFlushed() {
+		c.forgetAll(changesOf(ch.files, func(earlier *change) bool { return earlier.Number <= ch.Number }))
+	} else if failed {
+		c.forget(ch)
+	}
+}
+
+func attrOf(r *fspb.Reply, h fs.Handle) *fspb.Attr {
+	for _, attr := range r.GetAttrs() {
+		if attr.GetFile() == h {
+			return attr
+		}
+	}
+	return nil
+}
+
+// changesOf returns some of the kept changes of files.
+func changesOf(files []*file, wanted func(*change) bool) (changes []*change) {
+	for _, f := range files {
+		for _, ch := range f.kept {
+			if wanted(ch) {
+				changes = append(changes, ch)
+			}
+		}
+	}
+	return changes
+}
+
+// forgetAll goes from the oldest on. A successor must never repeat a change without those after it.
+func (c *Client) forgetAll(changes []*change) {
+	slices.SortFunc(changes, func(a, b *change) int { return cmp.Compare(a.Number, b.Number) })
+	for _, ch := range changes {
+		c.forget(ch)
+	}
+}
+
+func (c *Client) forget(ch *change) {
+	if c.kept[ch.Number] == nil {
+		return
+	}
+	if c.unfinished[ch.request] == ch {
+		ch.outcomeRecord = c.Store.Put(&fspb.Record{Kind: &fspb.Record_Outcome{Outcome: ch.outcome}}, nil).Number
+	}
+	c.Store.Delete(ch.Number)
+	delete(c.kept, ch.Number)
+	c.unflushed -= len(ch.Data) + changeSize
+	for _, f := range ch.files {
+		if f.kept[0] == ch {
+			f.kept[0], f.kept = nil, f.kept[1:]
+		} else {
+			f.kept = slices.DeleteFunc(f.kept, func(other *change) bool { return other == ch })
+		}
+		c.done(f)
+	}
+}
+
+// breakFile makes the descriptors of a file fail.
+func (c *Client) breakFile(f *file, errno fs.Errno) {
+	if f.broken == 0 {
+		f.broken = c.Store.Put(&fspb.Record{Kind: &fspb.Record_Broken{Broken: f.handle}}, nil).Number
+		c.Broken(f.handle, errno)
+	}
+}
+
+// Finish tells that the kernel has the answer to a request.
+func (c *Client) Finish(request uint64) {
+	if ch := c.unfinished[request]; ch != nil && ch.outcomeRecord != 0 {
+		c.Store.Delete(ch.outcomeRecord)
+	}
+	delete(c.unfinished, request)
+}
+
+// repeated returns the outcome of a request that a predecessor has begun; nil if none has.
+func (c *Client) repeated(request uint64) *fspb.Outcome {
+	ch := c.unfinished[request]
+	if ch == nil {
+		return nil
+	}
+	c.Until(func() bool { return ch.outcome != nil })
+	return ch.outcome
+}
+
+func (c *Client) resumeChange(s Stored, awaited bool) {
+	request := s.Record.GetChange().GetRequest()
+	if !awaited {
+		request = 0
+	}
+	ch := c.keep(s, request)
+	ch.sent = true
+	if !awaited {
+		ch.outcome = &fspb.Outcome{}
+	}
+	for _, f := range ch.files {
+		f.token = fs.Write
+	}
+}
+
+func (c *Client) resumeOutcome(s Stored, awaited bool) {
+	o := s.Record.GetOutcome()
+	if !awaited {
+		c.Store.Delete(s.Number)
+		return
+	}
+	c.unfinished[o.GetRequest()] = &change{request: o.GetRequest(), outcome: o, outcomeRecord: s.Number}
+	if o.GetFile() != 0 {
+		f := c.file(o.GetFile())
+		f.token = max(f.token, fs.Open)
+	}
+}
+
+func (c *Client) dirtyFiles() []*file {
+	dirty := map[fs.Handle]*file{}
+	for _, ch := range c.kept {
+		dirty[ch.files[0].handle] = ch.files[0]
+	}
+	var files []*file
+	for _, h := range slices.Sorted(maps.Keys(dirty)) {
+		files = append(files, dirty[h])
+	}
+	return files
+}
+
+// flushOld flushes changes after a while, and sooner when they fill half of their room.
+func (c *Client) flushOld() {
+	for {
+		c.Until(func() bool { return len(c.kept) > 0 })
+		due := false
+		c.After(flushAfter, func() { due = true })
+		c.Until(func() bool { return c.ready() && (due || c.unflushed >= c.Limits.Unflushed/2) })
+		c.Until(func() bool { return len(c.kept) == 0 || c.hasAnswered() })
+		files, flush := c.dirtyFiles(), &fspb.Flush{}
+		if len(files) <= manyFiles {
+			for _, f := range files {
+				flush.Files = append(flush.Files, f.handle)
+			}
+		}
+		if len(files) > 0 {
+			c.flush(files, flush)
+		}
+	}
+}
+
+// hasAnswered says whether a flush would let the client forget anything.
+func (c *Client) hasAnswered() bool {
+	for _, ch := range c.kept {
+		if ch.outcome != nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Client) flushFile(f *file, dataOnly bool) fs.Errno {
+	for _, ch := range f.kept {
+		if _, writes := ch.change().GetKind().(*fspb.Change_Write); !writes {
+			dataOnly = false
+		}
+	}
+	return c.flush([]*file{f}, &fspb.Flush{Files: []fs.Handle{f.handle}, DataOnly: dataOnly})
+}
+
+// flush has the server make files durable, and forgets the changes that it had answered before.
+func (c *Client) flush(files []*file, flush *fspb.Flush) fs.Errno {
+	covered := changesOf(files, func(ch *change) bool { return ch.outcome != nil })
+	k := &call{request: &fspb.Request{Op: &fspb.Request_Flush{Flush: flush}}}
+	k.then = func(r *fspb.Reply) {
+		for _, ch := range covered {
+			if r.GetErrno() != fs.OK && c.kept[ch.Number] != nil {
+				c.breakFile(ch.files[0], r.GetErrno())
+			}
+		}
+		c.forgetAll(covered)
+	}
+	c.start(k)
+	c.Until(func() bool { return k.reply != nil })
+	return k.reply.GetErrno()
+}

@@ -1,0 +1,150 @@
+// Package client is the core of a node's mount of a cluster file system. It answers the kernel's requests from its
+// cache or from the server, and waits while there is none.
+//
+//	C1  It answers from the cache only under a token and a lease. The kernel keeps attributes no longer than either.
+//	C2  It stores each change before it sends it, and holds the write tokens until it has forgotten the change.
+//	C3  It forgets a change only when that is durable or has failed. Each new connection gets the others again.
+//	C4  It forgets a lock or token before it sends the release.
+//	C5  A recall waits for requests that have their tokens, and for the kernel's pages only a moment.
+//	C6  Requests that need several tokens take them in the order of their handles.
+//	C7  A successor that has the store gives a repeated request of the kernel no second effect.
+package client
+
+import (
+	"container/list"
+	"time"
+
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
+
+// Kernel is the cache above the client.
+type Kernel interface {
+	// ForgetAttr makes the kernel ask for a file's attributes again, and says whether it knows the file. It does not
+	// block.
+	ForgetAttr(fs.Handle) (known bool)
+	// DropPages writes a file's changed pages back, and drops all. It blocks, and may cause requests.
+	DropPages(fs.Handle)
+	// Renew returns when the kernel has these attributes or newer ones. For that it may call [Client.PlainAttr].
+	Renew(*fspb.Attr)
+}
+
+// Store keeps records beyond the death of the client's process. It does not block.
+type Store interface {
+	// Put stores a record with a copy of data. Later records get higher numbers.
+	Put(r *fspb.Record, data []byte) Stored
+	Delete(number uint64)
+}
+
+// Stored is a record in a store. Its data are valid until it is deleted.
+type Stored struct {
+	Number uint64
+	Record *fspb.Record
+	Data   []byte
+}
+
+// Limits of a client's memory.
+type Limits struct {
+	// Files that it holds tokens for, beside those in use, and Names that it caches.
+	Files, Names int
+	// Unflushed bytes of changes.
+	Unflushed int
+}
+
+// DefaultLimits keep a client under 256 MiB.
+var DefaultLimits = Limits{Files: 50_000, Names: 200_000, Unflushed: 64 << 20}
+
+// Config of a client.
+type Config struct {
+	fs.Runtime
+	Kernel  Kernel
+	Store   Store
+	Limits  Limits
+	Session uint64
+	// Broken tells that a file has lost changes which programs took for done. It must not wait.
+	Broken func(fs.Handle, fs.Errno)
+}
+
+// Client of one file system. Its runtime makes all calls, and each request is a procedure of its own.
+type Client struct {
+	Config
+	files map[fs.Handle]*file
+	// recent orders the files that have tokens, the longest unused first.
+	recent list.List
+	// idle files give up their tokens as soon as no lookup is recent.
+	idle  map[fs.Handle]*file
+	names int
+
+	conn   *Conn
+	calls  map[uint64]*call
+	lastID uint64
+	// quietUntil is when the promises of a predecessor have ended.
+	quietUntil time.Duration
+	// resuming: it is a successor, and no server has heard of it yet.
+	resuming bool
+
+	// kept are the stored changes by their numbers, and unflushed is their size.
+	kept      map[uint64]*change
+	unflushed int
+	// unfinished are the changes whose requests the kernel may repeat.
+	unfinished map[uint64]*change
+}
+
+// New starts the first client of a session.
+func New(config Config) *Client {
+	c := &Client{
+		Config: config, files: map[fs.Handle]*file{}, idle: map[fs.Handle]*file{}, calls: map[uint64]*call{},
+		kept: map[uint64]*change{}, unfinished: map[uint64]*change{},
+	}
+	c.Go(c.flushOld)
+	c.Go(c.releaseIdle)
+	return c
+}
+
+// Resume starts the successor of a client. It gets the store's records in their order. awaited says whether the kernel
+// still waits for the answer to a request; those requests then come again.
+func Resume(config Config, records []Stored, awaited func(request uint64) bool) *Client {
+	c := New(config)
+	// Nobody knows any more which attributes the kernel has. So the old tokens stay until those have expired.
+	c.quietUntil, c.resuming = c.Now()+maxLifetime, true
+	outcomes := map[uint64]bool{}
+	for _, s := range records {
+		if o := s.Record.GetOutcome(); o != nil {
+			outcomes[o.GetRequest()] = true
+		}
+	}
+	for _, s := range records {
+		switch r := s.Record.GetKind().(type) {
+		case *fspb.Record_Change:
+			if outcomes[r.Change.GetRequest()] {
+				c.Store.Delete(s.Number)
+			} else {
+				c.resumeChange(s, awaited(r.Change.GetRequest()))
+			}
+		case *fspb.Record_Outcome:
+			c.resumeOutcome(s, awaited(r.Outcome.GetRequest()))
+		case *fspb.Record_Opened:
+			c.resumeOpen(s)
+		case *fspb.Record_Locks:
+			c.resumeLocks(s)
+		case *fspb.Record_Broken:
+			c.file(r.Broken).broken = s.Number
+		}
+	}
+	for _, f := range c.sortedFiles() {
+		c.dropPagesSoon(f)
+	}
+	return c
+}
+
+// Sync makes all changes durable.
+func (c *Client) Sync() fs.Errno {
+	c.Until(c.ready)
+	return c.flush(c.dirtyFiles(), &fspb.Flush{})
+}
+
+// Unflushed says whether any change is not known to be durable.
+func (c *Client) Unflushed() bool { return len(c.kept) > 0 }
+
+// Ask sends a request that needs no token, such as one for the free space.
+func (c *Client) Ask(q *fspb.Request) *fspb.Reply { return c.call(nil, q) }

@@ -1,0 +1,142 @@
+package client
+
+import (
+	"time"
+
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
+
+// The kernel caches attributes and pages, but no names. A recall makes it forget the attributes, so the next read asks
+// for them, and the client drops the pages before it answers. The kernel then ignores that answer, as it does any that
+// an invalidation has overtaken, and would read with the old size. So the client first has it take the attributes
+// through a request of its own (Kernel.Renew).
+
+const (
+	// maxLifetime of attributes in the kernel.
+	maxLifetime = 500 * time.Millisecond
+	// grace is how long a recall waits for a renewal. Without it, a busy writer elsewhere would overtake each.
+	grace = 5 * time.Millisecond
+)
+
+// kernelCopy is what the client knows of the kernel's cache of a file.
+type kernelCopy struct {
+	// losses rises whenever the token is lost. The kernel's attributes and pages are good if they are of this count.
+	losses, attrsAt, pagesAt uint64
+	// introduced: a lookup has told the kernel of it.
+	introduced bool
+	// promisedUntil is when the attributes of the last lookup expire.
+	promisedUntil time.Duration
+	// paged: the kernel has got pages since the last drop began. drops counts those under way.
+	paged bool
+	drops int
+	// dropping: a procedure drops pages in the background.
+	dropping   bool
+	renewals   int
+	graceUntil time.Duration
+}
+
+// Entry is a file's attributes, and how long the kernel may keep them.
+type Entry struct {
+	Attr     *fspb.Attr
+	Lifetime time.Duration
+}
+
+func (f *file) pagesStale() bool { return len(f.opens) > 0 && f.pagesAt != f.losses }
+
+func (f *file) mayHavePages() bool { return f.paged || f.drops > 0 }
+
+func (f *file) kernelStale() bool { return f.attrsAt != f.losses || f.pagesStale() }
+
+// entry describes a pinned file.
+func (c *Client) entry(f *file) Entry {
+	if f.kernelStale() {
+		return Entry{Attr: f.attr}
+	}
+	return Entry{f.attr, max(0, min(c.Lease(), maxLifetime))}
+}
+
+// GetAttr returns a file's attributes. Afterwards the kernel has nothing of it that is older than this call.
+func (c *Client) GetAttr(h fs.Handle) (e Entry, _ fs.Errno) {
+	f := c.use(h)
+	defer c.done(f)
+	if errno := c.pin(f, fs.Read); errno != fs.OK {
+		return e, errno
+	}
+	e = c.entry(f)
+	if !f.kernelStale() {
+		f.unpin()
+		return e, fs.OK
+	}
+	losses, pages := f.losses, f.pagesStale()
+	f.renewals++
+	f.graceUntil = c.Now() + grace
+	f.unpin() // C5
+	c.Outside(func() {
+		if pages {
+			c.Kernel.DropPages(h)
+		}
+		c.Kernel.Renew(e.Attr)
+	})
+	f.renewals--
+	f.attrsAt = max(f.attrsAt, losses)
+	if pages {
+		f.pagesAt = max(f.pagesAt, losses)
+	}
+	return e, fs.OK
+}
+
+// PlainAttr returns a file's attributes for the request that [Kernel.Renew] causes.
+func (c *Client) PlainAttr(h fs.Handle) (e Entry, _ fs.Errno) {
+	errno := c.with(h, fs.Read, func(f *file) fs.Errno {
+		e.Attr = f.attr
+		f.graceUntil = c.Now() + grace
+		return fs.OK
+	})
+	return e, errno
+}
+
+// awaitRenewal gives the kernel a moment to take in a file's attributes.
+func (c *Client) awaitRenewal(f *file) {
+	if f.renewals == 0 || c.Now() >= f.graceUntil {
+		return
+	}
+	over := false
+	c.After(f.graceUntil-c.Now(), func() { over = true })
+	c.Until(func() bool { return over || f.renewals == 0 })
+}
+
+// forgetInKernel ends what the kernel was promised of a file whose token goes.
+func (c *Client) forgetInKernel(f *file) {
+	f.losses++
+	// A kernel that does not know the file may be about to take in the answer to a lookup.
+	for !c.Kernel.ForgetAttr(f.handle) && c.Now() < f.promisedUntil {
+		fs.Sleep(c, time.Millisecond)
+	}
+	c.dropPagesSoon(f)
+}
+
+// dropPagesSoon is for mappings, whose readers ask for no attributes.
+func (c *Client) dropPagesSoon(f *file) {
+	if f.dropping || !f.pagesStale() || !f.paged {
+		return
+	}
+	f.dropping = true
+	f.users++
+	c.Go(func() {
+		for f.pagesStale() && f.paged {
+			c.dropPages(f)
+		}
+		f.dropping = false
+		c.done(f)
+	})
+}
+
+func (c *Client) dropPages(f *file) {
+	losses := f.losses
+	f.paged = false
+	f.drops++
+	c.Outside(func() { c.Kernel.DropPages(f.handle) })
+	f.drops--
+	f.pagesAt = max(f.pagesAt, losses)
+}

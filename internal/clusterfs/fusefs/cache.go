@@ -1,0 +1,64 @@
+//go:build linux
+
+package fusefs
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
+
+// invalidate makes the kernel forget a file's attributes, and its pages from an offset on, unless that is negative.
+func invalidate(device int, h fs.Handle, offset int64) (known bool) {
+	notice := fuse.NotifyInvalInodeOut{Ino: h, Off: offset}
+	return !errors.Is(send(device, 0, -fuse.NOTIFY_INVAL_INODE, bytesOf(&notice), nil), unix.ENOENT)
+}
+
+// ForgetAttr makes the kernel ask for a file's attributes again. It does not block.
+func ForgetAttr(device int, h fs.Handle) (known bool) { return invalidate(device, h, -1) }
+
+// DropPages writes a file's changed pages back, and drops all. It waits for the client's answers and can't be killed
+// meanwhile, so another process than the client must call it.
+func DropPages(device int, h fs.Handle) { invalidate(device, h, 0) }
+
+// Summary is what the kernel itself acts on of a file's attributes.
+type Summary struct {
+	Size           uint64
+	Mode, UID, GID uint32
+}
+
+// Summarize attributes.
+func Summarize(a *fspb.Attr) Summary {
+	return Summary{a.GetSize(), a.GetMode(), a.GetUid(), a.GetGid()}
+}
+
+// Renew returns when the kernel has a file's attributes as they are wanted, or newer ones. root is an open directory of
+// the mount. Like DropPages, it is not for the client's process.
+func Renew(root int, h fs.Handle, wanted Summary) {
+	const tries, handleType = 1000, 0x81
+	order := binary.NativeEndian
+	name := order.AppendUint32(order.AppendUint32(order.AppendUint32(nil, uint32(h>>32)), uint32(h)), 0)
+	fd, err := unix.OpenByHandleAt(root, unix.NewFileHandle(handleType, name), unix.O_PATH|unix.O_CLOEXEC)
+	if err != nil {
+		return // the kernel has forgotten the file
+	}
+	defer unix.Close(fd)
+	stat := func(how int) (Summary, error) {
+		var st unix.Statx_t
+		err := unix.Statx(fd, "", unix.AT_EMPTY_PATH|how, unix.STATX_BASIC_STATS, &st)
+		return Summary{st.Size, uint32(st.Mode), st.Uid, st.Gid}, err
+	}
+	for range tries {
+		if cached, err := stat(unix.AT_STATX_DONT_SYNC); err != nil || cached == wanted {
+			return
+		}
+		if wanted, err = stat(unix.AT_STATX_FORCE_SYNC); err != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,88 @@
+// Package live is the [clusterfs.Runtime] of a daemon. Each procedure is a goroutine, and one at a time has the turn.
+// Unlike a fiber, a procedure makes its blocking calls itself, which saves two changes of goroutines for each.
+package live
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// Runtime runs procedures in turns.
+type Runtime struct {
+	// Clock counts from any start, and LeaseEnd is a reading of it.
+	Clock, LeaseEnd func() time.Duration
+
+	// turn stays locked while it passes from one procedure to the next.
+	turn    sync.Mutex
+	waiting []*waiter
+}
+
+// waiter is a procedure that waits, or one that has not begun.
+type waiter struct {
+	holds func() bool
+	wake  chan struct{}
+	start func()
+}
+
+var waiters = sync.Pool{New: func() any { return &waiter{wake: make(chan struct{}, 1)} }}
+
+// Do runs a procedure on the calling goroutine.
+func (r *Runtime) Do(run func()) {
+	r.turn.Lock()
+	run()
+	r.pass()
+}
+
+// pass gives the turn to the first procedure that can continue. Only if there is none may another one enter.
+func (r *Runtime) pass() {
+	for i, w := range r.waiting {
+		if w.start == nil && !w.holds() {
+			continue
+		}
+		r.waiting = slices.Delete(r.waiting, i, i+1)
+		if w.start == nil {
+			w.wake <- struct{}{}
+			return
+		}
+		go func() {
+			w.start()
+			r.pass()
+		}()
+		return
+	}
+	r.turn.Unlock()
+}
+
+// Go starts a procedure when the caller waits or ends.
+func (r *Runtime) Go(run func()) { r.waiting = append(r.waiting, &waiter{start: run}) }
+
+// Until waits for a condition.
+func (r *Runtime) Until(holds func() bool) {
+	if holds() {
+		return
+	}
+	w := waiters.Get().(*waiter)
+	w.holds = holds
+	r.waiting = append(r.waiting, w)
+	r.pass()
+	<-w.wake
+	w.holds = nil
+	waiters.Put(w)
+}
+
+// Outside gives up the turn while it calls f.
+func (r *Runtime) Outside(f func()) {
+	r.pass()
+	f()
+	r.turn.Lock()
+}
+
+// After calls fire in a turn of its own.
+func (r *Runtime) After(d time.Duration, fire func()) { time.AfterFunc(d, func() { r.Do(fire) }) }
+
+// Now reads the clock.
+func (r *Runtime) Now() time.Duration { return r.Clock() }
+
+// Lease is how long the node's lease still lasts.
+func (r *Runtime) Lease() time.Duration { return r.LeaseEnd() - r.Clock() }

@@ -1,0 +1,131 @@
+package server
+
+import (
+	"slices"
+
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
+
+// change carries out a change under the session's write tokens.
+func (s *Server) change(n *session, c *fspb.Change, data []byte) *fspb.Reply {
+	files := fs.FilesOf(c)
+	for _, h := range files {
+		f := s.files[h]
+		if f == nil || f.tokenOf(n) != fs.Write {
+			return &fspb.Reply{Errno: fs.EINVAL}
+		}
+		f.dirty = true
+	}
+	r := &fspb.Reply{}
+	victim, inUse := s.victimOf(n, c)
+	hid := false
+	s.onDisk(func() {
+		if inUse {
+			hid, r.Errno = s.hideIfLast(victim, c)
+		}
+		if r.Errno == fs.OK {
+			s.apply(c, data, r)
+		}
+		s.conclude(c, files, len(data), r)
+	})
+	if hid {
+		s.hidden[victim] = true
+	}
+	if r.File != 0 && r.Errno == fs.OK {
+		r.Grant = s.grant(n, s.file(r.File), fs.Write, r.Attrs[len(r.Attrs)-1])
+	}
+	return r
+}
+
+// victimOf returns the file that a change takes a name from, and whether any session uses it.
+func (s *Server) victimOf(n *session, c *fspb.Change) (victim fs.Handle, inUse bool) {
+	if remove := c.GetRemove(); remove != nil {
+		victim, inUse = remove.GetVictim(), remove.GetInUse()
+	} else if rename := c.GetRename(); !rename.GetExchange() {
+		victim, inUse = rename.GetVictim(), rename.GetInUse()
+	}
+	if victim == 0 {
+		return 0, false
+	}
+	// During the recovery, its users may not have reported yet.
+	another := func(h holder) bool { return h.session != n }
+	return victim, inUse || !s.serving || slices.ContainsFunc(s.files[victim].holders, another)
+}
+
+// hideIfLast keeps a file beyond the loss of its last name, also for the next server.
+func (s *Server) hideIfLast(victim fs.Handle, c *fspb.Change) (hid bool, _ fs.Errno) {
+	attr, errno := s.Disk.Stat(victim)
+	if errno == fs.ESTALE && c.GetRepeated() {
+		return false, fs.OK
+	}
+	if errno != fs.OK || !fs.IsRegular(attr) || attr.GetLinks() != 1 {
+		return false, errno
+	}
+	errno = s.Disk.Hide(victim)
+	return errno == fs.OK, errno
+}
+
+func (s *Server) apply(c *fspb.Change, data []byte, r *fspb.Reply) {
+	done := false
+	if c.GetRepeated() && fs.ChangesNames(c) {
+		done, r.Errno = s.hasHappened(c)
+	}
+	if !done && r.Errno == fs.OK {
+		r.Count, r.Errno = s.Disk.Apply(c, data)
+	}
+	if create := c.GetCreate(); create != nil && r.Errno == fs.OK {
+		r.File, r.Errno = s.Disk.Lookup(c.GetFile(), create.GetName())
+	}
+}
+
+// hasHappened tells by the names whether an earlier server has made a change. The client knew them when it asked, and
+// has held the directory's write token since.
+func (s *Server) hasHappened(c *fspb.Change) (bool, fs.Errno) {
+	var name []byte
+	var before fs.Handle
+	switch k := c.GetKind().(type) {
+	case *fspb.Change_Create:
+		name = k.Create.GetName()
+	case *fspb.Change_Link:
+		name = k.Link.GetName()
+	case *fspb.Change_Remove:
+		name, before = k.Remove.GetName(), k.Remove.GetVictim()
+	case *fspb.Change_Rename:
+		name, before = k.Rename.GetName(), k.Rename.GetSource()
+	}
+	now, errno := s.Disk.Lookup(c.GetFile(), name)
+	if errno != fs.OK && errno != fs.ENOENT {
+		return false, errno
+	}
+	return now != before, fs.OK
+}
+
+// conclude flushes a change if it has to be, and adds the new attributes to its reply. A change that has failed may
+// have happened in part. The client can't repeat that part, so it is flushed too.
+func (s *Server) conclude(c *fspb.Change, files []fs.Handle, length int, r *fspb.Reply) {
+	if isFailure(r.Errno) {
+		return
+	}
+	if r.File != 0 {
+		files = append(files, r.File)
+	}
+	_, writes := c.GetKind().(*fspb.Change_Write)
+	partial := r.Errno != fs.OK || writes && r.Count < uint64(length)
+	if partial || c.GetFlush() || fs.ChangesNames(c) {
+		if errno := s.Disk.Flush(files, false); errno != fs.OK {
+			r.Errno = errno
+			return
+		}
+		r.Flushed = true
+	}
+	for _, h := range files {
+		attr, errno := s.Disk.Stat(h)
+		if errno == fs.OK {
+			r.Attrs = append(r.Attrs, attr)
+		} else if errno != fs.ESTALE || h == r.File {
+			r.Errno = errno
+			return
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package server
+
+import (
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
+
+// Receive takes the next request of a connection. It does not wait.
+func (s *Server) Receive(c *Conn, q *fspb.Request) {
+	n := c.session
+	switch {
+	case c.closed || s.stopped:
+		return
+	case q.GetHello() != nil:
+		s.Go(func() { s.hello(c, q) })
+		return
+	case !c.greeted:
+		s.Disconnect(c)
+		return
+	}
+	switch op := q.GetOp().(type) {
+	case *fspb.Request_Release:
+		s.release(n, q.GetFile(), op.Release)
+	case *fspb.Request_Cancel:
+		s.cancelWaiters(func(w *waiter) bool { return w.conn == c && w.request.GetId() == op.Cancel }, fs.EINTR)
+	case *fspb.Request_SetLock:
+		s.lock(c, q)
+	case *fspb.Request_TestLock:
+		s.testLock(c, q)
+	default:
+		n.running++
+		s.Go(func() {
+			s.carryOut(c, q)
+			n.running--
+		})
+	}
+}
+
+// carryOut a request that may wait. A client sends only repeated changes until it has the reply to Recovered.
+func (s *Server) carryOut(c *Conn, q *fspb.Request) {
+	switch op := q.GetOp().(type) {
+	case *fspb.Request_Recovered:
+		c.session.recovered = true
+		s.Until(func() bool { return s.serving || c.closed })
+		s.reply(c, q, &fspb.Reply{})
+	case *fspb.Request_Acquire:
+		s.acquire(c, q)
+	case *fspb.Request_Lookup:
+		s.lookup(c, q)
+	case *fspb.Request_Change:
+		s.reply(c, q, s.change(c.session, op.Change, q.GetData()))
+	case *fspb.Request_Flush:
+		s.reply(c, q, &fspb.Reply{Errno: s.flush(op.Flush.GetFiles(), op.Flush.GetDataOnly())})
+	case *fspb.Request_Inspect:
+		s.reply(c, q, &fspb.Reply{Inspection: s.inspect()})
+	default:
+		var r *fspb.Reply
+		s.onDisk(func() { r = s.Disk.Query(q) })
+		s.reply(c, q, r)
+	}
+}
+
+// lookup finds a name. The client will want the file's attributes next, so it gets a token if nobody has to be asked.
+func (s *Server) lookup(c *Conn, q *fspb.Request) {
+	r, n := &fspb.Reply{}, c.session
+	s.onDisk(func() { r.File, r.Errno = s.Disk.Lookup(q.GetFile(), q.GetLookup()) })
+	if r.Errno != fs.OK {
+		s.reply(c, q, r)
+		return
+	}
+	f := s.file(r.File)
+	if f.queue == 0 && f.tokenOf(n) < fs.Read && f.inTheWay(n, fs.Read) == nil {
+		f.enter()
+		if attr, errno := s.stat(f.handle); errno == fs.OK {
+			r.Grant = s.grant(n, f, fs.Read, attr)
+		}
+		f.leave()
+	}
+	if f.tokenOf(n) == fs.None {
+		r.Grant = s.grant(n, f, fs.Open, nil)
+	}
+	s.reply(c, q, r)
+}

@@ -1,0 +1,125 @@
+package clusterfs
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
+
+// A Handle names a file for as long as it exists, on every server and to every kernel. The low bits are the inode's
+// number, the others the end of its generation.
+type Handle = uint64
+
+const (
+	// Root is the top directory.
+	Root Handle = 1
+	// InodeBits are enough for an XFS of 256 TiB.
+	InodeBits = 40
+	// MaxData of one read or write.
+	MaxData = 1 << 20
+	// MaxName is the length of the longest name of a file.
+	MaxName = 255
+	// Subtype names the file system in tables of mounts, after "fuse.".
+	Subtype = "holdfs"
+)
+
+// Inode returns the number that stat shows.
+func Inode(h Handle) uint64 { return h & (1<<InodeBits - 1) }
+
+// Tokens.
+const (
+	None  = fspb.Token_TOKEN_NONE
+	Open  = fspb.Token_TOKEN_OPEN
+	Read  = fspb.Token_TOKEN_READ
+	Write = fspb.Token_TOKEN_WRITE
+)
+
+// Errno is Linux's number of an error.
+type Errno = uint32
+
+// The errors that the cores decide on.
+const (
+	OK        Errno = 0
+	ENOENT    Errno = 2
+	EINTR     Errno = 4
+	EIO       Errno = 5
+	EAGAIN    Errno = 11
+	EEXIST    Errno = 17
+	EINVAL    Errno = 22
+	EROFS     Errno = 30
+	EDEADLK   Errno = 35
+	ENOLCK    Errno = 37
+	ENODATA   Errno = 61
+	EBADMSG   Errno = 74
+	ESTALE    Errno = 116
+	EUCLEAN   Errno = 117
+	ESHUTDOWN Errno = 108
+)
+
+// Bits of a mode.
+const (
+	TypeMask      = 0o170000
+	TypeDirectory = 0o040000
+	TypeRegular   = 0o100000
+)
+
+// IsDirectory says what the name says.
+func IsDirectory(a *fspb.Attr) bool { return a.GetMode()&TypeMask == TypeDirectory }
+
+// IsRegular says whether a file holds data.
+func IsRegular(a *fspb.Attr) bool { return a.GetMode()&TypeMask == TypeRegular }
+
+// ChangesNames says whether a change is one of a directory's entries.
+func ChangesNames(c *fspb.Change) bool {
+	switch c.GetKind().(type) {
+	case *fspb.Change_Create, *fspb.Change_Link, *fspb.Change_Remove, *fspb.Change_Rename:
+		return true
+	}
+	return false
+}
+
+// FilesOf returns the files that a change needs the write tokens of, each once.
+func FilesOf(c *fspb.Change) []Handle {
+	files := []Handle{c.GetFile()}
+	rename := c.GetRename()
+	for _, h := range [...]Handle{
+		c.GetLink().GetTarget(), c.GetRemove().GetVictim(),
+		rename.GetNewDirectory(), rename.GetSource(), rename.GetVictim(),
+	} {
+		if h != 0 && !slices.Contains(files, h) {
+			files = append(files, h)
+		}
+	}
+	return files
+}
+
+// A Runtime runs the procedures of a core one at a time, each until it waits. A procedure whose condition holds
+// continues before the core hears of anything else.
+type Runtime interface {
+	// Go starts a procedure.
+	Go(func())
+	// Until waits for a condition, which changes nothing.
+	Until(holds func() bool)
+	// Outside calls what may block. Other procedures run meanwhile.
+	Outside(func())
+	// After calls fire, which must not wait, when d has passed.
+	After(d time.Duration, fire func())
+	Now() time.Duration
+	// Lease is how much longer this node may act; at most 0 if it may not.
+	Lease() time.Duration
+}
+
+// Sleep lets a procedure wait for a time.
+func Sleep(r Runtime, d time.Duration) {
+	over := false
+	r.After(d, func() { over = true })
+	r.Until(func() bool { return over })
+}
+
+// AwaitLease waits until this node may act. After the end of a lease, guard ends the process instead.
+func AwaitLease(r Runtime) {
+	for r.Lease() <= 0 {
+		Sleep(r, 10*time.Millisecond)
+	}
+}

@@ -1,0 +1,258 @@
+package files
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/client"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/locks"
+)
+
+// The files that the programs share. Each holds numbers of eight bytes.
+const (
+	cellFile   = "cells"
+	logFile    = "log"
+	lockedFile = "locked"
+	cells      = 12
+)
+
+var (
+	sharedFiles = []string{cellFile, logFile, lockedFile}
+	directories = []string{"a", "b"}
+)
+
+// program is a process on a node.
+type program struct {
+	*kernel
+	id uint64
+	// files are the shared files and directories, descriptors those that are open.
+	files       map[string]fs.Handle
+	descriptors map[string]uint64
+}
+
+func number(data []byte, index int) uint64 {
+	if len(data) < 8*index+8 {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(data[8*index:])
+}
+
+func encode(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
+
+func (w *world) start(b *boot, run func(*program)) {
+	p := &program{kernel: b.kernel, id: uint64(w.step())}
+	p.files, p.descriptors = map[string]fs.Handle{}, map[string]uint64{}
+	b.busy++
+	p.Go(func() {
+		run(p)
+		b.busy--
+	})
+}
+
+// must: no program gets an error because something else has died (FS-F).
+func (p *program) must(what string, errno fs.Errno, allowed ...fs.Errno) {
+	if errno != fs.OK && !slices.Contains(allowed, errno) {
+		p.w.found("%s on %s has got error %d", what, p.boot.name, errno)
+		p.Until(func() bool { return false })
+	}
+}
+
+func (p *program) create(dir fs.Handle, name string, mode, tag uint32) fs.Errno {
+	return p.do(func(c *client.Client, id uint64) fs.Errno {
+		_, errno := c.Create(id, dir, &fspb.Create{Name: []byte(name), Mode: mode, Uid: tag})
+		return errno
+	})
+}
+
+func (p *program) makeFiles() {
+	for _, name := range sharedFiles {
+		p.must("create", p.create(fs.Root, name, fs.TypeRegular, 0))
+	}
+	for _, name := range directories {
+		p.must("mkdir", p.create(fs.Root, name, fs.TypeDirectory, 0))
+	}
+}
+
+func (p *program) openFiles() {
+	for _, name := range slices.Concat(sharedFiles, directories) {
+		attr, errno := p.lookup(fs.Root, name)
+		p.must("lookup", errno)
+		p.files[name] = attr.GetFile()
+	}
+	for _, name := range sharedFiles {
+		descriptor, errno := p.open(p.files[name])
+		p.must("open", errno)
+		p.descriptors[name] = descriptor
+	}
+}
+
+func (p *program) closeFiles() {
+	for _, name := range sharedFiles {
+		p.close(p.files[name], p.descriptors[name])
+	}
+}
+
+func (w *world) startPrograms(b *boot) {
+	for range 1 + w.IntN(3) {
+		// Each has a few habits, so that some files see bursts and others rest.
+		all := []func(*program){
+			(*program).writeCell, (*program).readCells, (*program).readCells, (*program).sync, (*program).append,
+			(*program).readLog, (*program).changeName, (*program).changeName, (*program).useName, (*program).lock,
+		}
+		w.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		habits, rest := all[:2+w.IntN(len(all)-1)], time.Duration(1+w.IntN(60))*time.Millisecond
+		w.start(b, func(p *program) {
+			p.openFiles()
+			for !w.calm {
+				habits[w.IntN(len(habits))](p)
+				p.sleep(w.upTo(rest))
+			}
+			p.closeFiles()
+		})
+	}
+}
+
+func (p *program) writeCell() {
+	// The file grows in the course of a run.
+	cell := p.w.IntN(min(cells, 1+int(p.w.now/(300*time.Millisecond))))
+	op := p.begin(&operation{file: cellFile, cell: cell, writes: true, value: uint64(p.w.step())})
+	w := client.Write{File: p.files[cellFile], Offset: uint64(8 * cell), Data: encode(op.value), Sync: p.w.IntN(5) == 0}
+	p.must("write", p.write(w))
+	op.synced = w.Sync
+	p.end(op)
+}
+
+func (p *program) readCells() {
+	var ops []*operation
+	for cell := range cells {
+		ops = append(ops, p.begin(&operation{file: cellFile, cell: cell}))
+	}
+	data, errno := p.read(p.files[cellFile])
+	p.must("read", errno)
+	for cell, op := range ops {
+		op.value = number(data, cell)
+		p.end(op)
+	}
+}
+
+func (p *program) sync() {
+	name, began := sharedFiles[p.w.IntN(2)], p.w.step()
+	p.must("fsync", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.Fsync(p.files[name], false) }))
+	p.w.synced(name, p.boot, began)
+}
+
+func (p *program) append() {
+	op := p.begin(&operation{file: logFile, writes: true, value: uint64(p.w.step())})
+	p.must("append", p.write(client.Write{File: p.files[logFile], Append: true, Data: encode(op.value)}))
+	p.end(op)
+}
+
+func (p *program) readLog() {
+	op := p.begin(&operation{file: logFile})
+	data, errno := p.read(p.files[logFile])
+	p.must("read", errno)
+	for i := range len(data) / 8 {
+		op.records = append(op.records, number(data, i))
+	}
+	p.end(op)
+}
+
+// place returns the directory and name of one of the names that the programs fight over.
+func (p *program) place(slot int) (fs.Handle, string) {
+	return p.files[directories[slot%len(directories)]], fmt.Sprint("name", slot)
+}
+
+func (p *program) changeName() {
+	op := p.beginNames(nameOp{verb: verb(p.w.IntN(int(find))), from: p.w.IntN(slots), to: p.w.IntN(slots)})
+	dir, name := p.place(op.from)
+	newDir, newName := p.place(op.to)
+	var errno fs.Errno
+	switch op.verb {
+	case create, createToo:
+		errno = p.create(dir, name, fs.TypeRegular, op.tag)
+	case remove:
+		errno = p.do(func(c *client.Client, id uint64) fs.Errno { return c.Remove(id, dir, name, false) })
+	case rename, exchange:
+		errno = p.do(func(c *client.Client, id uint64) fs.Errno {
+			return c.Rename(client.Rename{
+				Request: id, Dir: dir, Name: name, NewDir: newDir, NewName: newName, Exchange: op.verb == exchange,
+			})
+		})
+	}
+	p.must(op.String(), errno, fs.ENOENT, fs.EEXIST)
+	p.endNames(op, errno, 0)
+}
+
+func (p *program) find(slot int) *fspb.Attr {
+	op := p.beginNames(nameOp{verb: find, from: slot})
+	attr, errno := p.lookup(p.place(slot))
+	p.must("lookup", errno, fs.ENOENT)
+	p.endNames(op, errno, attr.GetUid())
+	return attr
+}
+
+// useName keeps a file open for a while, during which others may delete it (FS-E).
+func (p *program) useName() {
+	attr := p.find(p.w.IntN(slots))
+	if attr == nil {
+		return
+	}
+	h := attr.GetFile()
+	descriptor, errno := p.open(h)
+	if errno == fs.ESTALE {
+		p.w.seen["stale open"]++ // Linux looks the name up again
+		return
+	}
+	p.must("open", errno)
+	p.w.seen["open"]++
+	p.must("write", p.write(client.Write{File: h, Data: encode(uint64(attr.GetUid()))}))
+	p.sleep(p.w.upTo(1500 * time.Millisecond))
+	data, errno := p.read(h)
+	p.must("read of an open file", errno)
+	if number(data, 0) != uint64(attr.GetUid()) && p.Lease() > 0 {
+		p.w.found("%s reads %x from the open file %d", p.boot.name, data, attr.GetUid())
+	}
+	p.close(h, descriptor)
+}
+
+// lock takes a lock, and under an exclusive one counts up a number that it reads through a mapping.
+func (p *program) lock() {
+	w, h := p.w, p.files[lockedFile]
+	lock := &fspb.Lock{Owner: p.id, Kind: locks.Exclusive, Last: uint64(w.IntN(3))}
+	if w.IntN(3) == 0 {
+		lock.Kind = locks.Shared
+	}
+	request := client.Lock{File: h, Descriptor: p.descriptors[lockedFile], Lock: lock}
+	if w.IntN(4) > 0 {
+		interrupted := false
+		p.After(w.upTo(time.Second), func() { interrupted = true })
+		request.Interrupted = func() bool { return interrupted }
+	}
+	errno := p.do(func(c *client.Client, _ uint64) fs.Errno { return c.SetLock(request) })
+	if p.must("lock", errno, fs.EAGAIN, fs.EINTR); errno != fs.OK {
+		w.seen["lock refused"]++
+		return
+	}
+	w.locked(p, lock)
+	data, errno := p.readMapped(h)
+	p.must("read", errno)
+	count := number(data, 0)
+	if count < w.count && p.Lease() > 0 {
+		w.found("%s reads %d under the lock, but %d was written under it", p.boot.name, count, w.count)
+	}
+	if lock.Kind == locks.Exclusive {
+		count++
+		p.must("write", p.write(client.Write{File: h, Data: encode(count)}))
+	}
+	p.sleep(w.upTo(50 * time.Millisecond))
+	w.unlocked(p)
+	request = client.Lock{File: h, Lock: &fspb.Lock{Owner: p.id, Last: locks.End}}
+	p.must("unlock", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.SetLock(request) }))
+	if lock.Kind == locks.Exclusive {
+		w.count = max(w.count, count)
+	}
+}

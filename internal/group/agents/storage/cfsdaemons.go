@@ -1,0 +1,183 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+// The session and the daemons of a CFSMount. The daemons run in the resource's control group, so guard ends them with
+// the lease.
+
+// record returns what the cluster knows of the file system; nil: nothing.
+func (m cfsMount) record(ctx context.Context) (record *v1.MountedFS) {
+	if m.Host.Cluster != nil {
+		_ = m.Host.Cluster.Read(ctx, func(s *statepb.State) { record = proto.CloneOf(s.GetMounted()[m.volume]) })
+	}
+	return record
+}
+
+func (m cfsMount) submit(ctx context.Context, q *v1.ChangeMountedFSRequest) error {
+	if m.Host.Cluster == nil {
+		return errors.New("this node is in no cluster")
+	}
+	q.Volume = m.volume
+	return m.Host.Cluster.Submit(ctx, &statepb.Command{Change: &statepb.Command_ChangeMounted{ChangeMounted: q}})
+}
+
+func (m cfsMount) beginSession(ctx context.Context) (uint64, error) {
+	err := m.submit(ctx, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_MOUNT, Node: m.Host.Node})
+	if err != nil {
+		return 0, err
+	}
+	session := state.SessionOf(m.record(ctx), m.Host.Node)
+	if session == nil {
+		return 0, errors.New("the cluster has ended the new session")
+	}
+	return session.GetId(), nil
+}
+
+// endStraySession ends this node's session if no resource here has the mount. The next monitor tries again. Without a
+// lease the node can't, and the cluster ends the session with the node's membership.
+func (m cfsMount) endStraySession(ctx context.Context) {
+	session := state.SessionOf(m.record(ctx), m.Host.Node)
+	if session == nil || !host.Missing(string(m.dir)) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	err := m.releaseVolume(ctx)
+	if err == nil {
+		err = m.submit(ctx, &v1.ChangeMountedFSRequest{
+			Kind: v1.ChangeMountedFSRequest_KIND_UNMOUNT, Session: session.GetId(),
+		})
+	}
+	if err != nil {
+		m.Host.Log.Warn("the node still has a session of a cluster file system", "volume", m.volume, "error", err)
+	}
+}
+
+func (m cfsMount) program() string {
+	self, _ := os.Executable() // else the start fails, and says so
+	return cmp.Or(m.Host.Program, self)
+}
+
+func (m cfsMount) startKeeper() error {
+	m.Host.Watcher.Bury(m.Record().Main)
+	argv := []string{m.program(), mountdir.Keeper, "--state-dir", m.Host.StateDir, "--run-dir", m.Host.RunDir, m.volume}
+	child, err := m.Start(host.Launch{Argv: argv, Service: true}, false)
+	if err != nil {
+		return err
+	}
+	defer child.Release()
+	st, err := host.ReadStat(child.Pid)
+	if err == nil {
+		err = m.Host.Watcher.Child(st.Process, m.Key())
+	}
+	if err != nil {
+		return err
+	}
+	return m.Save(host.Record{Main: st.Process, Session: st.Session})
+}
+
+// tendKeeper replaces a keeper that has died, or that is older than this clusterd. The new one replaces the other two.
+func (m cfsMount) tendKeeper(ctx context.Context) error {
+	keeper := m.Record().Main
+	if keeper.Alive() && sameFile("/proc/self/exe", m.program()) &&
+		!sameFile("/proc/self/exe", fmt.Sprintf("/proc/%d/exe", keeper.Pid)) {
+		if err := cmp.Or(keeper.Signal(unix.SIGTERM), keeper.WaitGone(ctx)); err != nil {
+			return err
+		}
+	}
+	if keeper.Alive() {
+		return nil
+	}
+	return m.startKeeper()
+}
+
+func sameFile(a, b string) bool {
+	one, errA := os.Stat(a)
+	other, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(one, other)
+}
+
+// stopKeeper has the daemons make all writes durable, and end.
+func (m cfsMount) stopKeeper(ctx context.Context) error {
+	if err := m.sync(ctx); err != nil {
+		return fmt.Errorf("writes are not durable yet: %w", err)
+	}
+	keeper := m.Record().Main
+	if !keeper.Alive() {
+		return nil
+	}
+	return cmp.Or(keeper.Signal(unix.SIGINT), keeper.WaitGone(ctx))
+}
+
+// sync waits until some client has made all writes durable, or none will come any more.
+func (m cfsMount) sync(ctx context.Context) error {
+	for {
+		_, err := mountdir.Ask(ctx, m.dir, &fspb.Request{Op: &fspb.Request_Flush{Flush: &fspb.Flush{}}})
+		if err == nil || !m.Record().Main.Alive() {
+			return nil
+		}
+		if !host.Rest(ctx, 10*time.Millisecond) {
+			return errors.New(cmp.Or(m.dir.Noted(mountdir.Waiting), "the server does not answer"))
+		}
+	}
+}
+
+// tryToSync saves what it can before a clean, in a moment.
+func (m cfsMount) tryToSync(ctx context.Context) {
+	if m.ordered() && m.Record().Main.Alive() {
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		_ = m.sync(ctx)
+	}
+}
+
+// daemons returns the numbers of the resource's own processes.
+func (m cfsMount) daemons() (pids []int) {
+	members, _ := m.Members() // else they count as users of the mount
+	for _, p := range members {
+		pids = append(pids, p.Pid)
+	}
+	return pids
+}
+
+// kernelDevice returns the number by which the kernel knows the mount, also after it has lost its place.
+func (m cfsMount) kernelDevice() (device uint64, known bool) {
+	if f, err := m.look(); err == nil && f.own >= 0 {
+		return f.stack[f.own].Device(), true
+	}
+	// The kernel gives the number to another mount once nobody has this one. Until then the keeper has it.
+	device, err := strconv.ParseUint(m.dir.Noted(mountdir.Device), 10, 64)
+	return device, err == nil && m.ordered() && m.Record().Main.Alive()
+}
+
+// endOtherUsers kills the processes that have files of the mount open through whatever path, as in containers.
+func (m cfsMount) endOtherUsers(ctx context.Context, kill bool) error {
+	device, known := m.kernelDevice()
+	if !known {
+		return nil
+	}
+	m.spare = m.daemons()
+	users, err := m.find(mountSearch{point: m.point, devices: [][2]uint32{{unix.Major(device), unix.Minor(device)}}})
+	if err != nil || len(users) == 0 {
+		return err
+	}
+	return m.end(ctx, users, kill, 0)
+}

@@ -1,0 +1,355 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/systemd"
+	"github.com/holdfast-ha/holdfast/internal/group/attr"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
+)
+
+var cfsMountKind = host.Kind{
+	Type: &v1.ResourceType{
+		Name: clusterfs.MountType, Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
+		Description: "This node's mount of a cluster file system: XFS on a volume of a shared disk group, which all " +
+			"nodes read and write at once.",
+		Attributes: []*v1.Attribute{
+			{Name: "MountPoint", Kind: attr.Path, Required: true,
+				Description: "Directory to mount it at. It is made if it does not exist, and must be empty."},
+			{Name: "BlockDevice", Kind: attr.Text, Required: true,
+				Description: "The volume: /dev/holdfast/GROUP/VOLUME. Nothing else may attach it."},
+			{Name: "MountOpt", Kind: attr.Text,
+				Description: "Options, separated by commas: ro, nosuid, nodev, noexec, nosymfollow, sync."},
+			{Name: "KillUsers", Kind: attr.Boolean, Default: "true",
+				Description: "Whether the agent ends processes that keep it from being unmounted. A clean always " +
+					"ends them."},
+			{Name: "TermWait", Kind: attr.Duration, Default: "5s",
+				Description: "Time between SIGTERM to those processes and SIGKILL."},
+		},
+		SharedData: true,
+		PrivateIf:  []string{"BlockDevice=" + clusterfs.DeviceDir + "*"},
+		Limits: &v1.Limits{
+			MonitorInterval: attr.Seconds(2), OfflineMonitorInterval: attr.Seconds(10),
+			OnlineTimeout: attr.Seconds(300), OfflineTimeout: attr.Seconds(300),
+			MonitorTimeout: attr.Seconds(30), CleanTimeout: attr.Seconds(60), OnlineWaitLimit: proto.Uint32(0),
+			RestartLimit: proto.Uint32(2),
+		},
+	},
+	Notes: "`holdfast fs create` makes it, in a parallel group. Let the groups of applications depend on that group " +
+		"locally. A node mounts each file system once; use bind mounts for further places. When the mount ends, " +
+		"the agent kills all processes that still have a file of it open, since their locks end.",
+	Check: checkCFSMount,
+	Run:   runCFSMount,
+	Drill: drillCFSMount,
+}
+
+// cfsType is the file system's type in tables of mounts.
+const cfsType = "fuse." + clusterfs.Subtype
+
+func checkCFSMount(a map[string]string) (errs []error) {
+	if p := a["MountPoint"]; p == "/" || filepath.Clean(p) != p {
+		errs = append(errs, attr.FaultOf("MountPoint", "%q can't be mounted at; write the plain path of a directory", p))
+	}
+	if _, ok := clusterfs.VolumeOf(a["BlockDevice"]); !ok {
+		errs = append(errs, attr.FaultOf("BlockDevice", "%q is no volume; write %sGROUP/VOLUME", a["BlockDevice"],
+			clusterfs.DeviceDir))
+	}
+	if _, err := cfsFlags(a["MountOpt"]); err != nil {
+		errs = append(errs, attr.FaultOf("MountOpt", "%w", err))
+	}
+	return errs
+}
+
+func cfsFlags(text string) (uintptr, error) {
+	const known = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOSYMFOLLOW |
+		unix.MS_SYNCHRONOUS | unix.MS_DIRSYNC | unix.MS_NOATIME | unix.MS_NODIRATIME
+	o, err := parseMountOptions(text)
+	if err == nil && (o.flags&^known != 0 || o.data != "" && o.data != "cluster") {
+		err = fmt.Errorf("%q has an option that a cluster file system lacks; it knows ro, nosuid, nodev, noexec, "+
+			"nosymfollow and sync", text)
+	}
+	return o.flags, err
+}
+
+// cfsMount is a resource of type CFSMount.
+type cfsMount struct {
+	fileSystem
+	volume string
+	dir    mountdir.Dir
+}
+
+func cfsMountOf(p host.Place, a map[string]string) cfsMount {
+	volume, _ := clusterfs.VolumeOf(a["BlockDevice"])
+	m := cfsMount{
+		fileSystem: fileSystem{Place: p, point: a["MountPoint"], device: a["BlockDevice"], fstype: cfsType, a: a},
+		volume:     volume, dir: mountdir.Of(p.Host.RunDir, volume),
+	}
+	m.retries = 5
+	return m
+}
+
+func runCFSMount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
+	m := cfsMountOf(h.Place(host.KeyOf(c)), c.Attributes)
+	var err error
+	switch c.Entry {
+	case agent.Monitor:
+		systemd.OrderMount(h, m.point)
+		return m.monitor(ctx, c.Watch)
+	case agent.Online:
+		err = m.online(ctx)
+	case agent.Offline:
+		err = m.offline(ctx, c.Attributes["KillUsers"] != "false", attr.ParseDuration(c.Attributes["TermWait"]))
+	case agent.Clean:
+		err = m.clean(ctx)
+	}
+	if err != nil {
+		return host.Failed(err)
+	}
+	return agent.Result{}
+}
+
+func drillCFSMount(_ context.Context, a map[string]string, d *host.Findings) {
+	m := cfsMountOf(d.Host.Place(d.Key), a)
+	if err := m.checkNode(); err != nil && !m.ordered() {
+		d.Fails("%v", err)
+		return
+	}
+	d.OK("this node has FUSE, and %s is free", m.point)
+}
+
+// checkNode finds what would keep the file system from being mounted here.
+func (m cfsMount) checkNode() error {
+	if host.Missing("/dev/fuse") {
+		return errors.New("this node has no FUSE: load the module fuse")
+	}
+	if o, err := m.dir.Order(); err == nil && o.Resource != m.Resource {
+		return fmt.Errorf("resource %s mounts %s on this node already, at %s: use a bind mount", o.Resource, m.volume,
+			o.Point)
+	}
+	f, err := m.look()
+	if err != nil {
+		return err
+	}
+	if len(f.stack) > 0 {
+		return fmt.Errorf("%s is mounted at %s", f.stack[len(f.stack)-1].Source, m.point)
+	}
+	if real, err := filepath.EvalSymlinks(m.point); err == nil && real != m.point {
+		return fmt.Errorf("%s leads to %s: mount it there", m.point, real)
+	}
+	dir, err := os.Open(m.point)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if names, err := dir.Readdirnames(1); len(names) > 0 {
+		return fmt.Errorf("%s is not empty, and the mount would hide %q: move its files away", m.point, names[0])
+	} else if !errors.Is(err, io.EOF) {
+		return fmt.Errorf("%s is no directory", m.point)
+	}
+	return nil
+}
+
+// ordered says whether this resource has begun the node's mount, and has not ended it.
+func (m cfsMount) ordered() bool {
+	o, err := m.dir.Order()
+	return err == nil && o.Resource == m.Resource
+}
+
+func (m cfsMount) online(ctx context.Context) error {
+	if m.ordered() {
+		if m.monitor(ctx, false).State == v1.ResourceState_RESOURCE_STATE_ONLINE {
+			return nil
+		}
+		if err := m.clean(ctx); err != nil {
+			return err
+		}
+	}
+	if err := m.checkNode(); err != nil {
+		return err
+	}
+	if err := m.prepareVolume(ctx); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(m.point, 0o755); err != nil {
+		return err
+	}
+	session, err := m.beginSession(ctx)
+	if err != nil {
+		return err
+	}
+	flags, _ := cfsFlags(m.a["MountOpt"])
+	err = m.dir.Begin(mountdir.Order{
+		Volume: m.volume, Resource: m.Resource, Session: session, Point: m.point, Flags: flags,
+	})
+	if err == nil {
+		err = m.startKeeper()
+	}
+	if err == nil {
+		err = m.awaitMount(ctx)
+	}
+	if err != nil && m.Host.Context().Err() == nil {
+		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*host.KillTime)
+		defer cancel()
+		return errors.Join(err, m.clean(undo))
+	}
+	return err
+}
+
+// prepareVolume checks that the volume exists, and that this node does not hold it from before.
+func (m cfsMount) prepareVolume(ctx context.Context) error {
+	if err := WithVold(ctx, m.Host); err != nil {
+		return err
+	}
+	if err := awaitView(ctx, m.Host); err != nil {
+		return err
+	}
+	group, name, _ := strings.Cut(m.volume, "/")
+	g, err := VolumeManager(m.Host).Shared(ctx, group)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(g.GetVolumes(), func(v *v1.SharedVolume) bool { return v.GetName() == name }) {
+		return fmt.Errorf("%s is no volume of a shared disk group; holdfast volume cluster show lists them", m.volume)
+	}
+	if err := m.releaseVolume(ctx); err != nil {
+		return fmt.Errorf("this node uses %s in another way: %w", m.volume, err)
+	}
+	if err := attachmentLists.Of(m.Host).note(m.volume); err != nil {
+		m.Host.Log.Warn("the node will keep a volume after a power cut of all nodes", "volume", m.volume, "error", err)
+	}
+	return nil
+}
+
+func (m cfsMount) releaseVolume(ctx context.Context) error {
+	if !slices.Contains(VolumeManager(m.Host).users(ctx, m.volume), m.Host.Node) {
+		return nil
+	}
+	return Detach(ctx, m.Host, m.volume, false)
+}
+
+// awaitMount waits until the keeper has mounted. A server that can't start ends the wait soon.
+func (m cfsMount) awaitMount(ctx context.Context) error {
+	const patience = 20 * time.Second
+	for began := time.Now(); ; {
+		f, err := m.look()
+		switch record := m.record(ctx); {
+		case err != nil || f.own >= 0:
+			return err
+		case !m.Record().Main.Alive():
+			return errors.New(m.whyEnded())
+		case record.GetTrouble() != "" && time.Since(began) > patience, !host.Rest(ctx, 5*time.Millisecond):
+			return errors.New(cmp.Or(state.FSTrouble(record), m.dir.Noted(mountdir.Waiting), "its server does not answer"))
+		}
+	}
+}
+
+func (m cfsMount) whyEnded() string {
+	return cmp.Or(m.dir.Noted(mountdir.Ended), mountdir.BothDead)
+}
+
+func (m cfsMount) monitor(ctx context.Context, watch bool) agent.Result {
+	begun := -1
+	if watch {
+		begun = mountWatches.Of(m.Host).begin()
+	} else {
+		mountWatches.Of(m.Host).forget(m.Key())
+	}
+	f, err := m.look()
+	if err != nil {
+		return host.Failed(err)
+	}
+	if watch {
+		mountWatches.Of(m.Host).set(m.Key(), m.point, f.stack, begun)
+	}
+	faulted := func(why string) agent.Result {
+		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: why}
+	}
+	if !m.ordered() && f.own < 0 {
+		m.endStraySession(ctx)
+		return host.Found(false, false, "nothing is mounted at "+m.point)
+	}
+	record := m.record(ctx)
+	switch ending := state.SessionOf(record, m.Host.Node).GetEnding(); {
+	case ending != "":
+		return faulted(ending)
+	case m.dir.Noted(mountdir.Ended) != "":
+		return faulted(m.whyEnded())
+	case f.own < 0:
+		return faulted("somebody has unmounted " + m.point)
+	case !fuse.Connected(f.stack[f.own].Device()):
+		return faulted(m.whyEnded())
+	}
+	if err := m.tendKeeper(ctx); err != nil {
+		return faulted(err.Error())
+	}
+	m.Watch(watch, []host.Process{m.Record().Main})
+	r := host.Found(true, false, "")
+	if waiting := m.dir.Noted(mountdir.Waiting); waiting != "" {
+		r.Confidence, r.Message = 50, "programs wait: "+cmp.Or(state.FSTrouble(record), waiting)
+	}
+	r.Warning = m.dir.Noted(mountdir.Lost)
+	return r
+}
+
+// offline ends the mount without losing a write.
+func (m cfsMount) offline(ctx context.Context, kill bool, termWait time.Duration) error {
+	m.spare = m.daemons()
+	if _, err := m.unmountAll(ctx, kill, termWait); err != nil {
+		return err
+	}
+	if !m.ordered() {
+		return nil
+	}
+	if err := m.endOtherUsers(ctx, kill); err != nil {
+		return err
+	}
+	if err := m.stopKeeper(ctx); err != nil {
+		return err
+	}
+	return m.clean(ctx)
+}
+
+// clean ends the daemons, and all that could still rely on a lock. Only then may the other nodes have the locks.
+func (m cfsMount) clean(ctx context.Context) error {
+	m.tryToSync(ctx)
+	if device, known := m.kernelDevice(); known {
+		_ = fuse.Abort(device) // a process that waits for the mount could not die
+	}
+	if err := m.endOtherUsers(ctx, true); err != nil {
+		return err
+	}
+	if err := m.Kill(ctx); err != nil {
+		return err
+	}
+	if _, err := m.unmountAll(ctx, true, 0); err != nil {
+		return err
+	}
+	if !m.ordered() {
+		return m.ForgetRecord()
+	}
+	if err := os.RemoveAll(string(m.dir)); err != nil {
+		return err
+	}
+	m.endStraySession(ctx)
+	return m.ForgetRecord()
+}

@@ -1,0 +1,114 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/link"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+)
+
+type clusterFSServer struct{ *server }
+
+// List implements v1.ClusterFSServiceHandler.
+func (s *clusterFSServer) List(ctx context.Context, _ *connect.Request[v1.ListClusterFSRequest]) (
+	*connect.Response[v1.ListClusterFSResponse], error,
+) {
+	l, err := s.look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&v1.ListClusterFSResponse{FileSystems: l.clusterFileSystems()}), nil
+}
+
+// clusterFileSystems are those that the configuration names, with what the cluster knows of them.
+func (l *look) clusterFileSystems() (list []*v1.ClusterFS) {
+	byVolume := map[string]*v1.ClusterFS{}
+	for _, name := range state.SortedKeys(l.GetGroups()) {
+		g := l.GetGroups()[name]
+		for _, r := range g.GetResources() {
+			if r.GetType() != clusterfs.MountType {
+				continue
+			}
+			for _, node := range g.GetSystemList() {
+				volume, mount := l.clusterFSMount(g, r, node)
+				if byVolume[volume] == nil {
+					m := l.GetMounted()[volume]
+					byVolume[volume] = &v1.ClusterFS{
+						Volume: volume, Server: state.SessionByID(m, m.GetServer()).GetNode(), Trouble: state.FSTrouble(m),
+					}
+				}
+				byVolume[volume].Mounts = append(byVolume[volume].Mounts, mount)
+			}
+		}
+	}
+	for _, volume := range state.SortedKeys(byVolume) {
+		list = append(list, byVolume[volume])
+	}
+	return list
+}
+
+func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume string, _ *v1.ClusterFSMount) {
+	attributes := map[string]string{}
+	maps.Copy(attributes, r.GetAttributes())
+	maps.Copy(attributes, r.GetNodeAttributes()[node].GetValues())
+	volume, _ = clusterfs.VolumeOf(attributes["BlockDevice"])
+	mount := &v1.ClusterFSMount{
+		Node: node, MountPoint: attributes["MountPoint"], Options: attributes["MountOpt"], Group: g.GetName(),
+		Resource: r.GetName(), Session: state.SessionOf(l.GetMounted()[volume], node).GetId(), State: "away",
+	}
+	status := l.GetGroupStatus()[g.GetName()].GetNodes()[node].GetResources()[r.GetName()]
+	if state.MemberOf(l.State, node) != nil {
+		mount.Mounted = status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && mount.Session != 0
+		mount.State = strings.ToLower(strings.TrimPrefix(status.GetState().String(), "RESOURCE_STATE_"))
+		mount.Message = status.GetMessage()
+		if status == nil {
+			mount.State = "unknown"
+		}
+	}
+	return volume, mount
+}
+
+// Watch implements v1.ClusterFSServiceHandler.
+func (s *clusterFSServer) Watch(ctx context.Context, req *connect.Request[v1.WatchMountedFSRequest],
+	out *connect.ServerStream[v1.WatchMountedFSResponse],
+) error {
+	var last *v1.WatchMountedFSResponse
+	return s.follow(ctx, func(l *look) (bool, error) {
+		m := l.GetMounted()[req.Msg.GetVolume()]
+		now := &v1.WatchMountedFSResponse{Mounted: m, LastNumber: l.GetLastFsNumber()}
+		for _, x := range l.GetNodes()[state.SessionByID(m, m.GetServer()).GetNode()].GetLinks() {
+			now.Addresses = append(now.Addresses, link.Endpoint(x.GetAddress()))
+		}
+		if last != nil && proto.Equal(now, last) {
+			return false, nil
+		}
+		last = proto.CloneOf(now)
+		return false, out.Send(now)
+	})
+}
+
+// Change implements v1.ClusterFSServiceHandler.
+func (s *clusterFSServer) Change(ctx context.Context, req *connect.Request[v1.ChangeMountedFSRequest]) (
+	*connect.Response[v1.ChangeMountedFSResponse], error,
+) {
+	if caller := callerOf(ctx); !caller.Trusted || caller.Session {
+		return nil, fail(CodeRole, "", "only the daemons of a node change the sessions of a cluster file system")
+	}
+	ctx = context.WithValue(ctx, auditKey{}, (*statepb.Audit)(nil)) // the state makes its own events
+	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_ChangeMounted{ChangeMounted: req.Msg}}); err != nil {
+		return nil, err
+	}
+	after, err := s.b.State(ctx)
+	if err != nil {
+		return nil, Answered(err)
+	}
+	return connect.NewResponse(&v1.ChangeMountedFSResponse{Mounted: after.GetMounted()[req.Msg.GetVolume()]}), nil
+}

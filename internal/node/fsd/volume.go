@@ -1,0 +1,73 @@
+//go:build linux
+
+package fsd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
+)
+
+// voldLimit is for each call. vold waits out passing causes until a second before it.
+const voldLimit = 6 * time.Second
+
+// volume is a server's way to its volume. The disk group lets one node write it, and shuts the one before out.
+type volume struct {
+	name    string
+	volumes v1.VolumeServiceClient
+	groups  v1.DiskGroupServiceClient
+}
+
+func newVolume(d *daemon) *volume {
+	const url = "http://vold"
+	client := d.local("vold.sock")
+	return &volume{
+		d.Volume, v1.NewVolumeServiceClient(client, url, audit.AsAgent),
+		v1.NewDiskGroupServiceClient(client, url, audit.AsAgent),
+	}
+}
+
+func (v *volume) attach(ctx context.Context) (device string, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, voldLimit)
+	defer cancel()
+	r, err := v.volumes.Attach(ctx, connect.NewRequest(&v1.AttachVolumeRequest{Volume: v.name, Here: true}))
+	if e := new(connect.Error); errors.As(err, &e) {
+		return "", fmt.Errorf("the volume can't be attached: %s", e.Message())
+	} else if err != nil {
+		return "", err
+	}
+	return r.Msg.GetDevice(), nil
+}
+
+func (v *volume) detach(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, voldLimit)
+	defer cancel()
+	_, err := v.volumes.Detach(ctx, connect.NewRequest(&v1.DetachVolumeRequest{Volume: v.name, Here: true}))
+	if connect.CodeOf(err) == connect.CodeNotFound {
+		return nil
+	}
+	return err
+}
+
+// master returns the node that serves the disk group; empty: none is known.
+func (v *volume) master(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, voldLimit)
+	defer cancel()
+	r, err := v.groups.ShowCluster(ctx, connect.NewRequest(&v1.ShowVolumeClusterRequest{}))
+	if err != nil {
+		return ""
+	}
+	for _, g := range r.Msg.GetGroups() {
+		if strings.HasPrefix(v.name, g.GetName()+"/") {
+			return g.GetMaster()
+		}
+	}
+	return ""
+}
