@@ -64,9 +64,33 @@ func (w *work) immovable(to *spot) string {
 	case 0:
 		return fmt.Sprintf("%s has no resource of a type that can be moved while it runs (migrate): holdfast group switch %s", g, g)
 	case 1:
-		return ""
+		return w.renamed(movers[0])
 	}
 	return fmt.Sprintf("%s would have to be moved at the same moment: give each a group of its own", w.names(movers))
+}
+
+// renamed says that a resource runs as another guest than its configuration names now; empty: it does not. The target
+// would leave what arrives alone, and start the other one. A guest that is handed over brings its attributes along.
+func (w *work) renamed(mover int) string {
+	h, name := w.home(), w.res[mover].name
+	if h == nil || w.res[mover].handsOver {
+		return ""
+	}
+	inForce := w.status(h, mover).GetAttributes()
+	i := slices.IndexFunc(w.g.GetResources(), func(r *v1.Resource) bool { return r.GetName() == name })
+	if len(inForce) == 0 || i < 0 {
+		return ""
+	}
+	r := w.g.GetResources()[i]
+	t := w.s.GetTypes()[r.GetType()]
+	configured := state.Attributes(r, t, h.node)
+	for _, a := range t.GetAttributes() {
+		if key := a.GetName(); a.GetUnique() && inForce[key] != configured[key] {
+			return fmt.Sprintf("%s runs with %s %q, and is configured with %q: run holdfast group switch %s, or "+
+				"change that back", name, key, inForce[key], configured[key], w.g.GetName())
+		}
+	}
+	return ""
 }
 
 func (w *work) refuseMigrate(op *v1.Operation) string {

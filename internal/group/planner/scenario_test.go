@@ -114,7 +114,8 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 			{Name: "once", Operations: v1.Operations_OPERATIONS_ON_ONLY},
 			{Name: "shared", Operations: v1.Operations_OPERATIONS_ON_OFF, SharedData: true, PrivateIf: []string{"opt=ro"}},
 			{Name: "quiet", Operations: v1.Operations_OPERATIONS_ON_OFF, FaultPropagation: proto.Bool(false)},
-			{Name: "guest", Operations: v1.Operations_OPERATIONS_ON_OFF, Migrate: true},
+			{Name: "guest", Operations: v1.Operations_OPERATIONS_ON_OFF, Migrate: true,
+				Attributes: []*v1.Attribute{{Name: "Domain", Unique: true}}},
 		}}
 		setFields(t, d, b.cfg.Cluster, d.CmdArgs)
 		b.places = d.HasArg("places")
@@ -156,6 +157,8 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 		b.s.Protocol = state.LeadProtocol
 	case "unready":
 		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Unready = "there is no directory /srv"
+	case "started-as":
+		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Attributes = map[string]string{"Domain": word(3)}
 	case "stuck":
 		st := b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)]
 		st.State, st.UnableToOffline, st.Activity = v1.ResourceState_RESOURCE_STATE_ONLINE, true, v1.ResourceActivity_RESOURCE_ACTIVITY_NONE

@@ -4,6 +4,8 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -33,6 +35,23 @@ func TestHostDevices(t *testing.T) {
 		}
 		if tie := def.tie(); (tie == "") != (c.tie == "") || !strings.Contains(tie, c.tie) {
 			t.Errorf("%s is tied by %q", text, tie)
+		}
+	}
+}
+
+func TestMemoryURI(t *testing.T) {
+	conf := filepath.Join(t.TempDir(), "qemu.conf")
+	for _, c := range []struct{ uri, conf, want string }{
+		{"qemu+ssh://root@n2:2222/system", `#migration_host = "x"`, "tcp://n2"},
+		{"qemu+tls://[fd00::2]/system", "", "tcp://[fd00::2]"},
+		{"qemu+ssh://n2/system", `migration_host = "fast-n1"`, ""},
+		{"qemu+unix:///system?socket=/x", "", ""},
+	} {
+		if err := os.WriteFile(conf, []byte(c.conf), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := memoryURI(c.uri, conf); got != c.want {
+			t.Errorf("%+v: %q", c, got)
 		}
 	}
 }

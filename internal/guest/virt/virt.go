@@ -10,9 +10,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -148,7 +149,11 @@ func (d *Domain) Autostarts() bool {
 }
 
 // Migrate moves it to the daemon at uri, where it stays paused. bandwidth is in bytes per second; 0: no limit.
-func (d *Domain) Migrate(uri string, bandwidth uint64) error {
+func (d *Domain) Migrate(ctx context.Context, uri string, bandwidth uint64) error {
+	before, err := d.State()
+	if err != nil {
+		return err
+	}
 	var limits []libvirt.TypedParam
 	if bandwidth > 0 {
 		limits = append(limits, libvirt.TypedParam{
@@ -157,21 +162,50 @@ func (d *Domain) Migrate(uri string, bandwidth uint64) error {
 	}
 	const how = libvirt.MigrateLive | libvirt.MigratePeer2peer | libvirt.MigratePaused | libvirt.MigrateAutoConverge |
 		libvirt.MigrateAbortOnError
-	_, err := d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, limits, nil, how)
-	if lacksOwnConnection(err) {
-		_, err = d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, limits, nil,
-			how|libvirt.MigrateTunnelled)
+	direct := limits
+	if target := memoryURI(uri, qemuConf); target != "" {
+		direct = append(direct, libvirt.TypedParam{
+			Field: libvirt.MigrateParamURI, Value: *libvirt.NewTypedParamValueString(target),
+		})
 	}
-	return err
+	_, err = d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, direct, nil, how)
+	if err == nil || ctx.Err() != nil || isCode(err, libvirt.ErrOperationAborted) {
+		return err
+	}
+	// The memory takes a connection of its own, to a port that firewalls often lack. The connection to the other
+	// libvirt is slower, but needs nothing more. libvirt's errors do not tell reliably which one has failed.
+	if after, _ := d.State(); after != before {
+		return err
+	}
+	_, again := d.l.DomainMigratePerform3Params(d.id, libvirt.OptString{uri}, limits, nil, how|libvirt.MigrateTunnelled)
+	if again != nil && again.Error() != err.Error() {
+		return fmt.Errorf("%w; tunnelled: %w", err, again)
+	}
+	return again
 }
 
-// lacksOwnConnection says whether a migration has failed for want of the memory's own connection. That goes to the name
-// which the target gives itself, and to a port which firewalls often lack. The connection to the other libvirt is
-// slower, but has just worked. libvirt has no codes of its own for these errors.
-func lacksOwnConnection(err error) bool {
-	return err != nil && slices.ContainsFunc([]string{
-		"unable to connect to server at", "Unable to resolve address", "hostname on destination resolved to localhost",
-	}, func(text string) bool { return strings.Contains(err.Error(), text) })
+func isCode(err error, code libvirt.ErrorNumber) bool {
+	e, ok := errors.AsType[libvirt.Error](err)
+	return ok && e.Code == uint32(code)
+}
+
+const qemuConf = "/etc/libvirt/qemu.conf"
+
+var ownNetwork = regexp.MustCompile(`(?m)^\s*migration_(host|address)\s*=`)
+
+// memoryURI is where a migration sends the memory; empty: where libvirt chooses. That is the name which the target gives
+// itself, and Debian's installer makes one that only the target knows. So it is the host of uri, unless libvirt is
+// configured with a network for migrations.
+func memoryURI(uri, conf string) string {
+	u, err := url.Parse(uri)
+	text, _ := os.ReadFile(conf) // it is optional
+	if err != nil || u.Hostname() == "" || ownNetwork.Match(text) {
+		return ""
+	}
+	if strings.Contains(u.Hostname(), ":") {
+		return "tcp://[" + u.Hostname() + "]"
+	}
+	return "tcp://" + u.Hostname()
 }
 
 // pauseMark is the namespace of an element in the metadata of a running domain, which migrates with it.

@@ -241,7 +241,7 @@ func (d domain) migrate(ctx context.Context, call agent.Call) error {
 				return err
 			}
 		}
-		return c.Migrate(migrateURI(d.a, call.Peer), call.Bandwidth)
+		return c.Migrate(ctx, migrateURI(d.a, call.Peer), call.Bandwidth)
 	})
 }
 
