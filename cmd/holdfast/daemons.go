@@ -87,7 +87,7 @@ func daemons() []*cobra.Command {
 		guard, clusterd, volumed, iod, vold, helper,
 		fsDaemon(mountdir.Keeper, "Hold a mount of a cluster file system; a CFSMount resource starts it", fsd.Keep),
 		fsDaemon(mountdir.Client, "Answer the kernel for such a mount; fs-keeper starts it", fsd.Answer),
-		fsDaemon(mountdir.Server, "Serve a cluster file system when the node is chosen; fs-keeper starts it", fsd.Serve),
+		fsDaemon(mountdir.Server, "Serve the file system when this node is chosen; fs-keeper starts it", fsd.Serve),
 	}
 }
 

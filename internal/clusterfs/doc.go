@@ -5,8 +5,9 @@
 //	server, client  the cores: tokens, locks, recovery
 //	locks           ranges of bytes and their owners
 //	xfs             the server's disk
-//	kernel, store   the client's FUSE connection, and the memory that outlives its process
-//	link            the connection between the two
+//	fusefs, store   the client's FUSE connection, and the memory that outlives its process
+//	link, live      the connection between the two, and the runtime of both in a daemon
+//	mountdir        where the agent and the daemons of a mount meet
 //
 // What must never happen:
 //

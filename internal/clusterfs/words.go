@@ -64,7 +64,7 @@ const (
 	TypeRegular   = 0o100000
 )
 
-// IsDirectory says what the name says.
+// IsDirectory says whether a file holds names.
 func IsDirectory(a *fspb.Attr) bool { return a.GetMode()&TypeMask == TypeDirectory }
 
 // IsRegular says whether a file holds data.

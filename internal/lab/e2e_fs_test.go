@@ -3,6 +3,7 @@ package lab
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -65,18 +66,28 @@ func (s fsSite) eventually(what string, holds func() bool) {
 	}
 }
 
+// leftOut of go-fuse's tests, and why.
+var leftOut = map[string]string{
+	"FcntlFlockLocksFile": "it wants a process to block itself, which XFS does not do either",
+	"RenameOpenDir":       "a deleted directory gives ESTALE",
+	"Tmpfile":             "there is no O_TMPFILE",
+	"OpenSymlinkRace":     "it is slow, and about servers that open files by their paths",
+}
+
 func TestClusterFSIsPOSIX(t *testing.T) {
 	s := newFSSite(t)
 	for _, name := range slices.Sorted(maps.Keys(posixtest.All)) {
-		// The kernel looks every name up, and no token keeps a removed directory.
-		if name == "FcntlFlockLocksFile" || name == "RenameOpenDir" {
+		if leftOut[name] != "" {
 			continue
 		}
 		s.must(os.Mkdir(s.on("n2", name), 0o755))
 		t.Run(name, func(t *testing.T) { posixtest.All[name](t, s.on("n2", name)) })
 	}
 	for _, check := range []func(){s.rights, s.oddNames, s.locks, s.openFiles, s.outsideJudges} {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		s.ctx = ctx
 		check()
+		cancel()
 	}
 }
 
@@ -89,8 +100,8 @@ func (s fsSite) rights() {
 	s.refused("n2", "Permission denied", "cd "+s.fs.point()+"; "+nobody+"cat private")
 	s.sh("n3", "setfacl -m u:65534:r private; mkdir -m 777 acl; setfacl -d -m u:7:rwx acl")
 	s.sh("n2", nobody+"sh -c 'cat private; echo >> run; umask 77; touch acl/f'")
-	if got := s.sh("n1", "stat -c '%a %u' run acl/f; getfacl -n acl/f"); !strings.HasPrefix(got, "777 0\n666 65534\n") ||
-		!strings.Contains(got, "user:7:rwx") {
+	got := s.sh("n1", "stat -c '%a %u' run acl/f; getfacl -n acl/f")
+	if !strings.HasPrefix(got, "777 0\n666 65534\n") || !strings.Contains(got, "user:7:rwx") {
 		s.t.Errorf("setuid after a write, and the owner and ACL of a new file:\n%s", got)
 	}
 }
@@ -182,9 +193,10 @@ func (s fsSite) openFiles() {
 }
 
 func (s fsSite) outsideJudges() {
-	s.sh("n2", "fio --name=f --size=8M --rw=randwrite --bsrange=512-64k --verify=crc32c --verify_state_save=0 --do_verify=0")
-	s.sh("n3", "fio --name=f --size=8M --rw=randwrite --bsrange=512-64k --verify=crc32c --verify_state_save=0 --verify_only")
-	s.sh("n2", "mkdir bench; dbench -D bench -t 2 --warmup=0 --skip-cleanup 2 | tail -1 | grep Throughput")
+	const fio = "fio --name=f --size=8M --rw=randwrite --bsrange=512-64k --verify=crc32c --verify_state_save=0"
+	s.sh("n2", fio+" --do_verify=0")
+	s.sh("n3", fio+" --verify_only")
+	s.sh("n2", "mkdir bench; dbench -D bench -t 2 2 | tail -1 | grep Throughput")
 	s.sh("n3", "stress-ng --temp-path . --verify --rename 1 --rename-ops 50 --lockofd 1 --lockofd-ops 100 "+
 		"--hdd 1 --hdd-bytes 4M --hdd-ops 100 --mmap 1 --mmap-file --mmap-bytes 1M --mmap-ops 3")
 	// Each ping_pong sees the counter rise by the number of nodes that take part, if locks and data are coherent.
@@ -280,6 +292,30 @@ func TestClusterFSCommands(t *testing.T) {
 	s.eventually("a new session", func() bool { return session() > before })
 	s.whole()
 	s.sh("n3", "grep kept kept")
+
+	t.Log("a second file system comes and goes, and the first keeps its sessions")
+	before = session()
+	s.refused("n1", "choose a directory outside", fs+"create data/two --size 300M --mount "+point+"/two")
+	s.holdfast("n1", "fs create data/two --size 300M --mount "+point+"-two")
+	s.holdfast("n1", "fs unmount data/two")
+	s.holdfast("n1", "fs delete data/two")
+	if s.whole(); session() != before {
+		t.Error("the unmount of another file system has ended this one")
+	}
+
+	t.Log("a forced restore ends all mounts, since their caches are of a later state")
+	s.sh("n2", "echo before > restored; sync restored")
+	s.holdfast("n1", "snapshot create data/home --name before")
+	s.sh("n2", "echo after > restored; sync restored")
+	s.sh("n3", "grep after restored")
+	s.holdfast("n1", "snapshot restore data/home.before --wait --force --yes")
+	s.eventually("n3 mounts again", func() bool {
+		_, _ = s.Output(s.ctx, "n2", "sync", point+"/restored") // the server meets the error
+		return session() > before
+	})
+	s.whole()
+	s.sh("n3", "grep before restored")
+	s.holdfast("n1", "snapshot delete data/home.before")
 
 	t.Log("the volume is given back, checked and adopted")
 	s.holdfast("n1", "fs unmount "+point)

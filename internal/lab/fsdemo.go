@@ -51,8 +51,8 @@ func (f fsLab) create(ctx context.Context, mebibytes int) error {
 	if err := f.holdfast(ctx, nodes[0], group...); err != nil {
 		return err
 	}
-	args := []string{"fs", "create", fsVolume, "--size", fmt.Sprint(mebibytes, "M"), "--mirrors", fmt.Sprint(len(nodes)),
-		"--mount", f.point()}
+	args := []string{"fs", "create", fsVolume, "--size", fmt.Sprint(mebibytes, "M"),
+		"--mirrors", fmt.Sprint(len(nodes)), "--mount", f.point()}
 	f.say("%s$ holdfast %s", nodes[0], strings.Join(args, " "))
 	// It formats the volume, whose device only the node itself sees.
 	out, err := f.lab.Output(ctx, nodes[0], append([]string{f.lab.rec.Binary}, args...)...)
@@ -163,7 +163,8 @@ func (d *fsDemo) show(ctx context.Context) error {
 		return err
 	}
 	d.say("== Each node takes orders: a row in one SQLite database, and a file in one directory")
-	const prepare = `cd "$1" && rm -rf orders shop.db* && mkdir orders && sqlite3 shop.db 'CREATE TABLE orders (name UNIQUE)'`
+	const prepare = `cd "$1" && rm -rf orders shop.db* && mkdir orders &&
+		sqlite3 shop.db 'CREATE TABLE orders (name UNIQUE)'`
 	if _, err := d.lab.Output(ctx, "n1", "sh", "-c", prepare, "sh", d.point()); err != nil {
 		return err
 	}
@@ -235,7 +236,8 @@ func (d *fsDemo) startClerks(ctx context.Context) error {
 		}
 		name := node + "." + strconv.Itoa(len(d.former))
 		life, stop := context.WithCancel(ctx)
-		c, cmd := &clerk{stop: stop, last: time.Now()}, d.lab.Command(life, "sh", "-c", orderScript, "sh", d.point(), name)
+		c := &clerk{stop: stop, last: time.Now()}
+		cmd := d.lab.Command(life, "sh", "-c", orderScript, "sh", d.point(), name)
 		var said bytes.Buffer
 		cmd.Stderr, cmd.WaitDelay, d.clerks[node] = &said, time.Second, c
 		out, err := cmd.StdoutPipe()

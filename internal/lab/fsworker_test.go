@@ -162,7 +162,8 @@ func (w *fsWorker) names() func() {
 				return err
 			}
 			_, err = f.Write(bytes.Repeat(number(*value), copies))
-			err = errors.Join(err, f.Close(), os.Mkdir(name+".d", 0o755), os.Rename(name, "current"), os.Remove(name+".d"))
+			err = errors.Join(err, f.Close(), os.Mkdir(name+".d", 0o755),
+				os.Rename(name, "current"), os.Remove(name+".d"))
 			if err != nil {
 				return err
 			}

@@ -43,7 +43,7 @@ const (
 	ChangeMountedFSRequest_KIND_RESIGN ChangeMountedFSRequest_Kind = 7
 	// The other session has to end.
 	ChangeMountedFSRequest_KIND_EXPEL ChangeMountedFSRequest_Kind = 8
-	// No node can mount the volume, so all sessions have to end.
+	// No node can mount the volume, or it was restored. So all sessions have to end.
 	ChangeMountedFSRequest_KIND_GIVE_UP ChangeMountedFSRequest_Kind = 9
 )
 
@@ -262,7 +262,7 @@ type ClusterFSMount struct {
 	Group      string                 `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
 	Resource   string                 `protobuf:"bytes,5,opt,name=resource,proto3" json:"resource,omitempty"`
 	Mounted    bool                   `protobuf:"varint,6,opt,name=mounted,proto3" json:"mounted,omitempty"`
-	// The resource's state, such as "online", and its message.
+	// The resource's state, such as "online", or "away"; and its message.
 	State   string `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
 	Message string `protobuf:"bytes,8,opt,name=message,proto3" json:"message,omitempty"`
 	// 0: the node has none.

@@ -30,7 +30,8 @@ type creation struct {
 func create(a *kit.App) *cobra.Command {
 	k := creation{run: run{App: a}}
 	c := a.WithOutput(&cobra.Command{
-		Use: "create GROUP/VOLUME --size SIZE --mount DIRECTORY", Short: "Make a file system, and mount it on all nodes",
+		Use:   "create GROUP/VOLUME --size SIZE --mount DIRECTORY",
+		Short: "Make a file system, and mount it on all nodes",
 		Long: `Make a volume in a shared disk group, XFS on it, and a group that mounts it on all nodes.
 With --adopt the command takes a volume that has XFS already, and keeps its files.`,
 		Example: `  holdfast fs create data/home --size 10G --mirrors 2 --mount /srv/home
@@ -146,13 +147,17 @@ func (k *creation) checkFree(ctx context.Context, config *v1.Configuration, grou
 			if a["BlockDevice"] == clusterfs.DeviceDir+k.volume {
 				return conflict("resource %s mounts %s as a plain volume: remove that first", r.GetName(), k.volume)
 			}
-			if a["MountPoint"] == k.point && shared {
-				return conflict("resource %s mounts something else at %s: choose another directory", r.GetName(), k.point)
+			// Nothing would order the two mounts, and the outer one could hide the inner.
+			if other := a["MountPoint"]; other != "" && shared && (within(other, k.point) || within(k.point, other)) {
+				return conflict("resource %s mounts something else at %s: choose a directory outside of it",
+					r.GetName(), other)
 			}
 		}
 	}
 	return nil
 }
+
+func within(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
 func (r run) configuration(ctx context.Context) (*v1.Configuration, error) {
 	m, err := kit.Call(ctx, r.cluster, r.cluster.Config.Export, &v1.ExportRequest{})
@@ -211,11 +216,12 @@ func (r run) remove(ctx context.Context, keepVolume bool) error {
 	if err != nil {
 		return err
 	}
+	mountsIt := func(x *v1.Resource) bool {
+		return slices.ContainsFunc(r.fs.GetMounts(), func(m *v1.ClusterFSMount) bool { return m.Resource == x.Name })
+	}
 	config.Groups = slices.DeleteFunc(config.Groups, func(g *v1.Group) bool {
 		before := len(g.GetResources())
-		g.Resources = slices.DeleteFunc(g.Resources, func(x *v1.Resource) bool {
-			return slices.ContainsFunc(r.fs.GetMounts(), func(m *v1.ClusterFSMount) bool { return m.Resource == x.Name })
-		})
+		g.Resources = slices.DeleteFunc(g.Resources, mountsIt)
 		return before > 0 && len(g.Resources) == 0
 	})
 	change := &v1.ApplyRequest{Documents: config, BaseRevision: config.GetRevision(), Prune: true}

@@ -22,7 +22,8 @@ func quota(a *kit.App) *cobra.Command {
 	var files uint64
 	c := &cobra.Command{
 		Use: "quota FS", Short: "Show or limit what users and groups store", Args: kit.Args(1, 1),
-		Example: "  holdfast fs quota data/home\n  holdfast fs quota data/home --user www-data --space 5G --files 100000",
+		Example: `  holdfast fs quota data/home
+  holdfast fs quota data/home --user www-data --space 5G --files 100000`,
 	}
 	f := c.Flags()
 	f.StringVar(&userName, "user", "", "the user to limit, by name or number")

@@ -78,7 +78,7 @@ func check(a *kit.App) *cobra.Command {
 	var repair, discardLog bool
 	c := &cobra.Command{
 		Use: "check FS", Short: "Check an unmounted file system, or repair it", Args: kit.Args(1, 1),
-		Long: `Check an unmounted file system with xfs_repair. The command replays XFS's log first, and changes nothing else.
+		Long: `Check an unmounted file system with xfs_repair. The check only replays XFS's log.
 A repair may move damaged files to lost+found, or delete them. Take a snapshot before it.`,
 	}
 	c.Flags().BoolVar(&repair, "repair", false, "repair what is damaged")

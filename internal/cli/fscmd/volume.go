@@ -73,7 +73,8 @@ func (v volume) make(ctx context.Context, size int64, mirrors uint32) error {
 	}
 	err = v.use(ctx, func(device string) error {
 		// A larger log would take longer to replay after a crash.
-		if out, err := exec.CommandContext(ctx, mkfs, "-q", "-K", "-l", "size=64m", device).CombinedOutput(); err != nil {
+		out, err := exec.CommandContext(ctx, mkfs, "-q", "-K", "-l", "size=64m", device).CombinedOutput()
+		if err != nil {
 			cause, _, _ := strings.Cut(string(out), "Usage:")
 			return fmt.Errorf("mkfs.xfs has failed: %s", cmp.Or(strings.TrimSpace(cause), err.Error()))
 		}

@@ -57,7 +57,7 @@ type Client struct {
 	Maps       v1.MapServiceClient
 	Simulate   v1.SimulateServiceClient
 	Operations v1.OperationServiceClient
-	ClusterFS v1.ClusterFSServiceClient
+	ClusterFS  v1.ClusterFSServiceClient
 }
 
 // Dial makes clients for the address that was asked for. It connects with the
@@ -89,7 +89,7 @@ func (a *App) Dial() (*Client, error) {
 		Maps:       v1.NewMapServiceClient(h, base),
 		Simulate:   v1.NewSimulateServiceClient(h, base),
 		Operations: v1.NewOperationServiceClient(h, base),
-		ClusterFS: v1.NewClusterFSServiceClient(h, base),
+		ClusterFS:  v1.NewClusterFSServiceClient(h, base),
 	}, nil
 }
 

@@ -85,6 +85,8 @@ func TestGoldenBytes(t *testing.T) {
 			UntilReboot: true}}},
 		{Change: &pb.Command_TellClone{TellClone: &pb.TellClone{Group: "web", Resource: "db", Node: "n1", RaftId: 1,
 			What: &pb.TellClone_Role{Role: pb.Copy_ROLE_LEADER}}}},
+		{Change: &pb.Command_ChangeMounted{ChangeMounted: &v1.ChangeMountedFSRequest{
+			Kind: v1.ChangeMountedFSRequest_KIND_MOUNT, Volume: "data/home", Node: "n1"}}},
 	}
 	// Fields that came later: commands without them are stored as before.
 	more := []*pb.Command{

@@ -124,7 +124,8 @@ func (a *applier) mount(volume, node string) *Refused {
 func (a *applier) expel(volume string, s *v1.FSSession, why string) {
 	if s != nil && s.GetEnding() == "" {
 		s.Ending = why
-		a.nodeEvent(v1.Severity_SEVERITY_ERROR, "fs.expelled", s.Node, "%s loses its mount of %s: %s", s.Node, volume, why)
+		a.nodeEvent(v1.Severity_SEVERITY_ERROR, "fs.expelled", s.Node, "%s loses its mount of %s: %s",
+			s.Node, volume, why)
 	}
 }
 

@@ -78,6 +78,8 @@ type Client struct {
 	conn   *Conn
 	calls  map[uint64]*call
 	lastID uint64
+	// age is the highest that a server has told of the volume.
+	age uint64
 	// quietUntil is when the promises of a predecessor have ended.
 	quietUntil time.Duration
 	// resuming: it is a successor, and no server has heard of it yet.
@@ -137,14 +139,14 @@ func Resume(config Config, records []Stored, awaited func(request uint64) bool) 
 	return c
 }
 
-// Sync makes all changes durable.
+// Sync makes this node's changes durable. Without any, it needs no server.
 func (c *Client) Sync() fs.Errno {
+	if len(c.kept) == 0 {
+		return fs.OK
+	}
 	c.Until(c.ready)
 	return c.flush(c.dirtyFiles(), &fspb.Flush{})
 }
-
-// Unflushed says whether any change is not known to be durable.
-func (c *Client) Unflushed() bool { return len(c.kept) > 0 }
 
 // Ask sends a request that needs no token, such as one for the free space.
 func (c *Client) Ask(q *fspb.Request) *fspb.Reply { return c.call(nil, q) }

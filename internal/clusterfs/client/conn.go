@@ -100,7 +100,7 @@ func (c *Client) recover(conn *Conn, server uint64) {
 }
 
 func (c *Client) hello(server uint64) *fspb.Hello {
-	hello := &fspb.Hello{Session: c.Session, Server: server}
+	hello := &fspb.Hello{Session: c.Session, Server: server, Age: c.age}
 	for _, f := range c.sortedFiles() {
 		f.grant = 0
 		switch f.token {
@@ -160,6 +160,7 @@ func (c *Client) Receive(conn *Conn, r *fspb.Reply) {
 	if conn.stage == closed {
 		return
 	}
+	c.age = max(c.age, r.GetAge())
 	if recall := r.GetRecall(); recall != nil {
 		if f := c.files[recall.GetFile()]; f != nil {
 			c.giveUpSoon(f, recall.GetKeep())

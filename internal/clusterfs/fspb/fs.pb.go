@@ -820,10 +820,12 @@ type Hello struct {
 	// The number of the server that the client means.
 	Server uint64 `protobuf:"varint,2,opt,name=server,proto3" json:"server,omitempty"`
 	// The files for which the session holds each kind of token.
-	Open          []uint64      `protobuf:"fixed64,3,rep,packed,name=open,proto3" json:"open,omitempty"`
-	Read          []uint64      `protobuf:"fixed64,4,rep,packed,name=read,proto3" json:"read,omitempty"`
-	Write         []uint64      `protobuf:"fixed64,5,rep,packed,name=write,proto3" json:"write,omitempty"`
-	Locks         []*OwnerLocks `protobuf:"bytes,6,rep,name=locks,proto3" json:"locks,omitempty"`
+	Open  []uint64      `protobuf:"fixed64,3,rep,packed,name=open,proto3" json:"open,omitempty"`
+	Read  []uint64      `protobuf:"fixed64,4,rep,packed,name=read,proto3" json:"read,omitempty"`
+	Write []uint64      `protobuf:"fixed64,5,rep,packed,name=write,proto3" json:"write,omitempty"`
+	Locks []*OwnerLocks `protobuf:"bytes,6,rep,name=locks,proto3" json:"locks,omitempty"`
+	// The highest that the client was told.
+	Age           uint64 `protobuf:"varint,7,opt,name=age,proto3" json:"age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -898,6 +900,13 @@ func (x *Hello) GetLocks() []*OwnerLocks {
 		return x.Locks
 	}
 	return nil
+}
+
+func (x *Hello) GetAge() uint64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
 }
 
 // Release gives up a token, but for what it keeps. It counts only if it names the newest grant.
@@ -2091,7 +2100,7 @@ func (x *Quota) GetFiles() uint64 {
 // Reply goes from the server to a client.
 type Reply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of the request; 0: a recall, or a sign of life.
+	// Of the request; 0: a recall, an age, or a sign of life.
 	Id    uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Errno uint32 `protobuf:"varint,2,opt,name=errno,proto3" json:"errno,omitempty"`
 	// The server has met an I/O error and resigns. The request goes to the next one.
@@ -2112,9 +2121,11 @@ type Reply struct {
 	Entries []*Entry `protobuf:"bytes,12,rep,name=entries,proto3" json:"entries,omitempty"`
 	Space   *Space   `protobuf:"bytes,13,opt,name=space,proto3" json:"space,omitempty"`
 	// A lock that is in the way.
-	Lock          *Lock       `protobuf:"bytes,14,opt,name=lock,proto3" json:"lock,omitempty"`
-	Inspection    *Inspection `protobuf:"bytes,15,opt,name=inspection,proto3" json:"inspection,omitempty"`
-	Quotas        []*Quota    `protobuf:"bytes,16,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	Lock       *Lock       `protobuf:"bytes,14,opt,name=lock,proto3" json:"lock,omitempty"`
+	Inspection *Inspection `protobuf:"bytes,15,opt,name=inspection,proto3" json:"inspection,omitempty"`
+	Quotas     []*Quota    `protobuf:"bytes,16,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	// A counter on the volume that rises soon after each change. A volume whose age has fallen was restored.
+	Age           uint64 `protobuf:"varint,17,opt,name=age,proto3" json:"age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2259,6 +2270,13 @@ func (x *Reply) GetQuotas() []*Quota {
 		return x.Quotas
 	}
 	return nil
+}
+
+func (x *Reply) GetAge() uint64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
 }
 
 type Grant struct {
@@ -3024,14 +3042,15 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04grow\x18\x1c \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\x04grow\x12-\n" +
 	"\x05quota\x18\x1d \x01(\v2\x15.holdfast.fs.v1.QuotaH\x00R\x05quotaB\x04\n" +
 	"\x02op\"\a\n" +
-	"\x05Empty\"\xa9\x01\n" +
+	"\x05Empty\"\xbb\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\x04R\x06server\x12\x12\n" +
 	"\x04open\x18\x03 \x03(\x06R\x04open\x12\x12\n" +
 	"\x04read\x18\x04 \x03(\x06R\x04read\x12\x14\n" +
 	"\x05write\x18\x05 \x03(\x06R\x05write\x120\n" +
-	"\x05locks\x18\x06 \x03(\v2\x1a.holdfast.fs.v1.OwnerLocksR\x05locks\"J\n" +
+	"\x05locks\x18\x06 \x03(\v2\x1a.holdfast.fs.v1.OwnerLocksR\x05locks\x12\x10\n" +
+	"\x03age\x18\a \x01(\x04R\x03age\"J\n" +
 	"\aRelease\x12)\n" +
 	"\x04keep\x18\x01 \x01(\x0e2\x15.holdfast.fs.v1.TokenR\x04keep\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\x04R\x05grant\"6\n" +
@@ -3130,7 +3149,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\n" +
 	"_max_bytesB\f\n" +
 	"\n" +
-	"_max_files\"\xbe\x04\n" +
+	"_max_files\"\xd0\x04\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05errno\x18\x02 \x01(\rR\x05errno\x12\x1a\n" +
@@ -3151,7 +3170,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\n" +
 	"inspection\x18\x0f \x01(\v2\x1a.holdfast.fs.v1.InspectionR\n" +
 	"inspection\x12-\n" +
-	"\x06quotas\x18\x10 \x03(\v2\x15.holdfast.fs.v1.QuotaR\x06quotas\"\x8a\x01\n" +
+	"\x06quotas\x18\x10 \x03(\v2\x15.holdfast.fs.v1.QuotaR\x06quotas\x12\x10\n" +
+	"\x03age\x18\x11 \x01(\x04R\x03age\"\x8a\x01\n" +
 	"\x05Grant\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12+\n" +
 	"\x05token\x18\x02 \x01(\x0e2\x15.holdfast.fs.v1.TokenR\x05token\x12\x16\n" +

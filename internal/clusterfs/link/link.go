@@ -74,10 +74,11 @@ func (l *Link[M]) Send(m M) {
 	*field, *length = nil, uint32(len(data))
 	l.mu.Lock()
 	l.tail, _ = wire.AppendFrame(l.tail, m) // these messages have nothing that could fail
-	if _, isReply := any(m).(*fspb.Reply); len(data) > copied {
+	_, isReply := any(m).(*fspb.Reply)
+	if len(data) > copied {
 		l.queue, l.tail = append(l.queue, piece{bytes: l.tail}, piece{data, isReply}), nil
-	} else {
-		l.tail = append(l.tail, data...)
+	} else if l.tail = append(l.tail, data...); isReply {
+		Recycle(data)
 	}
 	l.mu.Unlock()
 	*field = data
@@ -162,7 +163,7 @@ func isPing(m proto.Message) bool {
 		return q.GetOp() == nil
 	}
 	r := m.(*fspb.Reply)
-	return r.GetId() == 0 && r.GetRecall() == nil
+	return r.GetId() == 0 && r.GetRecall() == nil && r.GetAge() == 0
 }
 
 // watched is a connection whose reads fail after a silence.

@@ -15,7 +15,7 @@ func (s *Server) change(n *session, c *fspb.Change, data []byte) *fspb.Reply {
 		if f == nil || f.tokenOf(n) != fs.Write {
 			return &fspb.Reply{Errno: fs.EINVAL}
 		}
-		f.dirty = true
+		f.dirty, s.changed = true, true
 	}
 	r := &fspb.Reply{}
 	victim, inUse := s.victimOf(n, c)

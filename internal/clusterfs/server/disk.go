@@ -19,6 +19,8 @@ type Disk interface {
 	// Hide gives a file a link that no client sees, unless it has one. Unhide removes that link.
 	Hide(fs.Handle) fs.Errno
 	Unhide(fs.Handle) fs.Errno
+	// SetAge stores a number durably.
+	SetAge(uint64) fs.Errno
 	// Path of a file, for people; nil if it is not known.
 	Path(fs.Handle) []byte
 }

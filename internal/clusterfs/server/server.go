@@ -7,9 +7,11 @@
 //	S4  A change of names is durable before its reply.
 //	S5  Nothing is sent without a lease, nor after an I/O error.
 //	S6  The requests of a session's former connection have ended before those of the next one begin.
+//	S7  A session that has seen a later state of the volume is not served: its cache and its changes do not fit.
 package server
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,6 +23,12 @@ import (
 
 // Patience with a session that has no connection. Then the server asks the cluster to end it.
 const Patience = 10 * time.Second
+
+// ageEvery is the least time between two rises of the age. No restore is done as quickly as that.
+const ageEvery = 100 * time.Millisecond
+
+// ErrRestored: the volume is older than what a client has seen of it.
+var ErrRestored = errors.New("the volume has gone back to an earlier state")
 
 // Link sends replies to one client, in order. It never waits.
 type Link interface {
@@ -34,9 +42,11 @@ type Config struct {
 	Disk Disk
 	// Number of this start, from the cluster's log.
 	Number uint64
+	// Age is the one that the disk has.
+	Age uint64
 	// Expel asks the cluster to end a session. It must not wait.
 	Expel func(session uint64)
-	// Resign tells that this server has given up. It must not wait.
+	// Resign tells that this server has given up, with ErrRestored if no other could go on either. It must not wait.
 	Resign func(why error)
 }
 
@@ -54,6 +64,8 @@ type Server struct {
 	// serving: the recovery is over.
 	serving bool
 	stopped bool
+	// changed: since the age last rose.
+	changed bool
 	// working counts the calls of the disk that are under way.
 	working int
 }
@@ -94,6 +106,7 @@ func New(c Config, sessions []uint64, hidden []fs.Handle) *Server {
 	s.SetSessions(sessions)
 	s.Go(s.recover)
 	s.Go(s.watchSessions)
+	s.Go(s.raiseAge)
 	return s
 }
 
@@ -184,6 +197,25 @@ func (s *Server) watchSessions() {
 	}
 }
 
+// raiseAge marks the volume after changes, and tells the clients once that is durable.
+func (s *Server) raiseAge() {
+	for {
+		s.Until(func() bool { return s.changed })
+		s.changed = false
+		var errno fs.Errno
+		s.onDisk(func() { errno = s.Disk.SetAge(s.Age + 1) })
+		if errno == fs.OK { // else a request will meet the error
+			s.Age++
+			for _, n := range s.sortedSessions() {
+				if n.ready() {
+					s.send(n.conn, &fspb.Reply{Age: s.Age})
+				}
+			}
+		}
+		fs.Sleep(s, ageEvery)
+	}
+}
+
 // Connect tells of a new connection.
 func (s *Server) Connect(link Link) *Conn { return &Conn{link: link} }
 
@@ -209,6 +241,10 @@ func (s *Server) hello(c *Conn, q *fspb.Request) {
 		s.Disconnect(c)
 		return
 	}
+	if hello.GetAge() > s.Age {
+		s.giveUp(ErrRestored)
+		return
+	}
 	s.Disconnect(n.conn)
 	c.session, n.conn = n, c
 	s.Until(func() bool { return n.running == 0 || c.closed })
@@ -228,7 +264,7 @@ func (s *Server) hello(c *Conn, q *fspb.Request) {
 		}
 	}
 	c.greeted = true
-	s.reply(c, q, &fspb.Reply{})
+	s.reply(c, q, &fspb.Reply{Age: s.Age})
 	s.tidyAll(before)
 	s.wakeWaiters()
 }
@@ -243,9 +279,13 @@ func (s *Server) Stop() {
 }
 
 func (s *Server) resign(errno fs.Errno) {
+	s.giveUp(fmt.Errorf("XFS has answered with error %d", errno))
+}
+
+func (s *Server) giveUp(why error) {
 	if !s.stopped {
 		s.stopped = true
-		s.Resign(fmt.Errorf("XFS has answered with error %d", errno))
+		s.Resign(why)
 	}
 }
 

@@ -61,7 +61,7 @@ func Open(fd int) (*Store, []client.Stored, error) {
 	word := (*atomic.Uint64)(unsafe.Pointer(&memory[0]))
 	word.CompareAndSwap(0, binary.NativeEndian.Uint64([]byte(magic)))
 	if string(memory[:len(magic)]) != magic {
-		return nil, nil, errors.New("another release has written the store: unmount the file system, and mount it again")
+		return nil, nil, errors.New("another release has written the store: unmount, and mount again")
 	}
 	var records []client.Stored
 	for class := range cellSizes {

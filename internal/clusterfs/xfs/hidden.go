@@ -3,6 +3,7 @@
 package xfs
 
 import (
+	"encoding/binary"
 	"errors"
 	"maps"
 	"os"
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	// HiddenName is the directory at the top that no client sees. It has the links of deleted files that are still open.
+	// HiddenName is the directory at the top that no client sees. It has the links of deleted, open files.
 	HiddenName = ".holdfast"
 	// The reserve is a file in it. A full file system gives its space to hidden links and repeated changes.
 	reserveName = "reserve"
@@ -59,6 +60,24 @@ func (d *Disk) Hidden() []fs.Handle {
 	return slices.Sorted(maps.Keys(d.hidden))
 }
 
+// ageName is the hidden directory's attribute that has the age. It fits into the inode, so it needs no free space.
+const ageName = "trusted.age"
+
+// Age returns what SetAge has stored; 0: nothing.
+func (d *Disk) Age() uint64 {
+	age := make([]byte, 8)
+	_, _ = unix.Fgetxattr(d.hiddenDir, ageName, age) // a new file system has none
+	return binary.LittleEndian.Uint64(age)
+}
+
+// SetAge stores a number durably.
+func (d *Disk) SetAge(age uint64) fs.Errno {
+	if err := unix.Fsetxattr(d.hiddenDir, ageName, binary.LittleEndian.AppendUint64(nil, age), 0); err != nil {
+		return errnoOf(err)
+	}
+	return errnoOf(unix.Fsync(d.hiddenDir))
+}
+
 // RemoveHidden leaves a plain XFS. No other call may follow but Close.
 func (d *Disk) RemoveHidden() error {
 	return os.RemoveAll("/proc/self/fd/" + strconv.Itoa(d.root) + "/" + HiddenName)
@@ -67,7 +86,9 @@ func (d *Disk) RemoveHidden() error {
 // Hide gives a file a hidden link.
 func (d *Disk) Hide(h fs.Handle) fs.Errno {
 	err := d.use(h, func(f *openFile) error {
-		return d.withReserve(func() error { return unix.Linkat(f.fd, "", d.hiddenDir, linkName(h), unix.AT_EMPTY_PATH) })
+		return d.withReserve(func() error {
+			return unix.Linkat(f.fd, "", d.hiddenDir, linkName(h), unix.AT_EMPTY_PATH)
+		})
 	})
 	if err != nil && !errors.Is(err, unix.EEXIST) {
 		return errnoOf(err)

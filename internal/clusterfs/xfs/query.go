@@ -166,7 +166,8 @@ func (d *Disk) list(f *openFile, dir fs.Handle, span *fspb.Span) (entries []*fsp
 				continue
 			}
 			e := &fspb.Entry{
-				Name: name, Inode: order.Uint64(rest), Next: order.Uint64(rest[8:]), Mode: uint32(rest[typeAt]) << typeShift,
+				Name: name, Inode: order.Uint64(rest), Next: order.Uint64(rest[8:]),
+				Mode: uint32(rest[typeAt]) << typeShift,
 			}
 			if e.Inode == d.rootInode {
 				e.Inode = fs.Root

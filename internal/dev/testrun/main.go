@@ -57,6 +57,7 @@ var alone = map[string]string{
 var plain = map[string]string{
 	"internal/dev/sim":           "one goroutine by design (rule A2 of internal/dev/archtest)",
 	"internal/dev/sim/volumes":   "one goroutine, like the simulator that it lives in",
+	"internal/dev/sim/files":     "one fiber runs at a time (rule A2)",
 	"internal/cluster/witness":   "one goroutine by design, like the simulator",
 	"internal/group/planner":     "a function of one goroutine (rule A2)",
 	"internal/volume/target":     "one goroutine by design (rule A2)",

@@ -11,8 +11,8 @@ import (
 )
 
 func TestHostDevices(t *testing.T) {
-	const pci = `<hostdev type="pci"><source><address domain="0x00ff" bus="0x7f" slot="0x1e" function="0x7"/></source>` +
-		`</hostdev>`
+	const pci = `<hostdev type="pci"><source><address domain="0x00ff" bus="0x7f" slot="0x1e" function="0x7"/>` +
+		`</source></hostdev>`
 	for _, c := range []struct{ outside, devices, lacks, tie string }{
 		{devices: `<graphics><listen address="127.0.0.1"/><listen address="0.0.0.0"/><listen/></graphics>`},
 		{devices: `<graphics><listen address="192.0.2.77"/></graphics>`, lacks: "listens on 192.0.2.77"},

@@ -193,9 +193,9 @@ const qemuConf = "/etc/libvirt/qemu.conf"
 
 var ownNetwork = regexp.MustCompile(`(?m)^\s*migration_(host|address)\s*=`)
 
-// memoryURI is where a migration sends the memory; empty: where libvirt chooses. That is the name which the target gives
-// itself, and Debian's installer makes one that only the target knows. So it is the host of uri, unless libvirt is
-// configured with a network for migrations.
+// memoryURI is where a migration sends the memory; empty: where libvirt chooses. That is the name which the target
+// gives itself, and Debian's installer makes one that only the target knows. So it is the host of uri, unless libvirt
+// is configured with a network for migrations.
 func memoryURI(uri, conf string) string {
 	u, err := url.Parse(uri)
 	text, _ := os.ReadFile(conf) // it is optional

@@ -42,7 +42,8 @@ func (l *look) clusterFileSystems() (list []*v1.ClusterFS) {
 				if byVolume[volume] == nil {
 					m := l.GetMounted()[volume]
 					byVolume[volume] = &v1.ClusterFS{
-						Volume: volume, Server: state.SessionByID(m, m.GetServer()).GetNode(), Trouble: state.FSTrouble(m),
+						Volume: volume, Server: state.SessionByID(m, m.GetServer()).GetNode(),
+						Trouble: state.FSTrouble(m),
 					}
 				}
 				byVolume[volume].Mounts = append(byVolume[volume].Mounts, mount)
@@ -68,7 +69,11 @@ func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume 
 	if state.MemberOf(l.State, node) != nil {
 		mount.Mounted = status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && mount.Session != 0
 		mount.State = strings.ToLower(strings.TrimPrefix(status.GetState().String(), "RESOURCE_STATE_"))
-		mount.Message = status.GetMessage()
+		mount.Message = status.GetWarning()
+		impaired := status.GetConfidence() > 0 && status.GetConfidence() < 100
+		if !mount.Mounted || impaired { // else it tells of an earlier fault
+			mount.Message = status.GetMessage()
+		}
 		if status == nil {
 			mount.State = "unknown"
 		}
@@ -103,7 +108,8 @@ func (s *clusterFSServer) Change(ctx context.Context, req *connect.Request[v1.Ch
 		return nil, fail(CodeRole, "", "only the daemons of a node change the sessions of a cluster file system")
 	}
 	ctx = context.WithValue(ctx, auditKey{}, (*statepb.Audit)(nil)) // the state makes its own events
-	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_ChangeMounted{ChangeMounted: req.Msg}}); err != nil {
+	command := &statepb.Command{Change: &statepb.Command_ChangeMounted{ChangeMounted: req.Msg}}
+	if err := s.submit(ctx, command); err != nil {
 		return nil, err
 	}
 	after, err := s.b.State(ctx)

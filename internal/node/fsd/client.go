@@ -97,7 +97,8 @@ func Answer(ctx context.Context, o Options) error {
 }
 
 func (c *clientDaemon) broken(h fs.Handle, errno fs.Errno) {
-	text := fmt.Sprintf("the file with inode %d has lost writes that were not synced: %v", fs.Inode(h), unix.Errno(errno))
+	text := fmt.Sprintf("the file with inode %d has lost writes that were not synced: %v",
+		fs.Inode(h), unix.Errno(errno))
 	c.Log.Error(text)
 	go c.note(mountdir.Lost, text)
 }
@@ -184,9 +185,10 @@ func (c *clientDaemon) dial(ctx context.Context, r *v1.WatchMountedFSResponse) (
 			addresses = append(addresses, netip.AddrPortFrom(p.Addr(), p.Port()+voldPort).String())
 		}
 	}
-	conn, _, err := remote.FirstToAnswer(ctx, addresses, 0, func(ctx context.Context, address string) (net.Conn, error) {
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return c.dialNode(ctx, id, server.GetNode(), address)
-	})
+	}
+	conn, _, err := remote.FirstToAnswer(ctx, addresses, 0, dial)
 	if err != nil {
 		return nil, fmt.Errorf("its server on %s can't be reached: %w", server.GetNode(), err)
 	}

@@ -78,7 +78,10 @@ func (s *serverDaemon) giveUp(ctx context.Context, how *v1.ChangeMountedFSReques
 
 // start waits for this node's turn, and mounts XFS. It returns nil when ctx ends.
 func (s *serverDaemon) start(ctx context.Context) (*v1.MountedFS, *xfs.Disk) {
-	ours := func(r *v1.WatchMountedFSResponse) bool { return r.GetMounted().GetServer() == s.order.Session }
+	ours := func(r *v1.WatchMountedFSResponse) bool {
+		m := r.GetMounted()
+		return m.GetServer() == s.order.Session && state.SessionByID(m, s.order.Session).GetEnding() == ""
+	}
 	for since := (time.Time{}); s.await(ctx, ours) != nil; pause(ctx, 50*time.Millisecond) {
 		if since.IsZero() {
 			since = time.Now()
@@ -96,7 +99,8 @@ func (s *serverDaemon) start(ctx context.Context) (*v1.MountedFS, *xfs.Disk) {
 			since = time.Time{}
 		case err.Error() != now.GetTrouble() && ctx.Err() == nil:
 			s.Log.Warn("the server can't start yet", "error", err)
-			_, _ = s.change(ctx, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_WAIT, Why: err.Error()})
+			wait := &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_WAIT, Why: err.Error()}
+			_, _ = s.change(ctx, wait) // the next try repeats it
 		case time.Since(since) > time.Second:
 			pause(ctx, 500*time.Millisecond)
 		}
@@ -137,11 +141,15 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 	defer end()
 	over := make(chan *v1.ChangeMountedFSRequest, 3)
 	resign := func(why error) {
-		over <- &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_RESIGN, Why: why.Error()}
+		kind := v1.ChangeMountedFSRequest_KIND_RESIGN
+		if errors.Is(why, server.ErrRestored) {
+			kind = v1.ChangeMountedFSRequest_KIND_GIVE_UP
+		}
+		over <- &v1.ChangeMountedFSRequest{Kind: kind, Why: why.Error()}
 	}
 	s.rt.Do(func() {
 		s.core = server.New(server.Config{
-			Runtime: s.rt, Disk: disk, Number: m.GetNumber(), Resign: resign,
+			Runtime: s.rt, Disk: disk, Number: m.GetNumber(), Age: disk.Age(), Resign: resign,
 			Expel: func(session uint64) { go s.expel(term, session) },
 		}, sessionIDs(m), disk.Hidden())
 	})

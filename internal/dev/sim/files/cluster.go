@@ -1,6 +1,7 @@
 package files
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -100,9 +101,14 @@ func (w *world) announce() {
 		w.note("server", "%d starts on %s", s.number, b.name)
 		s.disk = w.disk.mount(s.process)
 		s.core = server.New(server.Config{
-			Runtime: s.process, Disk: s.disk, Number: s.number,
-			Expel:  func(session uint64) { w.found("session %d is expelled, although its links work", session) },
-			Resign: func(error) { s.After(w.upTo(lease), func() { w.endServer(s) }) },
+			Runtime: s.process, Disk: s.disk, Number: s.number, Age: w.disk.age,
+			Expel: func(session uint64) { w.found("session %d is expelled, although its links work", session) },
+			Resign: func(why error) {
+				if errors.Is(why, server.ErrRestored) {
+					w.found("server %d says: %v", s.number, why)
+				}
+				s.After(w.upTo(lease), func() { w.endServer(s) })
+			},
 		}, ids, w.disk.hidden())
 	})
 }

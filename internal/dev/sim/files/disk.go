@@ -17,6 +17,7 @@ type disk struct {
 	journal []names
 	// mounts rises with each server. Earlier ones are fenced.
 	mounts int
+	age    uint64
 }
 
 type entry struct {
@@ -246,6 +247,14 @@ func (m *mounted) Unhide(h fs.Handle) fs.Errno {
 	errno := m.enter()
 	if errno == fs.OK {
 		m.changeNames(func(n names) { delete(n, hiddenLink(h)) })
+	}
+	return errno
+}
+
+func (m *mounted) SetAge(age uint64) fs.Errno {
+	errno := m.enter()
+	if errno == fs.OK {
+		m.age = age
 	}
 	return errno
 }

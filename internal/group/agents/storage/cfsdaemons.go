@@ -124,7 +124,27 @@ func (m cfsMount) stopKeeper(ctx context.Context) error {
 	if !keeper.Alive() {
 		return nil
 	}
-	return cmp.Or(keeper.Signal(unix.SIGINT), keeper.WaitGone(ctx))
+	// A server whose volume hangs does not end. Nothing is lost if it is killed.
+	patient, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if err := keeper.Signal(unix.SIGINT); err != nil {
+		return err
+	}
+	_ = keeper.WaitGone(patient)
+	return nil
+}
+
+// killDaemons fails the volume's requests if the server waits for them, since it can't die before they end.
+func (m cfsMount) killDaemons(ctx context.Context) error {
+	patient, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if m.Kill(patient) == nil {
+		return nil
+	}
+	if err := Detach(ctx, m.Host, m.volume, true); err != nil {
+		return fmt.Errorf("fs-server waits for its volume, which can't be detached: %w", err)
+	}
+	return m.Kill(ctx)
 }
 
 // sync waits until some client has made all writes durable, or none will come any more.

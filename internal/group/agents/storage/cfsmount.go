@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/agents/systemd"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 )
 
@@ -66,7 +67,8 @@ const cfsType = "fuse." + clusterfs.Subtype
 
 func checkCFSMount(a map[string]string) (errs []error) {
 	if p := a["MountPoint"]; p == "/" || filepath.Clean(p) != p {
-		errs = append(errs, attr.FaultOf("MountPoint", "%q can't be mounted at; write the plain path of a directory", p))
+		errs = append(errs, attr.FaultOf("MountPoint",
+			"%q can't be mounted at; write the plain path of a directory", p))
 	}
 	if _, ok := clusterfs.VolumeOf(a["BlockDevice"]); !ok {
 		errs = append(errs, attr.FaultOf("BlockDevice", "%q is no volume; write %sGROUP/VOLUME", a["BlockDevice"],
@@ -258,7 +260,8 @@ func (m cfsMount) awaitMount(ctx context.Context) error {
 		case !m.Record().Main.Alive():
 			return errors.New(m.whyEnded())
 		case record.GetTrouble() != "" && time.Since(began) > patience, !host.Rest(ctx, 5*time.Millisecond):
-			return errors.New(cmp.Or(state.FSTrouble(record), m.dir.Noted(mountdir.Waiting), "its server does not answer"))
+			why := cmp.Or(state.FSTrouble(record), m.dir.Noted(mountdir.Waiting), "its server does not answer")
+			return errors.New(why)
 		}
 	}
 }
@@ -307,8 +310,29 @@ func (m cfsMount) monitor(ctx context.Context, watch bool) agent.Result {
 	if waiting := m.dir.Noted(mountdir.Waiting); waiting != "" {
 		r.Confidence, r.Message = 50, "programs wait: "+cmp.Or(state.FSTrouble(record), waiting)
 	}
+	if cover := coveredBy(f.stack[f.own]); cover != "" {
+		r.Confidence, r.Message = 50, fmt.Sprintf("a later mount at %s hides it from programs", cover)
+	}
 	r.Warning = m.dir.Noted(mountdir.Lost)
 	return r
+}
+
+// coveredBy returns the point of a mount that hides another one; empty: none does.
+func coveredBy(own mounts.Mount) string {
+	all, _ := mounts.Read(mounts.Own) // the monitor has just read it
+	below := map[int]bool{own.ID: true}
+	for parent := own.Parent; !below[parent]; {
+		below[parent] = true
+		if i := slices.IndexFunc(all, func(x mounts.Mount) bool { return x.ID == parent }); i >= 0 {
+			parent = all[i].Parent
+		}
+	}
+	for _, x := range all {
+		if !below[x.ID] && below[x.Parent] && strings.HasPrefix(own.Point+"/", x.Point+"/") {
+			return x.Point
+		}
+	}
+	return ""
 }
 
 // offline ends the mount without losing a write.
@@ -338,7 +362,7 @@ func (m cfsMount) clean(ctx context.Context) error {
 	if err := m.endOtherUsers(ctx, true); err != nil {
 		return err
 	}
-	if err := m.Kill(ctx); err != nil {
+	if err := m.killDaemons(ctx); err != nil {
 		return err
 	}
 	if _, err := m.unmountAll(ctx, true, 0); err != nil {

@@ -234,6 +234,7 @@ func (m fileSystem) find(search mountSearch) ([]mountUser, error) {
 
 // mountSearch is what to look for in /proc.
 type mountSearch struct {
+	// id is that of a mount; 0: of none. The kernel shows 0 for its own, such as that of shared memory.
 	id      uint64
 	point   string
 	devices [][2]uint32
@@ -266,7 +267,7 @@ func (s mountSearch) is(link string) bool {
 		unix.STATX_BASIC_STATS|unix.STATX_MNT_ID, &st) != nil {
 		return false
 	}
-	return st.Mask&unix.STATX_MNT_ID != 0 && st.Mnt_id == s.id ||
+	return st.Mask&unix.STATX_MNT_ID != 0 && s.id != 0 && st.Mnt_id == s.id ||
 		slices.Contains(s.devices, [2]uint32{st.Dev_major, st.Dev_minor})
 }
 
