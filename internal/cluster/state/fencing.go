@@ -110,7 +110,7 @@ func lifts(s *pb.State, g *v1.Group, on *pb.GroupOnNode, p pb.Proof) bool {
 
 // Awaits: the group may come there while it runs, from a node that is moving it, or has come and was not yet taken over under a lease.
 func Awaits(on *pb.GroupOnNode) bool {
-	if on.GetMigration().GetHandOver() {
+	if on.GetMigration().GetHandOver() || on.GetMigration().GetPaused() {
 		return false // it arrives paused, and runs only under a lease
 	}
 	switch on.GetMigration().GetStep() {

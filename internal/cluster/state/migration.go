@@ -2,6 +2,9 @@ package state
 
 import pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 
+// PausedProtocol is the first in which the guests of all bundled types arrive paused.
+const PausedProtocol = 3
+
 // CancelProtocol is the first in which all members can cancel a migration.
 const CancelProtocol = 3
 

@@ -54,6 +54,29 @@ func (s Standby) CannotSend() string {
 		if lacks := s.statusOn(s.Node, r).GetUnready(); strings.HasPrefix(lacks, CannotMigrate) {
 			return r.GetName() + ": " + lacks
 		}
+		if lacks := s.mediumLacking(r); lacks != "" {
+			return r.GetName() + ": " + lacks
+		}
+	}
+	return ""
+}
+
+// MediaKey stands among a guest's disks for the local files that its definition only reads, one to a line.
+const MediaKey = "(media)"
+
+// mediumLacking says that the running guest reads a file of its node, which another node's definition does not name.
+func (s Standby) mediumLacking(r *v1.Resource) string {
+	if s.Node != s.Active {
+		return ""
+	}
+	for _, other := range s.Group.GetSystemList() {
+		theirs, known := s.statusOn(other, r).GetDisks()[MediaKey]
+		for _, path := range strings.Split(s.statusOn(s.Node, r).GetDisks()[MediaKey], "\n") {
+			if known && path != "" && !slices.Contains(strings.Split(theirs, "\n"), path) {
+				return fmt.Sprintf("%s: it has %s, which is not on shared storage and not in the definition there: "+
+					"eject that, or copy the file and the definition", CannotMigrateTo(other), path)
+			}
+		}
 	}
 	return ""
 }
@@ -81,7 +104,7 @@ func (s Standby) OtherDisk(r *v1.Resource) string {
 	}
 	here, there := s.statusOn(s.Node, r).GetDisks(), s.statusOn(s.Active, r).GetDisks()
 	for _, path := range SortedKeys(here) {
-		if there[path] != "" && there[path] != here[path] {
+		if path != MediaKey && there[path] != "" && there[path] != here[path] {
 			return fmt.Sprintf("%s is not the disk that the guest writes on %s, so a failover would boot it from "+
 				"other data: use a volume or shared storage, or accept that with OwnDisks: true", path, s.Active)
 		}

@@ -42,7 +42,12 @@ func (sp *spot) takes(s statepb.MigrationStep) bool { return sp.migration().GetS
 // move orders a node to do its part.
 func (w *work) move(sp *spot, want v1.Want, s statepb.MigrationStep, peer string) {
 	w.order(sp, want, nil, nil)
-	sp.order.Migration = &statepb.Migration{Step: s, Peer: peer, HandOver: w.handsOver()}
+	sp.order.Migration = &statepb.Migration{Step: s, Peer: peer, HandOver: w.handsOver(), Paused: w.arrivesPaused()}
+}
+
+// arrivesPaused: no copy runs on a target that has no lease, so its loss needs no more proof than any other.
+func (w *work) arrivesPaused() bool {
+	return len(w.res) > 0 && w.res[w.mover()].bundled && !w.handsOver() && w.s.GetProtocol() >= state.PausedProtocol
 }
 
 // immovable says why the instance can't go to that node while it runs; empty: it can. One resource moves; what else
@@ -321,7 +326,7 @@ func (w *work) inherit() bool {
 	}
 	if come {
 		w.bring(to, nil, fmt.Sprintf("%s has moved there from %s while it ran", g, from))
-		to.order.Migration = &statepb.Migration{Step: receive, Peer: from}
+		to.order.Migration = &statepb.Migration{Step: receive, Peer: from, Paused: w.arrivesPaused()}
 		w.book.FailedOver = false
 		return true
 	}

@@ -24,6 +24,8 @@ type resource struct {
 	migrates bool
 	// It arrives paused, and the planner hands it over.
 	handsOver bool
+	// It is of a bundled type.
+	bundled bool
 	// Positions in group.res of what must be online first.
 	requires []int
 	atLeast  []atLeast
@@ -205,6 +207,7 @@ func (gr *group) readResources() {
 			propagates: gr.attr.propagates && (t == nil || value(t.FaultPropagation, gr.unset.kind.FaultPropagation)),
 			starts:     value(r.AutoStart, gr.unset.res.AutoStart),
 			migrates:   canMigrate(gr.s, r),
+			bundled:    gr.s.GetTypes()[r.GetType()].GetBundled(),
 			handsOver:  gr.s.GetTypes()[r.GetType()].GetHandOver(),
 		})
 	}

@@ -157,6 +157,8 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 		b.s.Protocol = state.LeadProtocol
 	case "unready":
 		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Unready = "there is no directory /srv"
+	case "bundled":
+		b.s.Types[word(0)].Bundled = true
 	case "started-as":
 		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Attributes = map[string]string{"Domain": word(3)}
 	case "stuck":

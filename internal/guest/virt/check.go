@@ -75,6 +75,17 @@ func (d *Domain) Written() (paths []string, _ error) {
 	return paths, err
 }
 
+// Media are the files that the domain's definition only reads, such as CDs.
+func (d *Domain) Media() (paths []string, _ error) {
+	def, err := d.definition()
+	for _, disk := range def.Disks {
+		if disk.Source.File != "" && disk.ReadOnly != nil && disk.Source.Policy != "optional" {
+			paths = append(paths, disk.Source.File)
+		}
+	}
+	return paths, err
+}
+
 // AttachedLive are the files that the running domain has, and its definition does not, such as an inserted CD.
 func (d *Domain) AttachedLive() (paths []string, _ error) {
 	defined, err := d.definition()

@@ -117,6 +117,10 @@ func (d *drill) sender(ctx context.Context) {
 			l = d.look
 		}
 		why := l.GetGroupStatus()[group].GetNodes()[active].GetResources()[r.GetName()].GetUnready()
+		compared := l.cannotSend(d.g, active)
+		if why == "" && strings.Contains(compared, state.CannotMigrateTo(d.node)+":") {
+			why = strings.TrimPrefix(compared, r.GetName()+": ")
+		}
 		if why != "" && !strings.HasPrefix(why, state.CannotMigrateAsItIs) {
 			d.found("sender", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, "on "+active+", "+why)
 		}

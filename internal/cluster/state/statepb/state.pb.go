@@ -6558,7 +6558,9 @@ type Migration struct {
 	// With SEND: most bytes per second. 0: as the resource says.
 	Bandwidth uint64 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
 	// With SEND: the source breaks it off, or does not begin. Its monitors then tell where it is.
-	Cancelled     bool `protobuf:"varint,5,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	Cancelled bool `protobuf:"varint,5,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	// It arrives paused, and its agent lets it run only under a lease. From protocol 3 on.
+	Paused        bool `protobuf:"varint,6,opt,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6624,6 +6626,13 @@ func (x *Migration) GetBandwidth() uint64 {
 func (x *Migration) GetCancelled() bool {
 	if x != nil {
 		return x.Cancelled
+	}
+	return false
+}
+
+func (x *Migration) GetPaused() bool {
+	if x != nil {
+		return x.Paused
 	}
 	return false
 }
@@ -9880,13 +9889,14 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\tmigration\x18\x06 \x01(\v2\x1c.holdfast.state.v1.MigrationR\tmigration\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xae\x01\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xc6\x01\n" +
 	"\tMigration\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x124\n" +
 	"\x04step\x18\x02 \x01(\x0e2 .holdfast.state.v1.MigrationStepR\x04step\x12\x1b\n" +
 	"\thand_over\x18\x03 \x01(\bR\bhandOver\x12\x1c\n" +
 	"\tbandwidth\x18\x04 \x01(\x04R\tbandwidth\x12\x1c\n" +
-	"\tcancelled\x18\x05 \x01(\bR\tcancelled\"\xcd\x01\n" +
+	"\tcancelled\x18\x05 \x01(\bR\tcancelled\x12\x16\n" +
+	"\x06paused\x18\x06 \x01(\bR\x06paused\"\xcd\x01\n" +
 	"\vGroupChange\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\binstance\x18\x0f \x01(\tR\binstance\x12/\n" +

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -256,9 +257,10 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 		err = d.briefly(ctx, func(c *virt.Domain) (err error) {
 			state, err = c.State()
 			autostarts = c.Autostarts()
-			if state == "running" {
-				attached, _ = c.AttachedLive() // the drill reports a failure
-				attached = append(attached, c.Tie())
+			if state == "running" { // the drill reports failures of these
+				live, _ := c.AttachedLive()
+				media, _ := c.Media()
+				attached = slices.Concat(live, []string{c.Tie()}, media)
 			}
 			return err
 		})

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -158,12 +159,12 @@ func TestLibvirt(t *testing.T) {
 	writing := strings.Replace(fmt.Sprintf(testDomain, linux, disk), "<readonly/>", "", 1)
 	a.check(os.WriteFile(dir+"/writing.xml", []byte(writing), 0o600))
 	a.virsh("define", dir+"/writing.xml")
-	if r := a.ask(drill); len(r.Disks) != 1 || r.Disks[disk] != qemu.DiskIdentity(disk) {
+	if r := a.ask(drill); len(r.Disks) != 2 || r.Disks[disk] != qemu.DiskIdentity(disk) {
 		t.Errorf("the drill does not identify the disk that the guest writes: %+v", r)
 	}
 	a.virsh("define", dir+"/web.xml")
-	if r := a.ask(drill); len(r.Disks) > 0 {
-		t.Errorf("each node may have its own copy of a read-only disk: %+v", r)
+	if r := a.ask(drill); len(r.Disks) != 1 || r.Disks[state.MediaKey] != disk {
+		t.Errorf("each node may have its own copy of a read-only disk, but must have one: %+v", r)
 	}
 	b.virsh("autostart", "web")
 	if r := b.becomes(agent.Call{}, agenttest.Offline, 0, "shut off"); !strings.Contains(r.Unguarded, "autostart") {

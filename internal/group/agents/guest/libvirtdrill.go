@@ -34,9 +34,17 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 			return err
 		}
 		drillDisks(a, paths, f)
+		media, err := c.Media()
+		if err != nil {
+			return err
+		}
+		if f.Disks == nil {
+			f.Disks = map[string]string{}
+		}
+		f.Disks[state.MediaKey] = strings.Join(localFiles(media), "\n")
 		tie = c.Tie()
 		attached, err := c.AttachedLive()
-		local = slices.DeleteFunc(attached, func(path string) bool { return !qemu.IsLocalFile(path) })
+		local = localFiles(attached)
 		return err
 	})
 	if err != nil {
@@ -50,6 +58,10 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		return
 	}
 	drillTargets(ctx, a, local, f)
+}
+
+func localFiles(paths []string) []string {
+	return slices.DeleteFunc(paths, func(path string) bool { return !qemu.IsLocalFile(path) })
 }
 
 func autostartAdvice(a map[string]string) string {

@@ -1,0 +1,35 @@
+package state
+
+import (
+	"strings"
+	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+)
+
+func TestMediumOnlyOnTheActiveNode(t *testing.T) {
+	on := func(disks map[string]string) *pb.GroupOnNode {
+		return &pb.GroupOnNode{Resources: map[string]*v1.ResourceStatus{"vm": {Disks: disks}}}
+	}
+	group := &v1.Group{SystemList: []string{"n1", "n2"}, Resources: []*v1.Resource{{Name: "vm"}}}
+	for name, c := range map[string]struct {
+		standby map[string]string
+		lacks   bool
+	}{
+		"not drilled yet": {nil, false},
+		"none":            {map[string]string{MediaKey: ""}, true},
+		"another":         {map[string]string{MediaKey: "/b.iso"}, true},
+		"one more":        {map[string]string{MediaKey: "/b.iso\n/a.iso"}, false},
+	} {
+		s := Standby{Group: group, Node: "n1", Active: "n1", Status: &pb.GroupStatus{
+			Nodes: map[string]*pb.GroupOnNode{"n1": on(map[string]string{MediaKey: "/a.iso"}), "n2": on(c.standby)},
+		}}
+		if why := s.CannotSend(); strings.Contains(why, "it can't migrate to n2: it has /a.iso") != c.lacks {
+			t.Errorf("%s: %q", name, why)
+		}
+		if s.Node = "n2"; s.Unready() != "" {
+			t.Errorf("%s: the standby could start it all the same: %s", name, s.Unready())
+		}
+	}
+}
