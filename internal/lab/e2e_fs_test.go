@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -346,6 +347,9 @@ func TestClusterFSCommands(t *testing.T) {
 	s.holdfast("n1", "fs mount data/home")
 	s.sh("n3", "grep kept kept")
 	s.holdfast("n1", "fs unmount data/home")
+	s.refused("n1", "snapshot delete data/home.undo", fs+"delete data/home")
+	undo := regexp.MustCompile(`home\.undo\S+`).FindString(s.holdfast("n1", "snapshot list"))
+	s.holdfast("n1", "snapshot delete data/"+undo)
 	s.holdfast("n1", "fs delete data/home")
 	if list := s.holdfast("n1", "volume list"); strings.Contains(list, "home") {
 		t.Errorf("the volume is left:\n%s", list)

@@ -212,6 +212,11 @@ func (r run) remove(ctx context.Context, keepVolume bool) error {
 	if err != nil {
 		return err
 	}
+	if !keepVolume {
+		if err := v.requireNoSnapshots(ctx); err != nil {
+			return err
+		}
+	}
 	config, err := r.configuration(ctx)
 	if err != nil {
 		return err

@@ -86,6 +86,22 @@ func (v volume) make(ctx context.Context, size int64, mirrors uint32) error {
 	return nil
 }
 
+// requireNoSnapshots refuses what would keep the volume from being deleted.
+func (v volume) requireNoSnapshots(ctx context.Context) error {
+	if there, err := v.shared(ctx); err != nil || there == nil {
+		return err
+	}
+	group, name, _ := strings.Cut(v.name, "/")
+	all, err := kit.Call(ctx, v.Client, v.Snapshots.List, &v1.ListSnapshotsRequest{Group: group})
+	for _, s := range all.GetSnapshots() {
+		if s.GetSource() == name && s.GetKind() == "space-optimised" && s.GetState() != "deleted" {
+			return conflict("snapshot %s/%s needs %s", group, s.GetName(), v.name).
+				Then(fmt.Sprintf("delete it first: holdfast snapshot delete %s/%s", group, s.GetName()))
+		}
+	}
+	return err
+}
+
 func (v volume) delete(ctx context.Context) error {
 	if there, err := v.shared(ctx); err != nil || there == nil {
 		return err
