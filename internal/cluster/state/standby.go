@@ -61,8 +61,24 @@ func (s Standby) CannotSend() string {
 	return ""
 }
 
-// MediaKey stands among a guest's disks for the local files that its definition only reads, one to a line.
-const MediaKey = "(media)"
+// Among a guest's disks, these keys stand for lists with one name to a line.
+const (
+	// MediaKey has the local files that its definition only reads.
+	MediaKey = "(media)"
+	// WrittenKey has all disks that it writes.
+	WrittenKey = "(written)"
+)
+
+// missing returns the first name of a list that another node's list lacks; empty: none, or that is not known.
+func missing(key string, ours, theirs map[string]string) string {
+	list, known := theirs[key]
+	for name := range strings.SplitSeq(ours[key], "\n") {
+		if known && name != "" && !slices.Contains(strings.Split(list, "\n"), name) {
+			return name
+		}
+	}
+	return ""
+}
 
 // mediumLacking says that the running guest reads a file of its node, which another node's definition does not name.
 func (s Standby) mediumLacking(r *v1.Resource) string {
@@ -70,12 +86,9 @@ func (s Standby) mediumLacking(r *v1.Resource) string {
 		return ""
 	}
 	for _, other := range s.Group.GetSystemList() {
-		theirs, known := s.statusOn(other, r).GetDisks()[MediaKey]
-		for _, path := range strings.Split(s.statusOn(s.Node, r).GetDisks()[MediaKey], "\n") {
-			if known && path != "" && !slices.Contains(strings.Split(theirs, "\n"), path) {
-				return fmt.Sprintf("%s: it has %s, which is not on shared storage and not in the definition there: "+
-					"eject that, or copy the file and the definition", CannotMigrateTo(other), path)
-			}
+		if path := missing(MediaKey, s.statusOn(s.Node, r).GetDisks(), s.statusOn(other, r).GetDisks()); path != "" {
+			return fmt.Sprintf("%s: it has %s, which is not on shared storage and not in the definition there: "+
+				"eject that, or copy the file and the definition", CannotMigrateTo(other), path)
 		}
 	}
 	return ""
@@ -103,8 +116,12 @@ func (s Standby) OtherDisk(r *v1.Resource) string {
 		return ""
 	}
 	here, there := s.statusOn(s.Node, r).GetDisks(), s.statusOn(s.Active, r).GetDisks()
+	if name := missing(WrittenKey, there, here); name != "" {
+		return fmt.Sprintf("the guest writes %s on %s, which the definition here lacks, so a failover or reboot "+
+			"would boot it from older data: commit its snapshot, or copy the definition", name, s.Active)
+	}
 	for _, path := range SortedKeys(here) {
-		if path != MediaKey && there[path] != "" && there[path] != here[path] {
+		if path != MediaKey && path != WrittenKey && there[path] != "" && there[path] != here[path] {
 			return fmt.Sprintf("%s is not the disk that the guest writes on %s, so a failover would boot it from "+
 				"other data: use a volume or shared storage, or accept that with OwnDisks: true", path, s.Active)
 		}

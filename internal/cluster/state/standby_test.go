@@ -8,7 +8,7 @@ import (
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-func TestMediumOnlyOnTheActiveNode(t *testing.T) {
+func TestFilesOnlyOnTheActiveNode(t *testing.T) {
 	on := func(disks map[string]string) *pb.GroupOnNode {
 		return &pb.GroupOnNode{Resources: map[string]*v1.ResourceStatus{"vm": {Disks: disks}}}
 	}
@@ -31,5 +31,11 @@ func TestMediumOnlyOnTheActiveNode(t *testing.T) {
 		if s.Node = "n2"; s.Unready() != "" {
 			t.Errorf("%s: the standby could start it all the same: %s", name, s.Unready())
 		}
+	}
+	s := Standby{Group: group, Node: "n2", Active: "n1", Status: &pb.GroupStatus{Nodes: map[string]*pb.GroupOnNode{
+		"n1": on(map[string]string{WrittenKey: "/overlay"}), "n2": on(map[string]string{WrittenKey: "/base"}),
+	}}}
+	if why := s.Unready(); !strings.Contains(why, "writes /overlay on n1") {
+		t.Errorf("after an external snapshot: %q", why)
 	}
 }

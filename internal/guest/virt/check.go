@@ -1,6 +1,7 @@
 package virt
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"fmt"
@@ -41,9 +42,13 @@ type disk struct {
 		File   string `xml:"file,attr"`
 		Dev    string `xml:"dev,attr"`
 		Pool   string `xml:"pool,attr"`
+		Volume string `xml:"volume,attr"`
+		// Name is that of a disk on a server.
+		Name   string `xml:"name,attr"`
 		Policy string `xml:"startupPolicy,attr"`
 	} `xml:"source"`
 	ReadOnly *struct{} `xml:"readonly"`
+	Mirror   *struct{} `xml:"mirror"`
 }
 
 type card struct {
@@ -73,6 +78,19 @@ func (d *Domain) Written() (paths []string, _ error) {
 		}
 	}
 	return paths, err
+}
+
+// WrittenNow names all disks that the guest writes: as it runs, or else as it would start. An external snapshot changes
+// them.
+func (d *Domain) WrittenNow() (names []string, _ error) {
+	def, err := d.describe(0)
+	for _, disk := range def.Disks {
+		s := disk.Source
+		if name := cmp.Or(s.Volume, s.File, s.Dev, s.Name); name != "" && disk.ReadOnly == nil {
+			names = append(names, name)
+		}
+	}
+	return names, err
 }
 
 // Media are the files that the domain's definition only reads, such as CDs.

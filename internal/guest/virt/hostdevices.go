@@ -85,9 +85,22 @@ func checkListen(address string) error {
 	return nil
 }
 
-// Tie names a device with which libvirt or QEMU refuses to migrate the domain; empty: none that is known.
+// Tie names something with which libvirt or QEMU refuses to migrate the domain; empty: nothing that is known.
 func (d *Domain) Tie() string {
 	def, _ := d.describe(0) // Check reports a failure
+	snapshots, _ := d.l.DomainSnapshotNum(d.id, 0)
+	_, checkpoints, _ := d.l.DomainListAllCheckpoints(d.id, 0, 0)
+	_, noBackup := d.l.DomainBackupGetXMLDesc(d.id, 0)
+	switch {
+	case snapshots > 0:
+		return "snapshots (virsh snapshot-list)"
+	case checkpoints > 0:
+		return "checkpoints (virsh checkpoint-list)"
+	case noBackup == nil:
+		return "a backup under way"
+	case slices.ContainsFunc(def.Disks, func(d disk) bool { return d.Mirror != nil }):
+		return "a block job under way"
+	}
 	return def.tie()
 }
 

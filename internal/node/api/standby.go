@@ -116,7 +116,7 @@ func (l *look) doubts(moves []*v1.SimulatedGroup, sourcesLive bool) (all []strin
 				all = append(all, fmt.Sprintf("it is not known yet whether %s can send %s", m.GetBefore(), g.GetName()))
 			}
 			why := l.cannotSend(g, m.GetBefore())
-			stuck := strings.Contains(why, state.CannotMigrateAsItIs)
+			stuck := why != "" && !strings.Contains(why, state.CannotMigrateTo("")) // whatever the target
 			if sourcesLive && (stuck || strings.Contains(why, state.CannotMigrateTo(node)+":")) {
 				all = append(all, fmt.Sprintf("%s is not ready to send %s: %s", m.GetBefore(), g.GetName(), why))
 			}

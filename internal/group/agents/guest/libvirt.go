@@ -260,7 +260,8 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 			if state == "running" { // the drill reports failures of these
 				live, _ := c.AttachedLive()
 				media, _ := c.Media()
-				attached = slices.Concat(live, []string{c.Tie()}, media)
+				written, _ := c.WrittenNow()
+				attached = slices.Concat(live, []string{c.Tie()}, media, written)
 			}
 			return err
 		})

@@ -159,11 +159,12 @@ func TestLibvirt(t *testing.T) {
 	writing := strings.Replace(fmt.Sprintf(testDomain, linux, disk), "<readonly/>", "", 1)
 	a.check(os.WriteFile(dir+"/writing.xml", []byte(writing), 0o600))
 	a.virsh("define", dir+"/writing.xml")
-	if r := a.ask(drill); len(r.Disks) != 2 || r.Disks[disk] != qemu.DiskIdentity(disk) {
+	if r := a.ask(drill); !strings.Contains(r.Disks[state.WrittenKey], disk) ||
+		r.Disks[disk] != qemu.DiskIdentity(disk) {
 		t.Errorf("the drill does not identify the disk that the guest writes: %+v", r)
 	}
 	a.virsh("define", dir+"/web.xml")
-	if r := a.ask(drill); len(r.Disks) != 1 || r.Disks[state.MediaKey] != disk {
+	if r := a.ask(drill); r.Disks[disk] != "" || r.Disks[state.MediaKey] != disk {
 		t.Errorf("each node may have its own copy of a read-only disk, but must have one: %+v", r)
 	}
 	b.virsh("autostart", "web")
@@ -220,6 +221,12 @@ func TestLibvirt(t *testing.T) {
 		t.Errorf("the drill misses a file that only the running domain has: %+v", r)
 	}
 	a.virsh("define", dir+"/bare.xml")
+	a.virsh("snapshot-create-as", "web", "s", "--memspec", "file="+dir+"/memory", "--diskspec", "vda,snapshot=no",
+		"--diskspec", "vdb,snapshot=no")
+	if r := a.ask(drill); !strings.Contains(r.Unready, state.CannotMigrateAsItIs+": it has snapshots") {
+		t.Errorf("the drill misses a snapshot: %+v", r)
+	}
+	a.virsh("snapshot-delete", "web", "s", "--metadata")
 	if r := a.ask(agent.Call{Entry: agent.Migrate, Peer: "b"}); r.Err != "" {
 		t.Fatal(r.Err)
 	}

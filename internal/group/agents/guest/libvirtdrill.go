@@ -42,6 +42,13 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 			f.Disks = map[string]string{}
 		}
 		f.Disks[state.MediaKey] = strings.Join(localFiles(media), "\n")
+		written, err := c.WrittenNow()
+		if err != nil {
+			return err
+		}
+		if a["OwnDisks"] != "true" {
+			f.Disks[state.WrittenKey] = strings.Join(written, "\n")
+		}
 		tie = c.Tie()
 		attached, err := c.AttachedLive()
 		local = localFiles(attached)

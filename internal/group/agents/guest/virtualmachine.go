@@ -277,6 +277,7 @@ func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
 	case state == "running":
 		r = m.guest().monitor(ctx, call)
 		r.Warning = m.tendHardware(ctx, call)
+		r.Attached = r.Warning
 	default:
 		r = m.guest().paused(state)
 		r.Attached = state

@@ -207,6 +207,17 @@ func TestVirtualMachineLife(t *testing.T) {
 		t.Errorf("the guest has rebooted: %s, then %s", boot, again)
 	}
 
+	t.Log("a person gives it an overlay, which no other node has")
+	g.check(g.machine().checkDisks(t.Context()))
+	monitor := agenttest.Must(qmp.Dial(t.Context(), g.machine().socket(qemu.AdminSocket)))
+	g.check(monitor.Execute(t.Context(), "blockdev-snapshot-sync", map[string]any{
+		"node-name": "disk0", "snapshot-node-name": "top", "snapshot-file": t.TempDir() + "/overlay",
+	}, nil))
+	monitor.Close()
+	if r := g.ask(agent.Call{Entry: agent.Monitor}); !strings.Contains(r.Warning, "/overlay") {
+		t.Errorf("no warning of the overlay: %+v", r)
+	}
+
 	t.Log("the next engine knows that the attempts are used up")
 	g.Reopen()
 	g.shell("killall httpd")

@@ -115,6 +115,9 @@ func (m machine) offer(ctx context.Context, node string) (*qmp.Client, stream, e
 	if err != nil {
 		return nil, stream{}, err
 	}
+	if err := qemu.CheckDisks(ctx, c); err != nil {
+		return nil, stream{}, err
+	}
 	build, err := qemu.BuildOf(ctx, c)
 	if err != nil {
 		return nil, stream{}, err

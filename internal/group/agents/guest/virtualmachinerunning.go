@@ -101,6 +101,9 @@ func (m machine) tendHardware(ctx context.Context, call agent.Call) (warning str
 			warnings = append(warnings, "ISO: "+err.Error())
 		}
 	}
+	if err := m.checkDisks(ctx); err != nil {
+		warnings = append(warnings, err.Error())
+	}
 	if !has.KVM && call.Attributes["Accelerator"] != "tcg" {
 		warnings = append(warnings, "the guest is emulated, which is many times slower than KVM: enable "+
 			"virtualisation on this node and restart the guest, or accept that with Accelerator: tcg")
@@ -111,6 +114,14 @@ func (m machine) tendHardware(ctx context.Context, call agent.Call) (warning str
 		}
 	}
 	return strings.Join(warnings, "; ")
+}
+
+func (m machine) checkDisks(ctx context.Context) error {
+	c, err := m.qmp(ctx)
+	if err != nil {
+		return nil // the monitor reports that
+	}
+	return qemu.CheckDisks(ctx, c)
 }
 
 func (m machine) changeCD(ctx context.Context, has hardware, iso string) error {

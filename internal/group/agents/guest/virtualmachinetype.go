@@ -182,6 +182,8 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 	if m.Record().Main.Alive() && m.Record().Stage == "" {
 		if now, err := m.status(ctx); err == nil && now != "running" {
 			d.Unready = fmt.Sprintf("%s: the guest is %s", state.CannotMigrateAsItIs, now)
+		} else if err := m.checkDisks(ctx); err != nil {
+			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrate, err)
 		}
 	}
 	switch {
