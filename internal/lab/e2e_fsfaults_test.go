@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -123,6 +125,47 @@ var fsFaultKinds = []fsFault{
 		}
 		return nil, nil
 	}},
+	{"network in an errand", true, func(f *fsFaults, node string) (func() error, error) {
+		if err := f.freezeInErrand(node); err != nil {
+			return nil, err
+		}
+		_, err := f.Cut(node)
+		return func() error { return f.Heal(node) }, err
+	}},
+}
+
+// freezeInErrand stops a node's client, if it can at a moment when the keeper waits for it in the kernel. No signal
+// ends such a keeper.
+func (f *fsFaults) freezeInErrand(node string) error {
+	clients, errC := f.find(node, func(argv []string) bool { return len(argv) > 1 && argv[1] == mountdir.Client })
+	keepers, errK := f.find(node, func(argv []string) bool { return len(argv) > 1 && argv[1] == mountdir.Keeper })
+	if len(clients) == 0 || len(keepers) == 0 {
+		return cmp.Or(errC, errK, errors.New(node+" lacks a daemon of the mount"))
+	}
+	waits := func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", keepers[0]))
+		return slices.ContainsFunc(threads, func(path string) bool {
+			stat, _ := os.ReadFile(path)
+			return strings.Contains(string(stat), ") D ")
+		})
+	}
+	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); {
+		if !waits() {
+			continue
+		}
+		if err := unix.Kill(clients[0], unix.SIGSTOP); err != nil {
+			return err
+		}
+		// An answer that is already on its way must have time to arrive.
+		if err := retry.Sleep(f.ctx, 20*time.Millisecond); err != nil || waits() {
+			return err
+		}
+		if err := unix.Kill(clients[0], unix.SIGCONT); err != nil {
+			return err
+		}
+	}
+	f.t.Logf("the keeper on %s has not been caught in an errand", node)
+	return nil
 }
 
 // server asks a node who serves, and which nodes have sessions.

@@ -26,6 +26,8 @@ type ProcStat struct {
 	Process
 	Parent, Session int
 	Zombie, exiting bool
+	// Killed: it runs none of its code any more, but the kernel may keep it waiting.
+	Killed bool
 }
 
 // ReadStat fails if there is no such process.
@@ -40,12 +42,13 @@ func ReadStat(pid int) (ProcStat, error) {
 		return ProcStat{}, fmt.Errorf("/proc/%d/stat can't be read", pid)
 	}
 	f := strings.Fields(string(b[end+1:]))
-	if len(f) < 20 {
+	if len(f) < 29 {
 		return ProcStat{}, fmt.Errorf("/proc/%d/stat is too short", pid)
 	}
 	parent, err1 := strconv.Atoi(f[1])
 	session, err2 := strconv.Atoi(f[3])
 	start, err3 := strconv.ParseUint(f[19], 10, 64)
+	pending, _ := strconv.ParseUint(f[28], 10, 64) // signals; none, if that can't be read
 	flags, err4 := strconv.ParseUint(f[6], 10, 64)
 	const exiting = 4 // PF_EXITING
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
@@ -54,6 +57,7 @@ func ReadStat(pid int) (ProcStat, error) {
 	return ProcStat{
 		Process: Process{Pid: pid, Start: start}, Parent: parent, Session: session,
 		Zombie: f[0] == "Z" || f[0] == "X", exiting: flags&exiting != 0,
+		Killed: flags&exiting != 0 || pending&(1<<(unix.SIGKILL-1)) != 0,
 	}, nil
 }
 

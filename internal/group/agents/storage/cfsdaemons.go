@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 )
 
 // The session and the daemons of a CFSMount. The daemons run in the resource's control group, so guard ends them with
@@ -92,6 +94,18 @@ func (m cfsMount) startKeeper() error {
 		return err
 	}
 	return m.Save(host.Record{Main: st.Process, Session: st.Session})
+}
+
+// abortIfKilled fails the mount's requests once all its daemons are killed, as at the lease's end. A keeper that
+// waits for its dead client can't exit before that. Guard waits for the exit, so no clean would come.
+func (m cfsMount) abortIfKilled() {
+	members, err := m.Members()
+	if err != nil || slices.ContainsFunc(members, func(p host.ProcStat) bool { return !p.Killed }) {
+		return
+	}
+	if device, known := m.kernelDevice(); known {
+		_ = fuse.Abort(device) // the next monitor tries again
+	}
 }
 
 // tendKeeper replaces a keeper that has died, or that is older than this clusterd. The new one replaces the other two.

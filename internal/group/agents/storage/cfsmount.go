@@ -291,6 +291,9 @@ func (m cfsMount) monitor(ctx context.Context, watch bool) agent.Result {
 		m.endStraySession(ctx)
 		return host.Found(false, false, "nothing is mounted at "+m.point)
 	}
+	if m.ordered() {
+		m.abortIfKilled()
+	}
 	record := m.record(ctx)
 	switch ending := state.SessionOf(record, m.Host.Node).GetEnding(); {
 	case ending != "":
