@@ -191,7 +191,10 @@ type ClusterFS struct {
 	// The node that serves it, or is about to; empty: nobody mounts it.
 	Server string `protobuf:"bytes,3,opt,name=server,proto3" json:"server,omitempty"`
 	// Why programs wait; empty: they do not.
-	Trouble       string `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`
+	Trouble string `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`
+	// "gfs2", or empty for the served form. The server of a GFS2 keeps only its POSIX locks. On a disk, its volume is
+	// the disk's path.
+	Type          string `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -250,6 +253,13 @@ func (x *ClusterFS) GetServer() string {
 func (x *ClusterFS) GetTrouble() string {
 	if x != nil {
 		return x.Trouble
+	}
+	return ""
+}
+
+func (x *ClusterFS) GetType() string {
+	if x != nil {
+		return x.Type
 	}
 	return ""
 }
@@ -1108,12 +1118,13 @@ const file_api_holdfast_v1_clusterfs_proto_rawDesc = "" +
 	"\x1fapi/holdfast/v1/clusterfs.proto\x12\vholdfast.v1\"\x16\n" +
 	"\x14ListClusterFSRequest\"R\n" +
 	"\x15ListClusterFSResponse\x129\n" +
-	"\ffile_systems\x18\x01 \x03(\v2\x16.holdfast.v1.ClusterFSR\vfileSystems\"\x8a\x01\n" +
+	"\ffile_systems\x18\x01 \x03(\v2\x16.holdfast.v1.ClusterFSR\vfileSystems\"\x9e\x01\n" +
 	"\tClusterFS\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x123\n" +
 	"\x06mounts\x18\x02 \x03(\v2\x1b.holdfast.v1.ClusterFSMountR\x06mounts\x12\x16\n" +
 	"\x06server\x18\x03 \x01(\tR\x06server\x12\x18\n" +
-	"\atrouble\x18\x04 \x01(\tR\atrouble\"\xf5\x01\n" +
+	"\atrouble\x18\x04 \x01(\tR\atrouble\x12\x12\n" +
+	"\x04type\x18\x05 \x01(\tR\x04type\"\xf5\x01\n" +
 	"\x0eClusterFSMount\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vmount_point\x18\x02 \x01(\tR\n" +

@@ -72,7 +72,7 @@ func Anew(s *pb.State, node, lineage string) (*pb.State, error) {
 	n.Learners, n.Standings, n.Requests, n.Invitations, n.StartedBy = map[string]*pb.Member{}, nil, map[string]*pb.Requests{}, nil, nil
 	n.Witness = nil  // its register belongs to the old lineage
 	n.Triggers = nil // nobody is left who waits for them
-	n.Clones, n.Mounted = nil, nil
+	n.Clones, n.Mounted, n.Lockspaces = nil, nil, nil
 	for _, attributes := range n.NodeAttributes {
 		attributes.UntilReboot = nil
 	}

@@ -23,6 +23,13 @@ func (a *applier) mayDetach(node string) *Refused {
 				"cluster: run holdfast fs unmount %[2]s --nodes %[1]s first", node, volume)
 		}
 	}
+	for space := range values(a.s.GetLockspaces().GetSpaces()) {
+		if MemberOn(space, node) != nil {
+			return refuse(CodeConflict, "%s mounts the GFS2 on %s, which does not work without the cluster: run "+
+				"holdfast fs unmount %s --nodes %[1]s first", node, space.GetDevice(),
+				strings.TrimPrefix(space.GetDevice(), volumeDevices))
+		}
+	}
 	for _, name := range SortedKeys(a.s.GroupStatus) {
 		gs := a.s.GroupStatus[name]
 		if gs.GetMaintenance() == node {

@@ -22,6 +22,9 @@ const maxFenceMessage = 4 << 10
 // Unless it is set, time is enough for a group that writes no data that other nodes can reach. A
 // machine that was paused may wake and write: no time covers that.
 func Requirement(types map[string]*v1.ResourceType, g *v1.Group) v1.Takeover {
+	if mountsGFS2OnDisk(g) && g.GetTakeover() != v1.Takeover_TAKEOVER_POWER {
+		return v1.Takeover_TAKEOVER_STORAGE // the other nodes replay its journal, whatever the group says
+	}
 	if t := g.GetTakeover(); t != v1.Takeover_TAKEOVER_UNSPECIFIED {
 		return t
 	}
@@ -86,7 +89,8 @@ func Unproven(s *pb.State, node string) (groups []string) {
 	}
 	for _, name := range SortedKeys(s.GetGroupStatus()) {
 		g, on := s.GetGroups()[name], s.GroupStatus[name].GetNodes()[node]
-		if on == nil || g == nil || Settled(s, g, on) || lifts(s, g, on, pb.Proof_PROOF_TIME) ||
+		if on == nil || g == nil || Settled(s, g, on) && !lostOnDisk(s, g, node) ||
+			lifts(s, g, on, pb.Proof_PROOF_TIME) ||
 			lifts(s, g, on, f.GetProven()) ||
 			f.GetCut() && lifts(s, g, on, pb.Proof_PROOF_STORAGE) {
 			continue
@@ -177,6 +181,7 @@ func (a *applier) stopped(node string, p pb.Proof) {
 	a.settleFence(node)
 	a.loseCopies(node, DetachedOn(a.s, node))
 	a.endSessionsOf(node)
+	a.proveMountsOf(node, p, f.GetCut())
 	a.planChanged()
 	how := map[pb.Proof]string{
 		pb.Proof_PROOF_GOODBYE:   "its guard said so",

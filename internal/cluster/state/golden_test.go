@@ -87,6 +87,9 @@ func TestGoldenBytes(t *testing.T) {
 			What: &pb.TellClone_Role{Role: pb.Copy_ROLE_LEADER}}}},
 		{Change: &pb.Command_ChangeMounted{ChangeMounted: &v1.ChangeMountedFSRequest{
 			Kind: v1.ChangeMountedFSRequest_KIND_MOUNT, Volume: "data/home", Node: "n1"}}},
+		{Change: &pb.Command_ChangeLockspace{ChangeLockspace: &v1.ChangeLockspaceRequest{
+			Kind: v1.ChangeLockspaceRequest_KIND_ANNOUNCE, Lockspace: "l", Member: 1, Round: 2, Boot: "b", Node: "n1",
+			Device: "/dev/d", NodeId: 3, Unheard: []string{"n2"}}}},
 	}
 	// Fields that came later: commands without them are stored as before.
 	more := []*pb.Command{

@@ -86,6 +86,7 @@ func (a *applier) guardStarted(c *pb.GuardStarted) *Refused {
 		a.forgetGroups(c.GetNode())
 		a.loseCopies(c.GetNode(), nil)
 		a.endSessionsOf(c.GetNode())
+		a.loseMountsOf(c.GetNode())
 		a.endMaintenances(c.GetNode(), "the node was started again")
 		a.endActions(c.GetNode())
 		a.status(c.GetNode()).Reset_ = ""
@@ -228,6 +229,7 @@ func (a *applier) over(node string) {
 	a.endMaintenances(node, "the node has left the cluster")
 	a.endActions(node)
 	a.missCopies(node)
+	a.loseMountsOf(node)
 }
 
 // Over says whether an incarnation of node has ended by state s. One that s does
@@ -287,6 +289,7 @@ func (a *applier) leave(c *pb.Leave) *Refused {
 			delete(gs.Nodes, c.GetNode())
 		}
 		a.loseCopies(c.GetNode(), nil)
+		a.proveMountsOf(c.GetNode(), pb.Proof_PROOF_GOODBYE, false)
 	}
 	a.endSessionsOf(c.GetNode())
 	a.endNodeStops(c.GetNode(), v1.OperationState_OPERATION_STATE_DONE, c.GetNode()+" has left the cluster")
@@ -434,6 +437,9 @@ func (a *applier) proven(c *pb.Proven) *Refused {
 	}
 	if c.GetProof() == pb.Proof_PROOF_STORAGE { // of processes it proves nothing: time does
 		f.Cut = true
+		if f.GetProven() != pb.Proof_PROOF_UNSPECIFIED {
+			a.proveMountsOf(c.GetNode(), f.GetProven(), true)
+		}
 		return nil
 	}
 	a.stopped(c.GetNode(), c.GetProof())
