@@ -22,7 +22,7 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 		u.ReadOnly = true
 		u.Standby = true
 	}
-	g, _, err := s.find(q.Volume)
+	g, before, err := s.find(q.Volume)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,24 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 			})
 			return v, nil
 		})
+	if err == nil && u.Shared && !u.ReadOnly && userOf(before, u.Node) != nil {
+		err = g.confirmUsers(ctx, before.Id)
+	}
 	return &v1.SetVolumeUserResponse{}, err
+}
+
+// confirmUsers succeeds only if iod serves a volume to none but its recorded users. A shared writer attaches again to
+// learn that, before it replays the journal of a lost one.
+func (g *group) confirmUsers(ctx context.Context, id []byte) error {
+	defer g.m.Lock(&g.change)()
+	v := volumeByID(g.Config(), id)
+	if v == nil {
+		return notFound("the volume was deleted meanwhile")
+	}
+	if err := g.lend(ctx, v); err != nil {
+		return transient{refused("the data path does not know the users of volume %s yet: %v", v.Name, err)}
+	}
+	return nil
 }
 
 // compatibleUsers reports whether two nodes may use a volume at once in their activation modes.
