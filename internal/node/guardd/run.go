@@ -82,6 +82,9 @@ func Run(ctx context.Context, o Options) error {
 		return fmt.Errorf("guardd: %w", err)
 	}
 	defer lock.Close()
+	if err := notePermit(o); err != nil {
+		return fmt.Errorf("guardd: %w", err)
+	}
 	kept, err := loadState(o.RunDir)
 	if err != nil {
 		o.Log.Error("what an earlier guard kept can't be used; no lease is taken over", "error", err)
