@@ -99,6 +99,7 @@ var permissions = map[string]permission{
 
 	"ClusterFSService/List":  {guest, cluster},
 	"ClusterFSService/Watch": {guest, cluster},
+	"LockspaceService/Watch": {guest, cluster},
 
 	// What volumes.go passes on to vold.
 	"DiskGroupService/List":        {guest, cluster},
@@ -234,7 +235,8 @@ func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if err != nil {
 			// Daemons repeat what fails, and report it themselves.
 			name := procedureName(req.Spec())
-			ofDaemon := strings.HasPrefix(name, "MonitorService/") || name == "ClusterFSService/Change"
+			ofDaemon := strings.HasPrefix(name, "MonitorService/") || name == "ClusterFSService/Change" ||
+				name == "LockspaceService/Change"
 			if audit.Changes(req) && !ofDaemon && !fromAgent(ctx, req) {
 				a.s.noteMishap(ctx, auditOf(ctx, req.Spec(), req.Any()), err)
 			}

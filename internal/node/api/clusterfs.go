@@ -34,6 +34,9 @@ func (l *look) clusterFileSystems() (list []*v1.ClusterFS) {
 	for _, name := range state.SortedKeys(l.GetGroups()) {
 		g := l.GetGroups()[name]
 		for _, r := range g.GetResources() {
+			if r.GetType() == state.GFS2MountType {
+				l.addGFS2(byVolume, g, r)
+			}
 			if r.GetType() != clusterfs.MountType {
 				continue
 			}
@@ -64,6 +67,9 @@ func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume 
 	mount := &v1.ClusterFSMount{
 		Node: node, MountPoint: attributes["MountPoint"], Options: attributes["MountOpt"], Group: g.GetName(),
 		Resource: r.GetName(), Session: state.SessionOf(l.GetMounted()[volume], node).GetId(), State: "away",
+	}
+	if r.GetType() == state.GFS2MountType {
+		volume, mount.Session = l.gfs2Session(attributes["BlockDevice"], node)
 	}
 	status := l.GetGroupStatus()[g.GetName()].GetNodes()[node].GetResources()[r.GetName()]
 	if state.MemberOf(l.State, node) != nil {

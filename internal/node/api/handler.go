@@ -56,6 +56,7 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(v1.NewOperationServiceHandler(&operationServer{s}, opts...))
 	mux.Handle(v1.NewMonitorServiceHandler(&monitorServer{server: s, news: make(chan struct{})}, opts...))
 	mux.Handle(v1.NewClusterFSServiceHandler(&clusterFSServer{s}, opts...))
+	mux.Handle(v1.NewLockspaceServiceHandler(&lockspaceServer{s}, opts...))
 	mux.Handle(v1.NewStatusServiceHandler(s.watched, opts...))
 	mux.Handle(v1.NewHistoryServiceHandler(&historyServer{s}, opts...))
 	mux.Handle(v1.NewDocumentServiceHandler(documentServer{}, opts...))
