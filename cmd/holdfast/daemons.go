@@ -40,7 +40,7 @@ func daemons() []*cobra.Command {
 			})
 		})
 	guard.Flags().StringVar(&watchdog, "watchdog", "off", "reset this machine if guard fails or can't stop what runs: a device such as /dev/watchdog, auto (the first one, else softdog), or off")
-	guard.Flags().BoolVar(&mayRestart, "allow-restart", false, "restart this machine when a package demands it (nodeFailFastEnabled, failFastEnabled of a service); without it the node only leaves the cluster")
+	guard.Flags().BoolVar(&mayRestart, "allow-restart", false, "restart this machine when a package demands it (nodeFailFastEnabled, failFastEnabled of a service), or when it is lost with a GFS2 mounted; without it the node only leaves the cluster")
 	guard.Flags().DurationVar(&leaveTime, "leave-time", time.Minute,
 		"how long the node may take to leave the cluster when guard gets SIGTERM; then everything is killed. "+
 			"Without this flag and under systemd, the time counts from the latest progress")
@@ -84,7 +84,7 @@ func daemons() []*cobra.Command {
 			return vold.Run(ctx, vold.Options{StateDir: stateDir, RunDir: runDir})
 		})
 	return []*cobra.Command{
-		guard, clusterd, volumed, iod, vold, helper,
+		guard, clusterd, volumed, iod, vold, helper, lockDaemon(), gfs2Call(),
 		fsDaemon(mountdir.Keeper, "Hold a mount of a cluster file system; a CFSMount resource starts it", fsd.Keep),
 		fsDaemon(mountdir.Client, "Answer the kernel for such a mount; fs-keeper starts it", fsd.Answer),
 		fsDaemon(mountdir.Server, "Serve the file system when this node is chosen; fs-keeper starts it", fsd.Serve),
