@@ -191,6 +191,8 @@ type fileSystem struct {
 	shared bool
 	// spare are the processes that serve it. They are not its users.
 	spare []int
+	// unmount, if set, replaces the system call.
+	unmount func(ctx context.Context, point string) error
 }
 
 func runMount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {

@@ -64,7 +64,11 @@ func (m fileSystem) unmountAll(ctx context.Context, kill bool, termWait time.Dur
 		if kill && termWait == 0 && !f.block && m.fstype != "bind" && next.point == m.point {
 			flags |= unix.MNT_FORCE // ends what waits for a server
 		}
-		err = unix.Unmount(next.point, flags)
+		if m.unmount != nil {
+			err = m.unmount(ctx, next.point)
+		} else {
+			err = unix.Unmount(next.point, flags)
+		}
 		switch {
 		case err == nil && next.point != m.point:
 			m.Host.Log.Warn("a bind mount of a file system, or a mount below it, was unmounted",
