@@ -11,7 +11,9 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
 )
 
@@ -23,7 +25,8 @@ type creation struct {
 	volume, point, options string
 	nodes                  []string
 	size                   kit.SizeValue
-	mirrors                uint32
+	fsType                 string
+	mirrors, journals      uint32
 	adopt                  bool
 }
 
@@ -33,9 +36,11 @@ func create(a *kit.App) *cobra.Command {
 		Use:   "create GROUP/VOLUME --size SIZE --mount DIRECTORY",
 		Short: "Make a file system, and mount it on all nodes",
 		Long: `Make a volume in a shared disk group, XFS on it, and a group that mounts it on all nodes.
-With --adopt the command takes a volume that has XFS already, and keeps its files.`,
+With --adopt the command takes a volume that has XFS already, and keeps its files.
+With --type gfs2 it makes or adopts a GFS2. That may also be on a disk: write its path in place of GROUP/VOLUME.`,
 		Example: `  holdfast fs create data/home --size 10G --mirrors 2 --mount /srv/home
-  holdfast fs create data/old --adopt --mount /srv/old --nodes n1,n2`,
+  holdfast fs create data/old --adopt --mount /srv/old --nodes n1,n2
+  holdfast fs create data/shared --type gfs2 --size 10G --mirrors 2 --mount /srv/shared`,
 		Args: kit.Args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.WithClient(func(ctx context.Context, cluster *kit.Client, args []string) error {
 			k.cluster, k.volume = cluster, args[0]
@@ -51,21 +56,29 @@ With --adopt the command takes a volume that has XFS already, and keeps its file
 	f.StringVar(&k.point, "mount", "", "directory to mount it at; it must be empty or missing")
 	f.StringVar(&k.options, "options", "", "mount options: ro, nosuid, nodev, noexec, nosymfollow, sync")
 	f.StringSliceVar(&k.nodes, "nodes", nil, "nodes that mount it (default: all)")
-	f.BoolVar(&k.adopt, "adopt", false, "use an existing volume with XFS")
+	f.BoolVar(&k.adopt, "adopt", false, "use an existing file system")
+	f.StringVar(&k.fsType, "type", servedType, "served, or gfs2")
+	f.Uint32Var(&k.journals, "journals", 0, "journals of a new GFS2; each mount needs one (default: one for each node)")
 	a.NamesFlag(c, "nodes", kit.NodeNames)
 	return c
 }
 
 func (k *creation) checkFlags() error {
+	if err := k.checkType(); err != nil {
+		return err
+	}
 	_, named := clusterfs.VolumeOf(clusterfs.DeviceDir + k.volume)
 	switch {
-	case !named:
+	case !named && !isDisk(k.volume):
 		return kit.Usage("%q is no name of a volume: write GROUP/VOLUME", k.volume)
 	case !filepath.IsAbs(k.point):
 		return kit.Usage("--mount needs the full path of a directory, such as /srv/home")
 	case k.adopt && (k.size != 0 || k.mirrors != 0):
 		return kit.Usage("--adopt takes the volume as it is: leave --size and --mirrors out")
-	case !k.adopt && k.size < minSize:
+	case k.adopt || isDisk(k.volume) || k.size >= minSize:
+	case k.fsType == gfs2.Type:
+		return kit.Usage("--size must be at least %s", kit.Size(minSize))
+	default:
 		return kit.Usage("--size must be at least %s, which is the smallest XFS", kit.Size(minSize))
 	}
 	k.point = filepath.Clean(k.point)
@@ -78,28 +91,37 @@ func (k *creation) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	v, err := k.openVolume(k.volume)
-	if err != nil {
-		return err
-	}
-	if k.adopt {
-		err = v.use(ctx, requireXFS)
-	} else {
-		err = v.make(ctx, int64(k.size), k.mirrors)
-	}
-	if err != nil {
+	if err := k.prepare(ctx); err != nil {
 		return err
 	}
 	if _, err := kit.Call(ctx, k.cluster, k.cluster.Config.Apply, change); err != nil {
 		if !k.adopt {
-			return kit.FailureOf(err).Then("the volume is made; finish with --adopt in place of --size and --mirrors")
+			return kit.FailureOf(err).Then("the file system is made; finish with --adopt, without --size and --mirrors")
 		}
 		return err
+	}
+	if isDisk(k.volume) {
+		fmt.Fprintln(k.Err, "When a node is lost, the others wait until it is fenced: see holdfast fence list.")
 	}
 	if err := k.find(ctx, k.volume); err != nil {
 		return err
 	}
 	return k.mount(ctx, nil)
+}
+
+// prepare makes the file system, or checks the one to adopt.
+func (k *creation) prepare(ctx context.Context) error {
+	if k.fsType == gfs2.Type {
+		return k.prepareGFS2(ctx)
+	}
+	v, err := k.openVolume(k.volume)
+	if err != nil {
+		return err
+	}
+	if k.adopt {
+		return v.use(ctx, requireXFS)
+	}
+	return v.make(ctx, int64(k.size), k.mirrors)
 }
 
 // plan returns the change of the configuration, which the cluster has checked.
@@ -112,22 +134,35 @@ func (k *creation) plan(ctx context.Context) (*v1.ApplyRequest, error) {
 		k.nodes = kit.NodeNames(config)
 	}
 	name := "fs-" + strings.Replace(k.volume, "/", "-", 1)
+	if isDisk(k.volume) {
+		name = "fs-" + shortName(k.volume, 40)
+	}
 	if err := k.checkFree(ctx, config, name); err != nil {
 		return nil, err
 	}
-	base := volumeGroup(config, k.nodes)
-	attributes := map[string]string{"MountPoint": k.point, "BlockDevice": clusterfs.DeviceDir + k.volume}
+	mountType := clusterfs.MountType
+	if k.fsType == gfs2.Type {
+		mountType = state.GFS2MountType
+		if err := k.countJournals(config); err != nil {
+			return nil, err
+		}
+	}
+	attributes := map[string]string{"MountPoint": k.point, "BlockDevice": gfs2.DeviceOf(k.volume)}
 	if k.options != "" {
 		attributes["MountOpt"] = k.options
 	}
 	group := &v1.Group{
 		Name: name, Parallel: true, SystemList: k.nodes, AutoStartList: k.nodes,
-		DependsOn: []*v1.GroupDependency{{
-			Group: base.GetName(), Location: v1.GroupDependency_LOCAL, Rigidity: v1.GroupDependency_SOFT,
-		}},
-		Resources: []*v1.Resource{{Name: name, Type: clusterfs.MountType, Attributes: attributes}},
+		Resources: []*v1.Resource{{Name: name, Type: mountType, Attributes: attributes}},
 	}
-	documents := &v1.Configuration{Groups: []*v1.Group{base, group}}
+	documents := &v1.Configuration{Groups: []*v1.Group{group}}
+	if !isDisk(k.volume) {
+		base := volumeGroup(config, k.nodes)
+		group.DependsOn = []*v1.GroupDependency{{
+			Group: base.GetName(), Location: v1.GroupDependency_LOCAL, Rigidity: v1.GroupDependency_SOFT,
+		}}
+		documents.Groups = []*v1.Group{base, group}
+	}
 	_, err = kit.Call(ctx, k.cluster, k.cluster.Config.Apply, &v1.ApplyRequest{Documents: documents, DryRun: true})
 	return &v1.ApplyRequest{Documents: documents}, err
 }
@@ -144,7 +179,7 @@ func (k *creation) checkFree(ctx context.Context, config *v1.Configuration, grou
 		for _, r := range g.GetResources() {
 			a := r.GetAttributes()
 			shared := slices.ContainsFunc(g.GetSystemList(), func(n string) bool { return slices.Contains(k.nodes, n) })
-			if a["BlockDevice"] == clusterfs.DeviceDir+k.volume {
+			if a["BlockDevice"] == gfs2.DeviceOf(k.volume) {
 				return conflict("resource %s mounts %s as a plain volume: remove that first", r.GetName(), k.volume)
 			}
 			// Nothing would order the two mounts, and the outer one could hide the inner.
@@ -197,7 +232,8 @@ func remove(a *kit.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete FS", Short: "Delete an unmounted file system with all its files", Args: kit.Args(1, 1),
 		Long: `Delete an unmounted file system: its resources, its group, and its volume with all files.
-With --keep-volume the volume stays as a plain XFS, which one node at a time can mount.`,
+With --keep-volume the volume stays as a plain XFS, which one node at a time can mount.
+A GFS2 stays as it is. The command never erases a GFS2 on a disk.`,
 	}
 	c.Flags().BoolVar(&keep, "keep-volume", false, "keep the volume and its files")
 	return withFS(a, c, func(ctx context.Context, r run, _ []string) error { return r.remove(ctx, keep) })
@@ -208,6 +244,12 @@ func (r run) remove(ctx context.Context, keepVolume bool) error {
 	if err := r.requireUnmounted(); err != nil {
 		return err
 	}
+	if isGFS2(r.fs) && (keepVolume || isDisk(name)) {
+		if err := r.removeResources(ctx); err != nil {
+			return err
+		}
+		return r.Did(name, "the cluster no longer mounts "+name+", which keeps its GFS2 and its files")
+	}
 	v, err := r.openVolume(name)
 	if err != nil {
 		return err
@@ -217,6 +259,23 @@ func (r run) remove(ctx context.Context, keepVolume bool) error {
 			return err
 		}
 	}
+	if err := r.removeResources(ctx); err != nil {
+		return err
+	}
+	if keepVolume {
+		if err := v.use(ctx, makePlain); err != nil {
+			fmt.Fprintf(r.Err, "The volume keeps its directory %s, which you may delete: %v\n", xfs.HiddenName, err)
+		}
+		return r.Did(name, name+" is a plain volume with XFS now")
+	}
+	if err := v.delete(ctx); err != nil {
+		return kit.FailureOf(err).Then("the file system's group is gone; finish with holdfast volume delete " + name)
+	}
+	return r.Did(name, "file system "+name+" is deleted")
+}
+
+// removeResources removes those that mount the file system, and the groups that have no others.
+func (r run) removeResources(ctx context.Context) error {
 	config, err := r.configuration(ctx)
 	if err != nil {
 		return err
@@ -230,17 +289,6 @@ func (r run) remove(ctx context.Context, keepVolume bool) error {
 		return before > 0 && len(g.Resources) == 0
 	})
 	change := &v1.ApplyRequest{Documents: config, BaseRevision: config.GetRevision(), Prune: true}
-	if _, err := kit.Call(ctx, r.cluster, r.cluster.Config.Apply, change); err != nil {
-		return err
-	}
-	if keepVolume {
-		if err := v.use(ctx, makePlain); err != nil {
-			fmt.Fprintf(r.Err, "The volume keeps its directory %s, which you may delete: %v\n", xfs.HiddenName, err)
-		}
-		return r.Did(name, name+" is a plain volume with XFS now")
-	}
-	if err := v.delete(ctx); err != nil {
-		return kit.FailureOf(err).Then("the file system's group is gone; finish with holdfast volume delete " + name)
-	}
-	return r.Did(name, "file system "+name+" is deleted")
+	_, err = kit.Call(ctx, r.cluster, r.cluster.Config.Apply, change)
+	return err
 }

@@ -62,7 +62,10 @@ func (r run) configure(ctx context.Context, only []string, options string, setsO
 	for _, node := range added {
 		mounts = append(mounts, &v1.ClusterFSMount{Node: node, Group: first.GetGroup(), Resource: first.GetResource()})
 	}
-	changed := []*v1.Group{volumeGroup(config, added)}
+	var changed []*v1.Group
+	if !isDisk(r.fs.GetVolume()) {
+		changed = append(changed, volumeGroup(config, added))
+	}
 	for _, m := range mounts {
 		g := kit.ByName(config.GetGroups(), m.GetGroup())
 		if g == nil {

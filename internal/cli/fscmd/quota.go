@@ -31,6 +31,9 @@ func quota(a *kit.App) *cobra.Command {
 	f.Var(&space, "space", "most space; 0: no limit")
 	f.Uint64Var(&files, "files", 0, "most files; 0: no limit")
 	return withFS(a, c, func(ctx context.Context, r run, _ []string) (err error) {
+		if err := r.refuseForGFS2("manage its quotas", "mount it with quota=on, and use setquota"); err != nil {
+			return err
+		}
 		limit := &fspb.Quota{}
 		if f.Changed("space") {
 			limit.MaxBytes = new(uint64(space))

@@ -58,6 +58,8 @@ func stateOf(fs *v1.ClusterFS) string {
 		return "impaired on " + strings.Join(impaired, " ")
 	case fs.GetServer() == "":
 		return "unmounted"
+	case isGFS2(fs):
+		return "mounted"
 	}
 	return "served"
 }
@@ -72,7 +74,9 @@ func show(a *kit.App) *cobra.Command {
 
 func (r run) show(ctx context.Context) error {
 	d := &v1.ClusterFSDetails{FileSystem: r.fs}
-	if err := r.addDetails(ctx, d); err != nil {
+	if isGFS2(r.fs) {
+		d.Unknown = "ask df and lslocks on each node"
+	} else if err := r.addDetails(ctx, d); err != nil {
 		d.Unknown = err.Error()
 	}
 	return r.Show("fs/1", d, func(w io.Writer) { writeDetails(w, d) })
@@ -124,6 +128,10 @@ func writeDetails(w io.Writer, d *v1.ClusterFSDetails) {
 		pairs = append(pairs, [2]string{"Size", size})
 	case fs.GetServer() != "":
 		pairs = append(pairs, [2]string{"Size, locks", "not known: " + d.GetUnknown()})
+	}
+	if isGFS2(fs) {
+		pairs[2][0] = "POSIX locks on"
+		pairs = slices.Insert(pairs, 1, [2]string{"Type", fs.GetType()})
 	}
 	kit.Pairs(w, pairs...)
 	rows := [][]string{{"NODE", "MOUNT POINT", "OPTIONS", "STATE", "GROUP", "NOTE"}}

@@ -34,6 +34,10 @@ func grow(a *kit.App) *cobra.Command {
 
 func (r run) grow(ctx context.Context, size int64, adds bool) error {
 	name := r.fs.GetVolume()
+	err := r.refuseForGFS2("grow it", "grow its device, wait until all nodes show the new size, and run gfs2_grow")
+	if err != nil {
+		return err
+	}
 	if _, err := r.ask(ctx, &fspb.Request{Op: &fspb.Request_Space{Space: &fspb.Empty{}}}); err != nil {
 		return err
 	}
@@ -78,7 +82,7 @@ func check(a *kit.App) *cobra.Command {
 	var repair, discardLog bool
 	c := &cobra.Command{
 		Use: "check FS", Short: "Check an unmounted file system, or repair it", Args: kit.Args(1, 1),
-		Long: `Check an unmounted file system with xfs_repair. The check only replays XFS's log.
+		Long: `Check an unmounted file system with xfs_repair or fsck.gfs2. The check only replays XFS's log.
 A repair may move damaged files to lost+found, or delete them. Take a snapshot before it.`,
 	}
 	c.Flags().BoolVar(&repair, "repair", false, "repair what is damaged")
@@ -87,6 +91,10 @@ A repair may move damaged files to lost+found, or delete them. Take a snapshot b
 	return withFS(a, c, func(ctx context.Context, r run, _ []string) error {
 		flags := []string{"-n"}
 		switch {
+		case isGFS2(r.fs) && discardLog:
+			return kit.Usage("--discard-log is only for XFS: leave it out")
+		case isGFS2(r.fs):
+			return r.checkGFS2(ctx, repair)
 		case discardLog && !repair:
 			return kit.Usage("--discard-log needs --repair")
 		case discardLog:

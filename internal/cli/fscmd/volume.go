@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -57,30 +58,38 @@ func (v volume) make(ctx context.Context, size int64, mirrors uint32) error {
 	if err != nil {
 		return err
 	}
+	return v.makeWith(ctx, size, mirrors, func(device string) error {
+		// A larger log would take longer to replay after a crash.
+		return runMkfs(ctx, mkfs, "-q", "-K", "-l", "size=64m", device)
+	})
+}
+
+func runMkfs(ctx context.Context, program string, args ...string) error {
+	out, err := exec.CommandContext(ctx, program, args...).CombinedOutput()
+	if err != nil {
+		cause, _, _ := strings.Cut(string(out), "Usage:")
+		return fmt.Errorf("%s has failed: %s", filepath.Base(program), cmp.Or(strings.TrimSpace(cause), err.Error()))
+	}
+	return nil
+}
+
+// makeWith makes the volume, and calls format with its device. It leaves nothing if it fails.
+func (v volume) makeWith(ctx context.Context, size int64, mirrors uint32, format func(device string) error) error {
 	if there, err := v.shared(ctx); err != nil {
 		return err
 	} else if there != nil {
-		return conflict("volume %s exists", v.name).Then("if it holds XFS, --adopt takes it with its files")
+		return conflict("volume %s exists", v.name).Then("--adopt takes its file system with all files")
 	}
 	group, name, _ := strings.Cut(v.name, "/")
 	stop := v.app.WhileZeroing(ctx, v.VolumeClient, v.name)
-	_, err = kit.CallUnlimited(ctx, v.Client, v.Volumes.Create, &v1.CreateVolumeRequest{
+	_, err := kit.CallUnlimited(ctx, v.Client, v.Volumes.Create, &v1.CreateVolumeRequest{
 		Group: group, Name: name, Size: size, Rules: &v1.VolumeRules{Mirrors: mirrors},
 	})
 	stop()
 	if err != nil {
 		return err
 	}
-	err = v.use(ctx, func(device string) error {
-		// A larger log would take longer to replay after a crash.
-		out, err := exec.CommandContext(ctx, mkfs, "-q", "-K", "-l", "size=64m", device).CombinedOutput()
-		if err != nil {
-			cause, _, _ := strings.Cut(string(out), "Usage:")
-			return fmt.Errorf("mkfs.xfs has failed: %s", cmp.Or(strings.TrimSpace(cause), err.Error()))
-		}
-		return nil
-	})
-	if err != nil {
+	if err := v.use(ctx, format); err != nil {
 		return errors.Join(err, v.delete(context.WithoutCancel(ctx)))
 	}
 	return nil
@@ -144,13 +153,15 @@ func (v volume) detach(ctx context.Context) error {
 	}
 }
 
-func xfsProgram(name string) (string, error) {
+func xfsProgram(name string) (string, error) { return findProgram(name, "xfsprogs") }
+
+func findProgram(name, ofPackage string) (string, error) {
 	for _, path := range []string{name, "/usr/sbin/" + name, "/sbin/" + name} {
 		if found, err := exec.LookPath(path); err == nil {
 			return found, nil
 		}
 	}
-	return "", conflict("this node has no %s", name).Then("install the package xfsprogs")
+	return "", conflict("this node has no %s", name).Then("install the package " + ofPackage)
 }
 
 func requireXFS(device string) error {
