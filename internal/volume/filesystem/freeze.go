@@ -86,7 +86,10 @@ type Frozen struct {
 func (h Host) Freeze(ctx context.Context, o Order) (*Frozen, error) {
 	j := job{Order: o}
 	if !o.Claim {
-		var err error
+		err := refuseGFS2(o.Volumes)
+		if err != nil {
+			return nil, err
+		}
 		if j.Hooks, err = hooksIn(h.Hooks); err != nil {
 			return nil, err
 		}
