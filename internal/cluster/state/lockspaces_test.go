@@ -58,6 +58,12 @@ func TestOneDeviceHasOneLockspace(t *testing.T) {
 	must(t, s, announceOn("n3", uuid, "/dev/sdb"))
 }
 
+// The agent withdraws after a look at the kernel. A mount may have entered since.
+func TestEnteredMemberIsNotWithdrawn(t *testing.T) {
+	s := gfs2OnThree(t, "/dev/sdb")
+	refused(t, s, byMember(s, v1.ChangeLockspaceRequest_KIND_WITHDRAW, "n3"), CodeStale)
+}
+
 func TestProofsThatFreeALockspace(t *testing.T) {
 	const volume, disk = "/dev/holdfast/data/home", "/dev/sdb"
 	const (

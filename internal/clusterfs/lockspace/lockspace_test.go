@@ -102,6 +102,14 @@ func (w *world) requireFreeLocks() {
 				if p.has[inode][0] != exclusive {
 					violate("P2: nobody has a lock, and %s gets none", m.name)
 				}
+				next := w.machines[(m.index+1)%len(w.machines)]
+				reader := next.spaces[name].spawn()
+				w.complete(m, name, p, plock.Op{Kind: plock.Lock, Inode: inode, Last: bytes - 1})
+				w.complete(next, name, reader, plock.Op{Kind: plock.Lock, Inode: inode, Last: bytes - 1})
+				if reader.has[inode][0] != shared {
+					violate("P2: the lock of %s is shared now, and %s gets none", m.name, next.name)
+				}
+				w.complete(next, name, reader, plock.Op{Kind: plock.Unlock, Inode: inode, Last: bytes - 1})
 				w.complete(m, name, p, plock.Op{Kind: plock.Unlock, Inode: inode, Last: bytes - 1})
 			}
 		}
