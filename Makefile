@@ -14,7 +14,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
-.PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
+.PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents test-vm-gfs2
 .PHONY: console console-pictures bench-console bench-all
 
 build: ## bin/holdfast
@@ -59,6 +59,9 @@ test-vm: ## what needs a kernel of its own: reservations, resets by a watchdog; 
 
 test-vm-agents: ## the agents for NFS, LVM, md and iSCSI against a kernel that has them, in QEMU
 	$(GO) run ./internal/dev/vmtest -only agents
+
+test-vm-gfs2: ## GFS2 on Linux 6.1 and 6.12 in QEMU, through a kill, a pause and a cut link; needs Debian 12's packages
+	$(GO) run ./internal/dev/vmtest -only gfs2 -limit 30m
 
 INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/dev/installtest
 

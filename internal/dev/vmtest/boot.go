@@ -36,6 +36,9 @@ const (
 
 // test boots the machine, and that of the survivors, and judges their consoles.
 func (m *machine) test(ctx context.Context, k *bootimage.Kernel, work string, verbose bool) error {
+	if m.direct != nil {
+		return m.direct(ctx, m, k, work, verbose)
+	}
 	image, err := m.image(ctx, k, work)
 	if err != nil {
 		return err

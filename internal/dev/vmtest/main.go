@@ -54,10 +54,13 @@ type machine struct {
 	wire [2]string
 	// What the console must show, besides the results.
 	console string
+	// Not nil: this runs the test from outside, and boots what it needs.
+	direct func(ctx context.Context, m *machine, k *bootimage.Kernel, work string, verbose bool) error
 }
 
 var machines = []machine{
 	agentsMachine,
+	gfs2Machine,
 	{
 		name: "reservations", pkg: "./internal/cluster/fence", run: "^TestVM",
 		modules: []string{"iscsi_target_mod", "target_core_iblock", "iscsi_tcp", "crc32c_generic", "sd_mod",
@@ -224,31 +227,10 @@ func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (
 	if err != nil {
 		return "", err
 	}
-	load, err := k.Order(m.modules)
-	if err != nil {
-		return "", err
-	}
 	path := filepath.Join(work, m.name+".cpio.gz")
-	a, err := bootimage.NewArchive(path)
+	a, err := m.archive(ctx, k, work, path, test)
 	if err != nil {
 		return "", err
-	}
-	a.Program(ctx, "init", filepath.Join(work, "init"))
-	a.Program(ctx, "test", test)
-	a.File("bin/busybox", k.Busybox, 0o755)
-	a.Link("usr/bin/env", "/bin/busybox")
-	a.Link("bin/sh", "/bin/busybox")
-	if err := m.addPackages(ctx, a); err != nil {
-		return "", err
-	}
-	for i, path := range load {
-		content, err := bootimage.ReadModule(ctx, path)
-		if err != nil {
-			return "", err
-		}
-		name := fmt.Sprintf("modules/%03d-%s", i, bootimage.ModuleName(path))
-		a.Bytes(name+".ko", content, 0o644)
-		a.Bytes(name+".arguments", []byte(m.arguments[bootimage.ModuleName(path)]), 0o644)
 	}
 	if m.survivors != "" {
 		state := filepath.Join(work, m.name+".state")
@@ -261,4 +243,34 @@ func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (
 		}
 	}
 	return path, a.Close()
+}
+
+// archive begins an initramfs with what every machine has.
+func (m *machine) archive(ctx context.Context, k *bootimage.Kernel, work, path, test string) (*bootimage.Archive, error) {
+	load, err := k.Order(m.modules)
+	if err != nil {
+		return nil, err
+	}
+	a, err := bootimage.NewArchive(path)
+	if err != nil {
+		return nil, err
+	}
+	a.Program(ctx, "init", filepath.Join(work, "init"))
+	a.Program(ctx, "test", test)
+	a.File("bin/busybox", k.Busybox, 0o755)
+	a.Link("usr/bin/env", "/bin/busybox")
+	a.Link("bin/sh", "/bin/busybox")
+	if err := m.addPackages(ctx, a); err != nil {
+		return nil, err
+	}
+	for i, path := range load {
+		content, err := bootimage.ReadModule(ctx, path)
+		if err != nil {
+			return nil, err
+		}
+		name := fmt.Sprintf("modules/%03d-%s", i, bootimage.ModuleName(path))
+		a.Bytes(name+".ko", content, 0o644)
+		a.Bytes(name+".arguments", []byte(m.arguments[bootimage.ModuleName(path)]), 0o644)
+	}
+	return a, nil
 }
