@@ -83,7 +83,8 @@ func (k *creation) prepareGFS2(ctx context.Context) error {
 	const longestLabel = 30
 	table := gfs2.Cluster + ":" + shortName(k.volume, longestLabel)
 	format := func(device string) error {
-		return runMkfs(ctx, mkfs, "-q", "-O", "-K", "-p", gfs2.Protocol, "-t", table, "-j", fmt.Sprint(k.journals), device)
+		journals := fmt.Sprint(k.journals)
+		return runMkfs(ctx, mkfs, "-q", "-O", "-K", "-p", gfs2.Protocol, "-t", table, "-j", journals, device)
 	}
 	if isDisk(k.volume) {
 		return k.useDevice(ctx, k.volume, func(device string) error {

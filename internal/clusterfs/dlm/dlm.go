@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package dlm drives the kernel's lock manager: its nodes and members in configfs, its lockspaces in sysfs, its uevents,
-// and its devices dlm-monitor and dlm_plock. It decides nothing; package lockspace does.
+// Package dlm drives the kernel's lock manager: its nodes and members in configfs, its lockspaces in sysfs, its
+// uevents, and its devices dlm-monitor and dlm_plock. It decides nothing; package lockspace does.
 package dlm
 
 import (

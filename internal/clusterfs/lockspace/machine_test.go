@@ -222,7 +222,8 @@ func (m *machine) Start(name string) {
 
 // checkRecovery is G3 for one member of the last start.
 func (m *machine) checkRecovery(s *kernelSpace, id uint32, old *kernelMember) {
-	if old.mount == nil || state.MemberOn(m.record.Spaces[s.name], old.mount.host.name).GetNumber() == old.mount.member {
+	record := m.record.Spaces[s.name]
+	if old.mount == nil || state.MemberOn(record, old.mount.host.name).GetNumber() == old.mount.member {
 		return
 	}
 	if s.configured[id] == old {
@@ -257,7 +258,8 @@ func (m *machine) Send(node string, message *plockpb.Message) {
 }
 
 func (m *machine) Propose(c *v1.ChangeLockspaceRequest) {
-	if !slices.ContainsFunc(m.w.proposals, func(other *v1.ChangeLockspaceRequest) bool { return proto.Equal(c, other) }) {
+	same := func(other *v1.ChangeLockspaceRequest) bool { return proto.Equal(c, other) }
+	if !slices.ContainsFunc(m.w.proposals, same) {
 		m.w.proposals = append(m.w.proposals, c)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Two nodes and a lock disk, with one GFS2 on a mirrored volume and one on a disk that both reach. The disk has no fence
-// device, so the test sees that recovery waits for a proof.
+// Two nodes and a lock disk, with one GFS2 on a mirrored volume and one on a disk that both reach. The disk has no
+// fence device, so the test sees that recovery waits for a proof.
 
 const (
 	onVolume = "/mnt/volume"
@@ -326,5 +326,10 @@ func checkAndAdopt(n1, n2 *directed) {
 		n2.run("holdfast fs create --type gfs2 --adopt " + name + " --mount " + dir)
 		n2.run("md5sum "+dir+"/log", sum)
 	}
+	n2.run("holdfast fs unmount " + sanDisk)
+	n2.refuses("mount -t gfs2 "+sanDisk+" "+onSAN, "permission denied")
 	n1.run("holdfast fs unmount data/home; holdfast fs delete data/home", "is deleted")
+	for _, d := range []*directed{n1, n2} {
+		d.await("test -z " + pidOf("dlmd") + "; test ! -e /sys/kernel/config/dlm/cluster")
+	}
 }

@@ -246,7 +246,9 @@ func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (
 }
 
 // archive begins an initramfs with what every machine has.
-func (m *machine) archive(ctx context.Context, k *bootimage.Kernel, work, path, test string) (*bootimage.Archive, error) {
+func (m *machine) archive(
+	ctx context.Context, k *bootimage.Kernel, work, path, test string,
+) (*bootimage.Archive, error) {
 	load, err := k.Order(m.modules)
 	if err != nil {
 		return nil, err

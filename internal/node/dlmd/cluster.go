@@ -125,7 +125,8 @@ func (p *proposer) awaitRefusal(ctx context.Context, volume, node string) error 
 			return fmt.Errorf("%s is still a user of %s", node, volume)
 		}
 	}
-	_, err := p.volumes.Attach(ctx, connect.NewRequest(&v1.AttachVolumeRequest{Volume: volume, Here: true, Shared: true}))
+	attach := &v1.AttachVolumeRequest{Volume: volume, Here: true, Shared: true}
+	_, err := p.volumes.Attach(ctx, connect.NewRequest(attach))
 	return err
 }
 

@@ -240,8 +240,11 @@ func (m gfs2Mount) join(ctx context.Context) error {
 		return err
 	}
 	// A withdrawal would block the other nodes, and the unmount after it hangs or crashes the kernel.
-	data := fmt.Sprintf("lockproto=%s,locktable=%s:%s,errors=panic,%s", gfs2.Protocol, gfs2.Cluster, name, m.options.data)
-	err = m.call(ctx, "mount", m.device, m.point, fmt.Sprint(m.options.flags&^unix.MS_REC), strings.TrimSuffix(data, ","))
+	data := fmt.Sprintf("lockproto=%s,locktable=%s:%s,errors=panic", gfs2.Protocol, gfs2.Cluster, name)
+	if m.options.data != "" {
+		data += "," + m.options.data
+	}
+	err = m.call(ctx, "mount", m.device, m.point, fmt.Sprint(m.options.flags&^unix.MS_REC), data)
 	switch {
 	case errors.Is(err, unix.EUSERS):
 		return fmt.Errorf("%s has no free journal: add one with gfs2_jadd on a node that mounts it", m.device)
