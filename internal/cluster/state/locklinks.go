@@ -70,5 +70,5 @@ func (a *applier) expelWorst() {
 	why := fmt.Sprintf("its lock manager has lost contact with %s on the first link",
 		strings.Join(a.brokenLinks(worst), ", "))
 	nodes[worst].Expelled = why
-	a.nodeEvent(v1.Severity_SEVERITY_ERROR, "gfs2.expelled", worst, "%s has to be reset: %s", worst, why)
+	a.nodeEvent(v1.Severity_SEVERITY_ERROR, "lockspace.expelled", worst, "%s has to be reset: %s", worst, why)
 }

@@ -220,7 +220,7 @@ func (a *applier) dropMember(space *v1.Lockspace, m *v1.LockspaceMember) {
 	case Entered:
 		a.beginRound(space)
 	case Lost, Expired:
-		a.nodeEvent(v1.Severity_SEVERITY_INFORMATION, "gfs2.shut-out", m.Node,
+		a.nodeEvent(v1.Severity_SEVERITY_INFORMATION, "lockspace.shut-out", m.Node,
 			"%s can't write to %s any more, so its journal may be replayed", m.Node, space.Device)
 	}
 }
@@ -255,7 +255,7 @@ func (a *applier) loseLockNode(node string) {
 		case Entered:
 			m.Phase = Lost
 			a.beginRound(space)
-			a.nodeEvent(v1.Severity_SEVERITY_WARNING, "gfs2.stopped", node,
+			a.nodeEvent(v1.Severity_SEVERITY_WARNING, "lockspace.stopped", node,
 				"%s is lost with %s mounted: locks wait until it is shut out", node, space.Device)
 		}
 	}

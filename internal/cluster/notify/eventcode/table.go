@@ -37,12 +37,6 @@ var Table = []Code{
 		"Check the volume with `holdfast volume show`, and the node's kernel log for XFS."},
 	{"fs.served", one(information), "A node has begun to serve a cluster file system.", ""},
 
-	{"gfs2.expelled", one(failure), "A node is reset because its lock manager does not reach that of another node.",
-		"Repair the node's first link, and open TCP ports 7949 and 21064 on it."},
-	{"gfs2.shut-out", one(information), "A lost node can't write to a GFS2 any more, so recovery may begin.", ""},
-	{"gfs2.stopped", one(warning), "A node was lost with a GFS2 mounted. Locks wait until it is shut out.",
-		"If `gfs2.shut-out` does not follow, `holdfast fs list` shows what the file system waits for."},
-
 	{"group.admin-wait-cleared", one(information), "An administrator released a group or resource from admin wait.",
 		""},
 	{"group.attached", one(information), "A detached group's node is back, and the cluster manages the group again.",
@@ -89,6 +83,12 @@ var Table = []Code{
 	{"link.flapping", one(warning),
 		"A link fails repeatedly. It shows as in trouble until it is stable; its heartbeats still count.",
 		"See `holdfast link list`. Check the cable, port and switch."},
+
+	{"lockspace.expelled", one(failure), "A node is reset because its lock manager for GFS2 does not reach another.",
+		"Repair the node's first link, and open TCP ports 7949 and 21064 on it."},
+	{"lockspace.shut-out", one(information), "A lost node can't write to a GFS2 any more, so recovery may begin.", ""},
+	{"lockspace.stopped", one(warning), "A node was lost with a GFS2 mounted. Locks wait until it is shut out.",
+		"If `lockspace.shut-out` does not follow, `holdfast fs show` tells what the file system waits for."},
 
 	{"node.detached", one(warning), "A node left the cluster and kept its groups running. No other node starts them.",
 		"Start the node when the work is done. If it dies meanwhile: `holdfast node confirm-down NODE`."},
