@@ -9,6 +9,9 @@ import (
 
 // change carries out a change under the session's write tokens.
 func (s *Server) change(n *session, c *fspb.Change, data []byte) *fspb.Reply {
+	s.Until(func() bool { return s.holds == 0 })
+	s.changing++
+	defer func() { s.changing-- }()
 	files := fs.FilesOf(c)
 	for _, h := range files {
 		f := s.files[h]

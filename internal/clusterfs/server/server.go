@@ -68,6 +68,8 @@ type Server struct {
 	changed bool
 	// working counts the calls of the disk that are under way.
 	working int
+	// holds counts the snapshots that new changes wait for, and changing the changes that are under way.
+	holds, changing int
 }
 
 type session struct {

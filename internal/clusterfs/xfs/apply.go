@@ -17,6 +17,9 @@ import (
 // Apply makes a change. The client's kernel has checked the caller's rights.
 func (d *Disk) Apply(c *fspb.Change, data []byte) (written uint64, _ fs.Errno) {
 	defer link.Recycle(data)
+	if d.readOnly {
+		return 0, fs.Errno(unix.EPERM) // EROFS would mean that XFS has failed
+	}
 	err := d.use(c.GetFile(), func(f *openFile) error {
 		if f.kind == unix.S_IFREG {
 			defer d.noteWritten(c.GetFile())
@@ -202,6 +205,9 @@ func (d *Disk) noteWritten(h fs.Handle) {
 // Flush makes files durable. Those with changed data are synced one by one. XFS's log has all other changes in one
 // order, so one force of the log covers them.
 func (d *Disk) Flush(files []fs.Handle, dataOnly bool) fs.Errno {
+	if d.readOnly {
+		return fs.OK
+	}
 	d.mu.Lock()
 	upTo := d.changes
 	var written []fs.Handle

@@ -108,7 +108,7 @@ func (d *Disk) openHandle(h fs.Handle) (*openFile, error) {
 		flags = unix.O_PATH
 	}
 	fd, err := unix.OpenByHandleAt(d.root, handle, flags|unix.O_CLOEXEC)
-	if errors.Is(err, unix.EPERM) { // it is immutable
+	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EROFS) { // it is immutable, or in a checkpoint
 		fd, err = unix.OpenByHandleAt(d.root, handle, unix.O_RDONLY|unix.O_CLOEXEC)
 	}
 	return &openFile{fd: fd, kind: kind}, err

@@ -80,6 +80,9 @@ func (d *Disk) SetAge(age uint64) fs.Errno {
 
 // RemoveHidden leaves a plain XFS. No other call may follow but Close.
 func (d *Disk) RemoveHidden() error {
+	if d.readOnly {
+		return nil
+	}
 	return os.RemoveAll("/proc/self/fd/" + strconv.Itoa(d.root) + "/" + HiddenName)
 }
 

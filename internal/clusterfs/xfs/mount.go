@@ -24,6 +24,8 @@ type Disk struct {
 	// root and hiddenDir are open directories.
 	root, hiddenDir int
 	rootInode       uint64
+	// readOnly: it is a checkpoint. It has no hidden directory, and nothing to flush.
+	readOnly bool
 
 	mu sync.Mutex
 	// open are the cached descriptors, and recent orders them, the longest unused first.
@@ -39,8 +41,17 @@ type Disk struct {
 
 // Mount the XFS on a block device. The process's umask must be 0.
 func Mount(device string) (*Disk, error) {
-	top, err := mountWithQuotas(device)
+	readOnly := isReadOnly(device)
+	var top int
+	var err error
+	if readOnly {
+		top, err = mount(device, "nouuid", "ro")
+	} else {
+		top, err = mountWithQuotas(device)
+	}
 	switch {
+	case errors.Is(err, unix.EROFS), errors.Is(err, unix.EPERM) && readOnly:
+		return nil, fmt.Errorf("%w: it is read-only, and its log has not been replayed", ErrUnusable)
 	case errors.Is(err, unix.ENODEV):
 		return nil, errors.New("this node's kernel has no XFS: load the module xfs")
 	case errors.Is(err, unix.EINVAL):
@@ -52,7 +63,7 @@ func Mount(device string) (*Disk, error) {
 	}
 	defer unix.Close(top)
 	d := &Disk{
-		device: device, hiddenDir: -1,
+		device: device, hiddenDir: -1, readOnly: readOnly,
 		open: map[fs.Handle]*openFile{}, hidden: map[fs.Handle]bool{}, written: map[fs.Handle]uint64{},
 	}
 	if d.root, err = unix.Openat(top, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
@@ -61,6 +72,8 @@ func Mount(device string) (*Disk, error) {
 	var st unix.Stat_t
 	if err = unix.Fstat(d.root, &st); err == nil {
 		d.rootInode = st.Ino
+	}
+	if err == nil && !readOnly {
 		err = d.openHidden()
 	}
 	if err != nil {
@@ -68,6 +81,16 @@ func Mount(device string) (*Disk, error) {
 		return nil, fmt.Errorf("prepare %s on %s: %w", HiddenName, device, err)
 	}
 	return d, nil
+}
+
+func isReadOnly(device string) bool {
+	fd, err := unix.Open(device, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false // the mount says what is wrong
+	}
+	defer unix.Close(fd)
+	flag, _ := unix.IoctlGetInt(fd, unix.BLKROGET)
+	return flag != 0
 }
 
 // ReplayLog mounts and unmounts a device, as xfs_repair needs after a crash.

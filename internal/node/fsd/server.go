@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/link"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/live"
@@ -164,6 +165,12 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 		return nil, err
 	}
 	defer arrivals.Close()
+	holds, err := listen("unix", s.dir.Holds())
+	if err != nil {
+		return nil, err
+	}
+	defer holds.Close()
+	go accept(holds, func(conn *net.UnixConn) { mountdir.ServeHold(conn, s.hold, s.resume) })
 	go accept(local, func(conn *net.UnixConn) { s.talk(conn) })
 	go accept(arrivals, s.admit)
 	go func() {
@@ -182,6 +189,16 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 		disk.Flush(nil, false) // while the clients still work; so the unmount is quick
 	}
 	return how, nil
+}
+
+func (s *serverDaemon) hold() (ok bool) {
+	s.rt.Do(func() { ok = s.core.Hold() == clusterfs.OK })
+	return ok
+}
+
+func (s *serverDaemon) resume() (ok bool) {
+	s.rt.Do(func() { ok = s.core.Resume() })
+	return ok
 }
 
 // followSessions tells the core of the sessions, until ctx or the server's number ends.

@@ -58,18 +58,28 @@ func (m *machine) Freeze(ctx context.Context, q manager.Freezing) (_ manager.Tha
 		order.Volumes = append(order.Volumes, filesystem.Volume{Name: name, Device: q.Devices[name]})
 	}
 	var frozen *filesystem.Frozen
+	var held holds
 	var unreplayed []string
 	m.loop.Outside(func() {
-		frozen, err = m.vold.devices().Freeze(ctx, order)
+		if frozen, err = m.vold.devices().Freeze(ctx, order); err != nil {
+			return
+		}
 		unreplayed = order.Unreplayed()
+		if held, err = beginHolds(ctx, m.vold.RunDir, order); err != nil { // after the hooks, which may write
+			err = errors.Join(err, frozen.Thaw(ctx))
+		}
 	})
 	if err != nil {
 		return nil, nil, err
 	}
 	return func(ctx context.Context) *v1.ThawFileSystemsResponse {
 		var err error
-		m.loop.Outside(func() { err = frozen.Thaw(ctx) })
-		answer := &v1.ThawFileSystemsResponse{Early: errors.Is(err, filesystem.ErrEarly)}
+		var lasted bool
+		m.loop.Outside(func() {
+			lasted = held.end(ctx)
+			err = frozen.Thaw(ctx)
+		})
+		answer := &v1.ThawFileSystemsResponse{Early: !lasted || errors.Is(err, filesystem.ErrEarly)}
 		if fault, ok := errors.AsType[filesystem.ThawFault](err); ok {
 			answer.Fault = fault.Error()
 		}

@@ -37,6 +37,9 @@ func Run(seed uint64) Result {
 	}
 	for range 4 + w.IntN(16) {
 		w.wait(w.upTo([]time.Duration{10, 100, 1000}[w.IntN(3)] * time.Millisecond))
+		if w.IntN(4) == 0 {
+			w.checkpoint()
+		}
 		w.fault()
 	}
 	w.wait(time.Second)

@@ -1,0 +1,248 @@
+package fscmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+)
+
+// A checkpoint is a read-only snapshot of a file system's volume. The checkpoint NAME is the snapshot VOLUME.NAME.
+
+func checkpoint(a *kit.App) *cobra.Command {
+	var name string
+	var every time.Duration
+	var keep uint32
+	c := &cobra.Command{
+		Use: "checkpoint FS", Short: "Keep one moment of all files, or list, mount and restore such moments",
+		Long: `Take a checkpoint: a read-only snapshot with all that programs on any node have written so far.
+Changes wait for a moment, and reads go on. With --every and --keep the cluster repeats it.
+holdfast snapshot schedule lists and ends such schedules.`,
+		Example: `  holdfast fs checkpoint data/home --name monday
+  holdfast fs checkpoint data/home --name hourly --every 1h --keep 24`,
+		Args: kit.Args(1, 1),
+	}
+	c.Flags().StringVar(&name, "name", "", "name of the checkpoint (default: the time), or of the schedule")
+	c.Flags().DurationVar(&every, "every", 0, "repeat this at an interval")
+	c.Flags().Uint32Var(&keep, "keep", 0, "with --every: how many checkpoints to keep")
+	c.AddCommand(listCheckpoints(a), mountCheckpoint(a), unmountCheckpoint(a), restoreCheckpoint(a),
+		deleteCheckpoint(a))
+	return withCheckpoints(a, c, func(ctx context.Context, k checkpoints, _ []string) error {
+		switch {
+		case every == 0 && keep == 0:
+			return k.take(ctx, name)
+		case every == 0 || keep == 0:
+			return kit.Usage("a schedule needs both an interval and a number, as in --every 1h --keep 24")
+		}
+		return k.schedule(ctx, cmp.Or(name, k.source), every, keep)
+	})
+}
+
+// checkpoints of one file system.
+type checkpoints struct {
+	run
+	vold volume
+	// group and source are the two parts of the volume's name.
+	group, source string
+}
+
+func withCheckpoints(a *kit.App, c *cobra.Command, do func(context.Context, checkpoints, []string) error,
+) *cobra.Command {
+	return withFS(a, c, func(ctx context.Context, r run, more []string) (err error) {
+		k := checkpoints{run: r}
+		k.group, k.source, _ = strings.Cut(r.fs.GetVolume(), "/")
+		if k.vold, err = r.openVolume(r.fs.GetVolume()); err != nil {
+			return err
+		}
+		if _, err = k.vold.shared(ctx); err != nil {
+			return err
+		}
+		return do(ctx, k, more)
+	})
+}
+
+// withCheckpoint makes a command whose second argument names a checkpoint.
+func withCheckpoint(a *kit.App, c *cobra.Command, do func(context.Context, checkpoints, *v1.SnapshotInfo) error,
+) *cobra.Command {
+	c.Args = kit.Args(2, 2)
+	return withCheckpoints(a, c, func(ctx context.Context, k checkpoints, args []string) error {
+		all, err := k.list(ctx)
+		if err != nil {
+			return err
+		}
+		var names []string
+		for _, s := range all {
+			if k.nameOf(s) == args[0] {
+				return do(ctx, k, s)
+			}
+			names = append(names, k.nameOf(s))
+		}
+		return kit.NotThere("checkpoint", args[0], names)
+	})
+}
+
+func (k checkpoints) nameOf(s *v1.SnapshotInfo) string {
+	return strings.TrimPrefix(s.GetName(), k.source+".")
+}
+
+func volumeOf(s *v1.SnapshotInfo) string { return s.GetGroup() + "/" + s.GetName() }
+
+func (k checkpoints) take(ctx context.Context, name string) error {
+	m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Create, &v1.CreateSnapshotsRequest{
+		Group: k.group, Sources: &v1.SnapshotSources{Volumes: []string{k.source}}, Label: name, ReadOnly: true,
+	})
+	if err != nil {
+		return err
+	}
+	return k.show(ctx, m.GetSnapshots())
+}
+
+func (k checkpoints) schedule(ctx context.Context, name string, every time.Duration, keep uint32) error {
+	m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.SetSchedule, &v1.SetScheduleRequest{
+		Group: k.group, Sources: &v1.SnapshotSources{Volumes: []string{k.source}}, Name: name,
+		Every: durationpb.New(every), Keep: keep,
+	})
+	if err != nil {
+		return err
+	}
+	return k.show(ctx, m.GetSnapshots())
+}
+
+func (k checkpoints) list(ctx context.Context) ([]*v1.SnapshotInfo, error) {
+	m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.List, &v1.ListSnapshotsRequest{Group: k.group})
+	other := func(s *v1.SnapshotInfo) bool { return s.GetSource() != k.source || s.GetState() == "deleted" }
+	return slices.DeleteFunc(m.GetSnapshots(), other), err
+}
+
+func (k checkpoints) show(ctx context.Context, list []*v1.SnapshotInfo) error {
+	all, err := kit.Call(ctx, k.cluster, k.cluster.ClusterFS.List, &v1.ListClusterFSRequest{})
+	if err != nil {
+		return err
+	}
+	points := map[string]string{}
+	for _, fs := range all.GetFileSystems() {
+		for _, m := range fs.GetMounts() {
+			if m.GetMounted() {
+				points[fs.GetVolume()] = m.GetMountPoint()
+			}
+		}
+	}
+	return k.Show("snapshots/1", &v1.ListSnapshotsResponse{Snapshots: list}, func(w io.Writer) {
+		rows := [][]string{{"CHECKPOINT", "STATE", "TAKEN", "USED", "MOUNTED AT", "NOTE"}}
+		for _, s := range list {
+			rows = append(rows, []string{
+				k.nameOf(s), s.GetState(), s.GetTaken().AsTime().Local().Format(time.DateTime), kit.Size(s.GetUsed()),
+				points[volumeOf(s)], s.GetReason(),
+			})
+		}
+		kit.Table(w, rows...)
+	})
+}
+
+func listCheckpoints(a *kit.App) *cobra.Command {
+	c := &cobra.Command{Use: "list FS", Short: "List the checkpoints, oldest first", Args: kit.Args(1, 1)}
+	return withCheckpoints(a, c, func(ctx context.Context, k checkpoints, _ []string) error {
+		all, err := k.list(ctx)
+		if err != nil {
+			return err
+		}
+		return k.show(ctx, all)
+	})
+}
+
+func mountCheckpoint(a *kit.App) *cobra.Command {
+	adoption := creation{adopt: true, options: "ro"}
+	c := &cobra.Command{
+		Use: "mount FS NAME --mount DIRECTORY", Short: "Mount a checkpoint for reading",
+		Long:    "Mount a checkpoint for reading. It is a cluster file system of its own until you unmount it.",
+		Example: "  holdfast fs checkpoint mount data/home monday --mount /srv/monday",
+	}
+	c.Flags().StringVar(&adoption.point, "mount", "", "directory to mount it at; it must be empty or missing")
+	c.Flags().StringSliceVar(&adoption.nodes, "nodes", nil, "nodes that mount it (default: those of the file system)")
+	a.NamesFlag(c, "nodes", kit.NodeNames)
+	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
+		adoption.run, adoption.volume = k.run, volumeOf(s)
+		if len(adoption.nodes) == 0 {
+			adoption.nodes = nodes(k.fs, func(*v1.ClusterFSMount) bool { return true })
+		}
+		if err := adoption.checkFlags(); err != nil {
+			return err
+		}
+		return adoption.create(ctx)
+	})
+}
+
+func unmountCheckpoint(a *kit.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "unmount FS NAME", Aliases: []string{"umount"}, Short: "Unmount a checkpoint on all nodes, and keep it",
+	}
+	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
+		quiet := *k.App
+		quiet.Out = io.Discard
+		mounted := run{App: &quiet, cluster: k.cluster}
+		if mounted.find(ctx, volumeOf(s)) != nil {
+			return conflict("checkpoint %s is not mounted", k.nameOf(s))
+		}
+		err := mounted.onEach(ctx, nil, "unmounted", func(m *v1.ClusterFSMount) (*v1.Operation, error) {
+			offline := &v1.OfflineGroupRequest{Group: m.GetGroup(), Node: m.GetNode()}
+			answer, err := kit.Call(ctx, k.cluster, k.cluster.Groups.Offline, offline)
+			return answer.GetOperation(), err
+		})
+		if err != nil {
+			return err
+		}
+		if err := mounted.find(ctx, volumeOf(s)); err != nil {
+			return err
+		}
+		if err := mounted.remove(ctx, true); err != nil {
+			return err
+		}
+		return k.Did(volumeOf(s), "checkpoint "+k.nameOf(s)+" is unmounted")
+	})
+}
+
+func restoreCheckpoint(a *kit.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "restore FS NAME", Short: "Give an unmounted file system the files of a checkpoint",
+		Long: `Give an unmounted file system the files of a checkpoint.
+The state before stays as the checkpoint undo-TIME, until you delete it.`,
+	}
+	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
+		if err := k.requireUnmounted(); err != nil {
+			return err
+		}
+		restore := &v1.RestoreSnapshotsRequest{Group: k.group, Snapshots: []string{s.GetName()}}
+		m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Restore, restore)
+		if err != nil {
+			return err
+		}
+		return k.Show("restore/1", m, func(w io.Writer) {
+			before := strings.TrimPrefix(strings.Join(m.GetUndo(), ""), k.source+".")
+			kit.Pairs(w, [2]string{"Restored", k.fs.GetVolume()}, [2]string{"State before", "checkpoint " + before},
+				[2]string{"Next", "holdfast fs mount " + k.fs.GetVolume()})
+		})
+	})
+}
+
+func deleteCheckpoint(a *kit.App) *cobra.Command {
+	c := &cobra.Command{Use: "delete FS NAME", Short: "Delete a checkpoint, and free its space"}
+	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
+		if mounted := k.run; mounted.find(ctx, volumeOf(s)) == nil {
+			return conflict("checkpoint %s is mounted", k.nameOf(s)).
+				Then("unmount it first: holdfast fs checkpoint unmount " + k.fs.GetVolume() + " " + k.nameOf(s))
+		}
+		remove := &v1.DeleteSnapshotsRequest{Group: k.group, Snapshots: []string{s.GetName()}}
+		if _, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Delete, remove); err != nil {
+			return err
+		}
+		return k.Did(volumeOf(s), "checkpoint "+k.nameOf(s)+" is deleted")
+	})
+}

@@ -1,0 +1,27 @@
+package server
+
+import (
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+)
+
+// Hold keeps new changes waiting, and makes all others durable. Until Resume the volume has one moment of all files.
+// XFS itself is not frozen, since that would outlast the server's death. Call Resume also after an error.
+func (s *Server) Hold() fs.Errno {
+	s.Until(func() bool { return s.serving || s.stopped }) // else it would lack changes that are still to be repeated
+	s.holds++
+	s.Until(func() bool { return s.changing == 0 || s.stopped })
+	if s.stopped {
+		return fs.ESHUTDOWN
+	}
+	errno := s.flush(nil, false)
+	if isFailure(errno) {
+		s.resign(errno)
+	}
+	return errno
+}
+
+// Resume ends a hold. It reports false if another server may have changed the volume meanwhile.
+func (s *Server) Resume() bool {
+	s.holds--
+	return !s.stopped && s.Lease() > 0
+}
