@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: console console-pictures bench-console bench-all
+.PHONY: console console-pictures bench-console bench-all bench-fs
 
 build: ## bin/holdfast
 	$(GO) build -o bin/holdfast ./cmd/holdfast
@@ -119,6 +119,10 @@ bench-volumes: ## the data path beside nbdkit and qemu-nbd; VOLUMES="-seconds 1 
 bench-replica: ## two sites beside a plain volume and the floor of two durable copies; REPLICA="-jobs floor" for one part
 	$(GO) build -o bin/volbench ./internal/dev/volbench
 	./bin/volbench -groups replica -size 512 $(REPLICA)
+
+bench-fs: build ## as root: the cluster file system beside XFS and GlusterFS; FS="--jobs tar --files 1000000" for one row
+	$(GO) run ./internal/dev/testrun -only needs,peers
+	./bin/holdfast lab bench fs $(FS)
 
 bench-ocf: build ## as root: what 200 OCF resources cost here and under Pacemaker, which is installed for it, in the same minutes
 	$(GO) run ./internal/dev/testrun -only peers

@@ -25,7 +25,7 @@ func (c *commandLine) bench() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(c.benchContainers(), c.benchMigrate(), c.benchCopies(), c.benchPatroni())
+	cmd.AddCommand(c.benchContainers(), c.benchMigrate(), c.benchCopies(), c.benchPatroni(), c.benchFS())
 	cmd.AddCommand(c.benchFailover(), c.benchDatabase(), c.benchReplica(), c.benchResync(), c.benchStress(),
 		c.benchOCF())
 	return cmd

@@ -25,9 +25,7 @@ import (
 
 // on returns the path by which this process reaches a file through a node's mount.
 func (s fsSite) on(node, name string) string {
-	_, r, err := s.rec.machine(node)
-	s.must(err)
-	return fmt.Sprintf("/proc/%d/root%s", r.Init.PID, filepath.Join(s.fs.point(), name))
+	return s.fs.through(node, filepath.Join(s.fs.point(), name))
 }
 
 // sh runs a script in a node's mount, and returns what it has printed.

@@ -82,6 +82,7 @@ var peers = []need{
 	{"etcd", "etcd-server"},
 	{"nbdkit", "nbdkit"},
 	{"nbdfuse", "libnbd-bin"},
+	{"glusterd", "glusterfs-server"},
 }
 
 // install makes sure that programs are there. If it can't install them, it says what to type.
