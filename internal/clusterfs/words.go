@@ -20,6 +20,8 @@ const (
 	MaxData = 1 << 20
 	// MaxName is the length of the longest name of a file.
 	MaxName = 255
+	// MaxSpares of one request.
+	MaxSpares = 256
 	// Subtype names the file system in tables of mounts, after "fuse.".
 	Subtype = "holdfs"
 )
@@ -79,12 +81,18 @@ func ChangesNames(c *fspb.Change) bool {
 	return false
 }
 
+// NeedsFlush says whether a change must be durable before its reply. The others can be repeated in any number.
+func NeedsFlush(c *fspb.Change) bool {
+	unlink := c.GetRemove() != nil && !c.GetRemove().GetDirectory()
+	return c.GetFlush() || ChangesNames(c) && !unlink && c.GetCreate().GetSpare() == 0
+}
+
 // FilesOf returns the files that a change needs the write tokens of, each once.
 func FilesOf(c *fspb.Change) []Handle {
 	files := []Handle{c.GetFile()}
 	rename := c.GetRename()
 	for _, h := range [...]Handle{
-		c.GetLink().GetTarget(), c.GetRemove().GetVictim(),
+		c.GetCreate().GetSpare(), c.GetLink().GetTarget(), c.GetRemove().GetVictim(),
 		rename.GetNewDirectory(), rename.GetSource(), rename.GetVictim(),
 	} {
 		if h != 0 && !slices.Contains(files, h) {

@@ -82,7 +82,7 @@ func TestClusterFSIsPOSIX(t *testing.T) {
 		s.must(os.Mkdir(s.on("n2", name), 0o755))
 		t.Run(name, func(t *testing.T) { posixtest.All[name](t, s.on("n2", name)) })
 	}
-	for _, check := range []func(){s.rights, s.oddNames, s.locks, s.openFiles, s.outsideJudges} {
+	for _, check := range []func(){s.rights, s.manyFiles, s.oddNames, s.locks, s.openFiles, s.outsideJudges} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		s.ctx = ctx
 		check()
@@ -102,6 +102,17 @@ func (s fsSite) rights() {
 	got := s.sh("n1", "stat -c '%a %u' run acl/f; getfacl -n acl/f")
 	if !strings.HasPrefix(got, "777 0\n666 65534\n") || !strings.Contains(got, "user:7:rwx") {
 		s.t.Errorf("setuid after a write, and the owner and ACL of a new file:\n%s", got)
+	}
+}
+
+// manyFiles are made from spares, and must look like any others.
+func (s fsSite) manyFiles() {
+	s.sh("n1", "mkdir -m 777 plain; mkdir -m 2777 team; chgrp 7 team; mkdir -m 777 open; setfacl -d -m u:7:r open")
+	got := s.sh("n2", `setpriv --reuid 65534 --regid 65534 --clear-groups sh -c '
+		umask 27; for d in plain team open; do for i in $(seq 40); do : > $d/$i; done; done'
+		for d in plain team open; do stat -c '%a %u:%g %h' $d/* | uniq; done`)
+	if want := "640 65534:65534 1\n640 65534:7 1\n666 65534:65534 1\n"; got != want {
+		s.t.Errorf("new files have these modes, owners and links:\n%s", got)
 	}
 }
 

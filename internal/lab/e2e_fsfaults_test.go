@@ -310,7 +310,7 @@ func (f *fsFaults) awaitWork() (longest time.Duration) {
 	for node, w := range f.workers {
 		w.mu.Lock()
 		before := maps.Clone(w.done)
-		for _, kind := range []string{fsWrite, fsRead, fsAppend, fsCount, fsNames} {
+		for _, kind := range []string{fsWrite, fsRead, fsAppend, fsCount, fsNames, fsScratch} {
 			for w.done[kind] < before[kind]+3 && w.err == "" && f.ctx.Err() == nil {
 				w.mu.Unlock()
 				_ = retry.Sleep(f.ctx, 10*time.Millisecond)

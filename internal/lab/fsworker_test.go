@@ -18,13 +18,14 @@ import (
 
 // What a worker does to a cluster file system. It tells the beginning and the end of each step.
 const (
-	fsWrite  = "write"
-	fsRead   = "read"
-	fsSync   = "sync"
-	fsAppend = "append"
-	fsCount  = "count"
-	fsNames  = "names"
-	fsCells  = 4
+	fsWrite   = "write"
+	fsRead    = "read"
+	fsSync    = "sync"
+	fsAppend  = "append"
+	fsCount   = "count"
+	fsNames   = "names"
+	fsScratch = "scratch"
+	fsCells   = 4
 )
 
 // fsStep is one line of a worker's output.
@@ -79,7 +80,7 @@ func useFS(dir, session string) {
 	first, _ := strconv.ParseUint(session, 10, 32)
 	w.last.Store(first << 32)
 	w.step("open", 0, func(*uint64) error { return os.Chdir(dir) })
-	for _, habit := range []func() func(){w.cells, w.log, w.counter, w.names} {
+	for _, habit := range []func() func(){w.cells, w.log, w.counter, w.names, w.scratch} {
 		go func() {
 			for once := habit(); ; time.Sleep(rand.N(20 * time.Millisecond)) { // the pace of the load
 				once()
@@ -146,6 +147,38 @@ func (w *fsWorker) counter() func() {
 			*value = binary.LittleEndian.Uint64(page) + 1
 			binary.LittleEndian.PutUint64(page, *value)
 			return lock(unix.F_UNLCK)
+		})
+	}
+}
+
+// scratch makes and deletes files in a directory of its own, so nothing flushes them at once. Each must keep its name,
+// number and content until then.
+func (w *fsWorker) scratch() func() {
+	var dir string
+	var kept []os.FileInfo
+	w.step("open", 0, func(value *uint64) error {
+		dir = fmt.Sprint("scratch-", *value, "/")
+		return os.Mkdir(dir, 0o755)
+	})
+	return func() {
+		w.step(fsScratch, 0, func(value *uint64) error {
+			name := fmt.Sprint(*value)
+			if err := os.WriteFile(dir+name, []byte(name), 0o640); err != nil {
+				return err
+			}
+			made, err := os.Stat(dir + name)
+			if kept = append(kept, made); err != nil || len(kept) < 10 {
+				return err
+			}
+			oldest := kept[0]
+			kept, name = kept[1:], oldest.Name()
+			now, statErr := os.Stat(dir + name)
+			content, err := os.ReadFile(dir + name)
+			if err != nil || statErr != nil || !os.SameFile(now, oldest) || now.Mode() != 0o640 ||
+				string(content) != name {
+				return fmt.Errorf("the new file %s has changed: %q, %v", name, content, errors.Join(err, statErr))
+			}
+			return os.Remove(dir + name)
 		})
 	}
 }

@@ -53,6 +53,9 @@ func (c *Client) keep(s Stored, request uint64) *change {
 		f.kept = append(f.kept, ch)
 		ch.files = append(ch.files, f)
 	}
+	if fs.ChangesNames(ch.change()) {
+		c.changedDirs[ch.files[0]]++
+	}
 	c.kept[s.Number] = ch
 	c.unflushed += len(s.Data) + changeSize
 	if request != 0 {
@@ -77,12 +80,13 @@ func (c *Client) changed(ch *change, r *fspb.Reply) {
 	short := r.GetCount() < uint64(len(ch.Data)) && ch.change().GetSetXattr() == nil
 	if ch.outcome == nil {
 		ch.outcome = &fspb.Outcome{Request: ch.request, Errno: r.GetErrno(), File: r.GetFile(), Count: r.GetCount()}
-		if what := ch.change(); what.GetSetAttr() != nil || what.GetLink() != nil {
+		what := ch.change()
+		if what.GetSetAttr() != nil || what.GetLink() != nil || what.GetCreate().GetSpare() != 0 {
 			described := ch.files[len(ch.files)-1] // the answer has its attributes, so it must not go before that
 			ch.outcome.File, described.lingerUntil = described.handle, c.Now()+linger
 		}
 	} else if (failed || short) && r.GetErrno() != fs.ESTALE { // the client itself has deleted a stale file
-		c.breakFile(ch.files[0], r.GetErrno())
+		c.breakFiles(ch, r.GetErrno())
 	}
 	for _, f := range ch.files {
 		// In the middle of a repetition the server's file is older than what programs have seen.
@@ -138,6 +142,11 @@ func (c *Client) forget(ch *change) {
 	}
 	c.Store.Delete(ch.Number)
 	delete(c.kept, ch.Number)
+	if dir := ch.files[0]; fs.ChangesNames(ch.change()) {
+		if c.changedDirs[dir]--; c.changedDirs[dir] == 0 {
+			delete(c.changedDirs, dir)
+		}
+	}
 	c.unflushed -= len(ch.Data) + changeSize
 	for _, f := range ch.files {
 		if f.kept[0] == ch {
@@ -149,11 +158,13 @@ func (c *Client) forget(ch *change) {
 	}
 }
 
-// breakFile makes the descriptors of a file fail.
-func (c *Client) breakFile(f *file, errno fs.Errno) {
-	if f.broken == 0 {
-		f.broken = c.Store.Put(&fspb.Record{Kind: &fspb.Record_Broken{Broken: f.handle}}, nil).Number
-		c.Broken(f.handle, errno)
+// breakFiles makes the descriptors of a lost change's files fail.
+func (c *Client) breakFiles(ch *change, errno fs.Errno) {
+	for _, f := range ch.files {
+		if f.broken == 0 {
+			f.broken = c.Store.Put(&fspb.Record{Kind: &fspb.Record_Broken{Broken: f.handle}}, nil).Number
+			c.Broken(f.handle, errno)
+		}
 	}
 }
 
@@ -223,16 +234,26 @@ func (c *Client) flushOld() {
 		c.After(flushAfter, func() { due = true })
 		c.Until(func() bool { return c.ready() && (due || c.unflushed >= c.Limits.Unflushed/2) })
 		c.Until(func() bool { return len(c.kept) == 0 || c.hasAnswered() })
-		files, flush := c.dirtyFiles(), &fspb.Flush{}
-		if len(files) <= manyFiles {
-			for _, f := range files {
-				flush.Files = append(flush.Files, f.handle)
-			}
-		}
-		if len(files) > 0 {
-			c.flush(files, flush)
+		c.flushFiles(c.dirtyFiles())
+	}
+}
+
+func (c *Client) flushFiles(files []*file) {
+	flush := &fspb.Flush{}
+	if len(files) <= manyFiles {
+		for _, f := range files {
+			flush.Files = append(flush.Files, f.handle)
 		}
 	}
+	if len(files) > 0 {
+		c.flush(files, flush)
+	}
+}
+
+// flushNames makes this node's creates and unlinks durable.
+func (c *Client) flushNames() {
+	byHandle := func(a, b *file) int { return cmp.Compare(a.handle, b.handle) }
+	c.flushFiles(slices.SortedFunc(maps.Keys(c.changedDirs), byHandle))
 }
 
 // hasAnswered says whether a flush would let the client forget anything.
@@ -261,7 +282,7 @@ func (c *Client) flush(files []*file, flush *fspb.Flush) fs.Errno {
 	k.then = func(r *fspb.Reply) {
 		for _, ch := range covered {
 			if r.GetErrno() != fs.OK && c.kept[ch.Number] != nil {
-				c.breakFile(ch.files[0], r.GetErrno())
+				c.breakFiles(ch, r.GetErrno())
 			}
 		}
 		c.forgetAll(covered)

@@ -61,6 +61,8 @@ type Config struct {
 	Store   Store
 	Limits  Limits
 	Session uint64
+	// SyncNames makes each change of names durable before it returns.
+	SyncNames bool
 	// Broken tells that a file has lost changes which programs took for done. It must not wait.
 	Broken func(fs.Handle, fs.Errno)
 }
@@ -72,8 +74,9 @@ type Client struct {
 	// recent orders the files that have tokens, the longest unused first.
 	recent list.List
 	// idle files give up their tokens as soon as no lookup is recent.
-	idle  map[fs.Handle]*file
-	names int
+	idle   map[fs.Handle]*file
+	names  int
+	spares map[ownerKey]*spares
 
 	conn   *Conn
 	calls  map[uint64]*call
@@ -88,6 +91,8 @@ type Client struct {
 	// kept are the stored changes by their numbers, and unflushed is their size.
 	kept      map[uint64]*change
 	unflushed int
+	// changedDirs counts the kept changes of names of each directory.
+	changedDirs map[*file]int
 	// unfinished are the changes whose requests the kernel may repeat.
 	unfinished map[uint64]*change
 }
@@ -96,10 +101,12 @@ type Client struct {
 func New(config Config) *Client {
 	c := &Client{
 		Config: config, files: map[fs.Handle]*file{}, idle: map[fs.Handle]*file{}, calls: map[uint64]*call{},
-		kept: map[uint64]*change{}, unfinished: map[uint64]*change{},
+		kept: map[uint64]*change{}, unfinished: map[uint64]*change{}, changedDirs: map[*file]int{},
+		spares: map[ownerKey]*spares{},
 	}
 	c.Go(c.flushOld)
 	c.Go(c.releaseIdle)
+	c.Go(c.releaseSpares)
 	return c
 }
 

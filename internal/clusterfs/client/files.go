@@ -90,6 +90,10 @@ func (c *Client) query(f *file, q *fspb.Request) *fspb.Reply {
 		if !f.attr.GetHasXattrs() {
 			return &fspb.Reply{}
 		}
+	case *fspb.Request_List:
+		if c.changedDirs[f] > 0 { // a repetition could give the names other cookies
+			c.flushFile(f, false)
+		}
 	case *fspb.Request_Read:
 		f.paged = true
 		if op.Read.GetOffset() >= f.attr.GetSize() {

@@ -145,6 +145,7 @@ func (c *Client) weaken(f *file, o *owner, l *fspb.Lock) {
 		if len(f.kept) > 0 {
 			c.flushFile(f, true)
 		}
+		c.flushNames() // SQLite commits by an unlink
 	}
 	c.note(f, o.descriptor, l) // C4
 	k := &call{request: &fspb.Request{File: f.handle, Op: &fspb.Request_SetLock{SetLock: &fspb.SetLock{Lock: l}}}}

@@ -103,6 +103,10 @@ func (c *Client) Create(request uint64, dir fs.Handle, create *fspb.Create) (e E
 		} else if errno != fs.OK {
 			return errno
 		}
+		if spare := c.takeSpare(d, create); spare != nil {
+			create.Spare = spare.handle
+			defer c.done(spare)
+		}
 		o := c.change(request, &fspb.Change{File: dir, Kind: &fspb.Change_Create{Create: create}}, nil)
 		if o.GetErrno() != fs.OK {
 			return o.GetErrno()
@@ -183,7 +187,8 @@ func (c *Client) Remove(request uint64, dir fs.Handle, name string, directory bo
 				return errno
 			}
 			remove := &fspb.Remove{Name: []byte(name), Victim: victim, Directory: directory, InUse: len(f.opens) > 0}
-			o := c.change(request, &fspb.Change{File: dir, Kind: &fspb.Change_Remove{Remove: remove}}, nil)
+			what := &fspb.Change{File: dir, Flush: c.SyncNames, Kind: &fspb.Change_Remove{Remove: remove}}
+			o := c.change(request, what, nil)
 			if o.GetErrno() == fs.OK {
 				c.setName(d, name, 0)
 				f.unnamed()

@@ -172,7 +172,7 @@ func (x Quota_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Quota_Kind.Descriptor instead.
 func (Quota_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{19, 0}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type Time struct {
@@ -229,19 +229,21 @@ func (x *Time) GetNanos() uint32 {
 
 // Attr is what stat says.
 type Attr struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
-	Size          uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
-	Blocks        uint64                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`
-	Mode          uint32                 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
-	Links         uint32                 `protobuf:"varint,5,opt,name=links,proto3" json:"links,omitempty"`
-	Uid           uint32                 `protobuf:"varint,6,opt,name=uid,proto3" json:"uid,omitempty"`
-	Gid           uint32                 `protobuf:"varint,7,opt,name=gid,proto3" json:"gid,omitempty"`
-	Rdev          uint32                 `protobuf:"varint,8,opt,name=rdev,proto3" json:"rdev,omitempty"`
-	Atime         *Time                  `protobuf:"bytes,9,opt,name=atime,proto3" json:"atime,omitempty"`
-	Mtime         *Time                  `protobuf:"bytes,10,opt,name=mtime,proto3" json:"mtime,omitempty"`
-	Ctime         *Time                  `protobuf:"bytes,11,opt,name=ctime,proto3" json:"ctime,omitempty"`
-	HasXattrs     bool                   `protobuf:"varint,12,opt,name=has_xattrs,json=hasXattrs,proto3" json:"has_xattrs,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	File      uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Size      uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Blocks    uint64                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	Mode      uint32                 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
+	Links     uint32                 `protobuf:"varint,5,opt,name=links,proto3" json:"links,omitempty"`
+	Uid       uint32                 `protobuf:"varint,6,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid       uint32                 `protobuf:"varint,7,opt,name=gid,proto3" json:"gid,omitempty"`
+	Rdev      uint32                 `protobuf:"varint,8,opt,name=rdev,proto3" json:"rdev,omitempty"`
+	Atime     *Time                  `protobuf:"bytes,9,opt,name=atime,proto3" json:"atime,omitempty"`
+	Mtime     *Time                  `protobuf:"bytes,10,opt,name=mtime,proto3" json:"mtime,omitempty"`
+	Ctime     *Time                  `protobuf:"bytes,11,opt,name=ctime,proto3" json:"ctime,omitempty"`
+	HasXattrs bool                   `protobuf:"varint,12,opt,name=has_xattrs,json=hasXattrs,proto3" json:"has_xattrs,omitempty"`
+	// A directory whose new files inherit more than its group. No spare fits there.
+	Bequeaths     bool `protobuf:"varint,13,opt,name=bequeaths,proto3" json:"bequeaths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +362,13 @@ func (x *Attr) GetHasXattrs() bool {
 	return false
 }
 
+func (x *Attr) GetBequeaths() bool {
+	if x != nil {
+		return x.Bequeaths
+	}
+	return false
+}
+
 // Request goes from a client to the server.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -393,6 +402,7 @@ type Request struct {
 	//	*Request_Inspect
 	//	*Request_Grow
 	//	*Request_Quota
+	//	*Request_Spares
 	Op            isRequest_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -650,6 +660,15 @@ func (x *Request) GetQuota() *Quota {
 	return nil
 }
 
+func (x *Request) GetSpares() *Spares {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Spares); ok {
+			return x.Spares
+		}
+	}
+	return nil
+}
+
 type isRequest_Op interface {
 	isRequest_Op()
 }
@@ -737,6 +756,10 @@ type Request_Quota struct {
 	Quota *Quota `protobuf:"bytes,29,opt,name=quota,proto3,oneof"`
 }
 
+type Request_Spares struct {
+	Spares *Spares `protobuf:"bytes,30,opt,name=spares,proto3,oneof"`
+}
+
 func (*Request_Hello) isRequest_Op() {}
 
 func (*Request_Recovered) isRequest_Op() {}
@@ -777,6 +800,8 @@ func (*Request_Grow) isRequest_Op() {}
 
 func (*Request_Quota) isRequest_Op() {}
 
+func (*Request_Spares) isRequest_Op() {}
+
 type Empty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -813,6 +838,67 @@ func (*Empty) Descriptor() ([]byte, []int) {
 	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{3}
 }
 
+// Spares asks for empty, durable files without names.
+type Spares struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Uid           uint32                 `protobuf:"varint,2,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint32                 `protobuf:"varint,3,opt,name=gid,proto3" json:"gid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Spares) Reset() {
+	*x = Spares{}
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Spares) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Spares) ProtoMessage() {}
+
+func (x *Spares) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Spares.ProtoReflect.Descriptor instead.
+func (*Spares) Descriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Spares) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Spares) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *Spares) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
 // Hello begins each connection. It replaces what the server has known of the session.
 type Hello struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -832,7 +918,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[4]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +930,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[4]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +943,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{4}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Hello) GetSession() uint64 {
@@ -920,7 +1006,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[5]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +1018,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[5]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +1031,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{5}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Release) GetKeep() Token {
@@ -973,7 +1059,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[6]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1071,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[6]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1084,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{6}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -1026,7 +1112,7 @@ type Seek struct {
 
 func (x *Seek) Reset() {
 	*x = Seek{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[7]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1124,7 @@ func (x *Seek) String() string {
 func (*Seek) ProtoMessage() {}
 
 func (x *Seek) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[7]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1137,7 @@ func (x *Seek) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seek.ProtoReflect.Descriptor instead.
 func (*Seek) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{7}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Seek) GetOffset() uint64 {
@@ -1080,7 +1166,7 @@ type Flush struct {
 
 func (x *Flush) Reset() {
 	*x = Flush{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[8]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1178,7 @@ func (x *Flush) String() string {
 func (*Flush) ProtoMessage() {}
 
 func (x *Flush) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[8]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1191,7 @@ func (x *Flush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flush.ProtoReflect.Descriptor instead.
 func (*Flush) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{8}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Flush) GetFiles() []uint64 {
@@ -1126,7 +1212,7 @@ func (x *Flush) GetDataOnly() bool {
 type Change struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	File  uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
-	// Make it durable before the reply. Changes of names always are.
+	// Make it durable before the reply. So are all changes of names, but the create of a spare and an unlink.
 	Flush bool `protobuf:"varint,2,opt,name=flush,proto3" json:"flush,omitempty"`
 	// An earlier connection has carried it, so it may have happened.
 	Repeated bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
@@ -1148,7 +1234,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[9]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1246,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[9]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1259,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{9}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Change) GetFile() uint64 {
@@ -1359,7 +1445,7 @@ type SetAttr struct {
 
 func (x *SetAttr) Reset() {
 	*x = SetAttr{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[10]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1457,7 @@ func (x *SetAttr) String() string {
 func (*SetAttr) ProtoMessage() {}
 
 func (x *SetAttr) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[10]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1470,7 @@ func (x *SetAttr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttr.ProtoReflect.Descriptor instead.
 func (*SetAttr) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{10}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SetAttr) GetSize() uint64 {
@@ -1441,7 +1527,7 @@ type Allocate struct {
 
 func (x *Allocate) Reset() {
 	*x = Allocate{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[11]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1539,7 @@ func (x *Allocate) String() string {
 func (*Allocate) ProtoMessage() {}
 
 func (x *Allocate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[11]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1552,7 @@ func (x *Allocate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocate.ProtoReflect.Descriptor instead.
 func (*Allocate) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{11}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Allocate) GetMode() uint32 {
@@ -1500,14 +1586,16 @@ type Create struct {
 	Gid   uint32                 `protobuf:"varint,5,opt,name=gid,proto3" json:"gid,omitempty"`
 	Rdev  uint32                 `protobuf:"varint,6,opt,name=rdev,proto3" json:"rdev,omitempty"`
 	// Of a symbolic link.
-	Target        []byte `protobuf:"bytes,7,opt,name=target,proto3" json:"target,omitempty"`
+	Target []byte `protobuf:"bytes,7,opt,name=target,proto3" json:"target,omitempty"`
+	// The file that gets the name; 0: a new one.
+	Spare         uint64 `protobuf:"fixed64,8,opt,name=spare,proto3" json:"spare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[12]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1519,7 +1607,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[12]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1532,7 +1620,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{12}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Create) GetName() []byte {
@@ -1584,6 +1672,13 @@ func (x *Create) GetTarget() []byte {
 	return nil
 }
 
+func (x *Create) GetSpare() uint64 {
+	if x != nil {
+		return x.Spare
+	}
+	return 0
+}
+
 // Link gives a free name of the directory to a file.
 type Link struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1595,7 +1690,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[13]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1702,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[13]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1715,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{13}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Link) GetName() []byte {
@@ -1651,7 +1746,7 @@ type Remove struct {
 
 func (x *Remove) Reset() {
 	*x = Remove{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[14]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1758,7 @@ func (x *Remove) String() string {
 func (*Remove) ProtoMessage() {}
 
 func (x *Remove) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[14]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1771,7 @@ func (x *Remove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remove.ProtoReflect.Descriptor instead.
 func (*Remove) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{14}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Remove) GetName() []byte {
@@ -1724,7 +1819,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[15]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1831,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[15]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1844,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{15}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Rename) GetName() []byte {
@@ -1819,7 +1914,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[16]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +1926,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[16]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +1939,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{16}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Lock) GetOwner() uint64 {
@@ -1906,7 +2001,7 @@ type SetLock struct {
 
 func (x *SetLock) Reset() {
 	*x = SetLock{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[17]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2013,7 @@ func (x *SetLock) String() string {
 func (*SetLock) ProtoMessage() {}
 
 func (x *SetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[17]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2026,7 @@ func (x *SetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLock.ProtoReflect.Descriptor instead.
 func (*SetLock) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{17}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetLock) GetLock() *Lock {
@@ -1961,7 +2056,7 @@ type OwnerLocks struct {
 
 func (x *OwnerLocks) Reset() {
 	*x = OwnerLocks{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[18]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +2068,7 @@ func (x *OwnerLocks) String() string {
 func (*OwnerLocks) ProtoMessage() {}
 
 func (x *OwnerLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[18]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +2081,7 @@ func (x *OwnerLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerLocks.ProtoReflect.Descriptor instead.
 func (*OwnerLocks) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{18}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OwnerLocks) GetFile() uint64 {
@@ -2027,7 +2122,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[19]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2134,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[19]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2147,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{19}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Quota) GetKind() Quota_Kind {
@@ -2125,14 +2220,15 @@ type Reply struct {
 	Inspection *Inspection `protobuf:"bytes,15,opt,name=inspection,proto3" json:"inspection,omitempty"`
 	Quotas     []*Quota    `protobuf:"bytes,16,rep,name=quotas,proto3" json:"quotas,omitempty"`
 	// A counter on the volume that rises soon after each change. A volume whose age has fallen was restored.
-	Age           uint64 `protobuf:"varint,17,opt,name=age,proto3" json:"age,omitempty"`
+	Age           uint64   `protobuf:"varint,17,opt,name=age,proto3" json:"age,omitempty"`
+	Spares        []*Grant `protobuf:"bytes,18,rep,name=spares,proto3" json:"spares,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[20]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2240,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[20]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2253,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{20}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Reply) GetId() uint64 {
@@ -2279,6 +2375,13 @@ func (x *Reply) GetAge() uint64 {
 	return 0
 }
 
+func (x *Reply) GetSpares() []*Grant {
+	if x != nil {
+		return x.Spares
+	}
+	return nil
+}
+
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	File  uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -2293,7 +2396,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2408,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2318,7 +2421,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{21}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Grant) GetFile() uint64 {
@@ -2360,7 +2463,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2475,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2488,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Recall) GetFile() uint64 {
@@ -2416,7 +2519,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2428,7 +2531,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2441,7 +2544,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Entry) GetName() []byte {
@@ -2487,7 +2590,7 @@ type Space struct {
 
 func (x *Space) Reset() {
 	*x = Space{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +2602,7 @@ func (x *Space) String() string {
 func (*Space) ProtoMessage() {}
 
 func (x *Space) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +2615,7 @@ func (x *Space) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Space.ProtoReflect.Descriptor instead.
 func (*Space) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{24}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Space) GetBlockSize() uint32 {
@@ -2569,7 +2672,7 @@ type Inspection struct {
 
 func (x *Inspection) Reset() {
 	*x = Inspection{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2684,7 @@ func (x *Inspection) String() string {
 func (*Inspection) ProtoMessage() {}
 
 func (x *Inspection) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2697,7 @@ func (x *Inspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
 func (*Inspection) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Inspection) GetLocks() []*Inspection_Item {
@@ -2628,7 +2731,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2640,7 +2743,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2653,7 +2756,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Record) GetKind() isRecord_Kind {
@@ -2755,7 +2858,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2870,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2883,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Pending) GetRequest() uint64 {
@@ -2811,7 +2914,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2823,7 +2926,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2836,7 +2939,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{28}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Outcome) GetRequest() uint64 {
@@ -2877,7 +2980,7 @@ type Opened struct {
 
 func (x *Opened) Reset() {
 	*x = Opened{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2889,7 +2992,7 @@ func (x *Opened) String() string {
 func (*Opened) ProtoMessage() {}
 
 func (x *Opened) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2902,7 +3005,7 @@ func (x *Opened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Opened.ProtoReflect.Descriptor instead.
 func (*Opened) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{29}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Opened) GetFile() uint64 {
@@ -2933,7 +3036,7 @@ type Inspection_Item struct {
 
 func (x *Inspection_Item) Reset() {
 	*x = Inspection_Item{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3048,7 @@ func (x *Inspection_Item) String() string {
 func (*Inspection_Item) ProtoMessage() {}
 
 func (x *Inspection_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3061,7 @@ func (x *Inspection_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection_Item.ProtoReflect.Descriptor instead.
 func (*Inspection_Item) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25, 0}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26, 0}
 }
 
 func (x *Inspection_Item) GetFile() uint64 {
@@ -2996,7 +3099,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	" internal/clusterfs/fspb/fs.proto\x12\x0eholdfast.fs.v1\"6\n" +
 	"\x04Time\x12\x18\n" +
 	"\aseconds\x18\x01 \x01(\x12R\aseconds\x12\x14\n" +
-	"\x05nanos\x18\x02 \x01(\rR\x05nanos\"\xcb\x02\n" +
+	"\x05nanos\x18\x02 \x01(\rR\x05nanos\"\xe9\x02\n" +
 	"\x04Attr\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
@@ -3011,7 +3114,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	" \x01(\v2\x14.holdfast.fs.v1.TimeR\x05mtime\x12*\n" +
 	"\x05ctime\x18\v \x01(\v2\x14.holdfast.fs.v1.TimeR\x05ctime\x12\x1d\n" +
 	"\n" +
-	"has_xattrs\x18\f \x01(\bR\thasXattrs\"\xac\b\n" +
+	"has_xattrs\x18\f \x01(\bR\thasXattrs\x12\x1c\n" +
+	"\tbequeaths\x18\r \x01(\bR\tbequeaths\"\xde\b\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\x06R\x04file\x12#\n" +
@@ -3040,9 +3144,14 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x06cancel\x18\x1a \x01(\x04H\x00R\x06cancel\x121\n" +
 	"\ainspect\x18\x1b \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\ainspect\x12+\n" +
 	"\x04grow\x18\x1c \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\x04grow\x12-\n" +
-	"\x05quota\x18\x1d \x01(\v2\x15.holdfast.fs.v1.QuotaH\x00R\x05quotaB\x04\n" +
+	"\x05quota\x18\x1d \x01(\v2\x15.holdfast.fs.v1.QuotaH\x00R\x05quota\x120\n" +
+	"\x06spares\x18\x1e \x01(\v2\x16.holdfast.fs.v1.SparesH\x00R\x06sparesB\x04\n" +
 	"\x02op\"\a\n" +
-	"\x05Empty\"\xbb\x01\n" +
+	"\x05Empty\"B\n" +
+	"\x06Spares\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\x10\n" +
+	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x03 \x01(\rR\x03gid\"\xbb\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\x04R\x06server\x12\x12\n" +
@@ -3092,7 +3201,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\bAllocate\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\x04R\x06length\"\x96\x01\n" +
+	"\x06length\x18\x03 \x01(\x04R\x06length\"\xac\x01\n" +
 	"\x06Create\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x14\n" +
@@ -3100,7 +3209,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x03uid\x18\x04 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x05 \x01(\rR\x03gid\x12\x12\n" +
 	"\x04rdev\x18\x06 \x01(\rR\x04rdev\x12\x16\n" +
-	"\x06target\x18\a \x01(\fR\x06target\"2\n" +
+	"\x06target\x18\a \x01(\fR\x06target\x12\x14\n" +
+	"\x05spare\x18\b \x01(\x06R\x05spare\"2\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\"i\n" +
@@ -3149,7 +3259,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\n" +
 	"_max_bytesB\f\n" +
 	"\n" +
-	"_max_files\"\xd0\x04\n" +
+	"_max_files\"\xff\x04\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05errno\x18\x02 \x01(\rR\x05errno\x12\x1a\n" +
@@ -3171,7 +3281,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"inspection\x18\x0f \x01(\v2\x1a.holdfast.fs.v1.InspectionR\n" +
 	"inspection\x12-\n" +
 	"\x06quotas\x18\x10 \x03(\v2\x15.holdfast.fs.v1.QuotaR\x06quotas\x12\x10\n" +
-	"\x03age\x18\x11 \x01(\x04R\x03age\"\x8a\x01\n" +
+	"\x03age\x18\x11 \x01(\x04R\x03age\x12-\n" +
+	"\x06spares\x18\x12 \x03(\v2\x15.holdfast.fs.v1.GrantR\x06spares\"\x8a\x01\n" +
 	"\x05Grant\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12+\n" +
 	"\x05token\x18\x02 \x01(\x0e2\x15.holdfast.fs.v1.TokenR\x05token\x12\x16\n" +
@@ -3250,7 +3361,7 @@ func file_internal_clusterfs_fspb_fs_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_clusterfs_fspb_fs_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_internal_clusterfs_fspb_fs_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_internal_clusterfs_fspb_fs_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_internal_clusterfs_fspb_fs_proto_goTypes = []any{
 	(Token)(0),              // 0: holdfast.fs.v1.Token
 	(LockKind)(0),           // 1: holdfast.fs.v1.LockKind
@@ -3259,93 +3370,96 @@ var file_internal_clusterfs_fspb_fs_proto_goTypes = []any{
 	(*Attr)(nil),            // 4: holdfast.fs.v1.Attr
 	(*Request)(nil),         // 5: holdfast.fs.v1.Request
 	(*Empty)(nil),           // 6: holdfast.fs.v1.Empty
-	(*Hello)(nil),           // 7: holdfast.fs.v1.Hello
-	(*Release)(nil),         // 8: holdfast.fs.v1.Release
-	(*Span)(nil),            // 9: holdfast.fs.v1.Span
-	(*Seek)(nil),            // 10: holdfast.fs.v1.Seek
-	(*Flush)(nil),           // 11: holdfast.fs.v1.Flush
-	(*Change)(nil),          // 12: holdfast.fs.v1.Change
-	(*SetAttr)(nil),         // 13: holdfast.fs.v1.SetAttr
-	(*Allocate)(nil),        // 14: holdfast.fs.v1.Allocate
-	(*Create)(nil),          // 15: holdfast.fs.v1.Create
-	(*Link)(nil),            // 16: holdfast.fs.v1.Link
-	(*Remove)(nil),          // 17: holdfast.fs.v1.Remove
-	(*Rename)(nil),          // 18: holdfast.fs.v1.Rename
-	(*Lock)(nil),            // 19: holdfast.fs.v1.Lock
-	(*SetLock)(nil),         // 20: holdfast.fs.v1.SetLock
-	(*OwnerLocks)(nil),      // 21: holdfast.fs.v1.OwnerLocks
-	(*Quota)(nil),           // 22: holdfast.fs.v1.Quota
-	(*Reply)(nil),           // 23: holdfast.fs.v1.Reply
-	(*Grant)(nil),           // 24: holdfast.fs.v1.Grant
-	(*Recall)(nil),          // 25: holdfast.fs.v1.Recall
-	(*Entry)(nil),           // 26: holdfast.fs.v1.Entry
-	(*Space)(nil),           // 27: holdfast.fs.v1.Space
-	(*Inspection)(nil),      // 28: holdfast.fs.v1.Inspection
-	(*Record)(nil),          // 29: holdfast.fs.v1.Record
-	(*Pending)(nil),         // 30: holdfast.fs.v1.Pending
-	(*Outcome)(nil),         // 31: holdfast.fs.v1.Outcome
-	(*Opened)(nil),          // 32: holdfast.fs.v1.Opened
-	(*Inspection_Item)(nil), // 33: holdfast.fs.v1.Inspection.Item
+	(*Spares)(nil),          // 7: holdfast.fs.v1.Spares
+	(*Hello)(nil),           // 8: holdfast.fs.v1.Hello
+	(*Release)(nil),         // 9: holdfast.fs.v1.Release
+	(*Span)(nil),            // 10: holdfast.fs.v1.Span
+	(*Seek)(nil),            // 11: holdfast.fs.v1.Seek
+	(*Flush)(nil),           // 12: holdfast.fs.v1.Flush
+	(*Change)(nil),          // 13: holdfast.fs.v1.Change
+	(*SetAttr)(nil),         // 14: holdfast.fs.v1.SetAttr
+	(*Allocate)(nil),        // 15: holdfast.fs.v1.Allocate
+	(*Create)(nil),          // 16: holdfast.fs.v1.Create
+	(*Link)(nil),            // 17: holdfast.fs.v1.Link
+	(*Remove)(nil),          // 18: holdfast.fs.v1.Remove
+	(*Rename)(nil),          // 19: holdfast.fs.v1.Rename
+	(*Lock)(nil),            // 20: holdfast.fs.v1.Lock
+	(*SetLock)(nil),         // 21: holdfast.fs.v1.SetLock
+	(*OwnerLocks)(nil),      // 22: holdfast.fs.v1.OwnerLocks
+	(*Quota)(nil),           // 23: holdfast.fs.v1.Quota
+	(*Reply)(nil),           // 24: holdfast.fs.v1.Reply
+	(*Grant)(nil),           // 25: holdfast.fs.v1.Grant
+	(*Recall)(nil),          // 26: holdfast.fs.v1.Recall
+	(*Entry)(nil),           // 27: holdfast.fs.v1.Entry
+	(*Space)(nil),           // 28: holdfast.fs.v1.Space
+	(*Inspection)(nil),      // 29: holdfast.fs.v1.Inspection
+	(*Record)(nil),          // 30: holdfast.fs.v1.Record
+	(*Pending)(nil),         // 31: holdfast.fs.v1.Pending
+	(*Outcome)(nil),         // 32: holdfast.fs.v1.Outcome
+	(*Opened)(nil),          // 33: holdfast.fs.v1.Opened
+	(*Inspection_Item)(nil), // 34: holdfast.fs.v1.Inspection.Item
 }
 var file_internal_clusterfs_fspb_fs_proto_depIdxs = []int32{
 	3,  // 0: holdfast.fs.v1.Attr.atime:type_name -> holdfast.fs.v1.Time
 	3,  // 1: holdfast.fs.v1.Attr.mtime:type_name -> holdfast.fs.v1.Time
 	3,  // 2: holdfast.fs.v1.Attr.ctime:type_name -> holdfast.fs.v1.Time
-	7,  // 3: holdfast.fs.v1.Request.hello:type_name -> holdfast.fs.v1.Hello
+	8,  // 3: holdfast.fs.v1.Request.hello:type_name -> holdfast.fs.v1.Hello
 	6,  // 4: holdfast.fs.v1.Request.recovered:type_name -> holdfast.fs.v1.Empty
 	0,  // 5: holdfast.fs.v1.Request.acquire:type_name -> holdfast.fs.v1.Token
-	8,  // 6: holdfast.fs.v1.Request.release:type_name -> holdfast.fs.v1.Release
-	9,  // 7: holdfast.fs.v1.Request.read:type_name -> holdfast.fs.v1.Span
-	9,  // 8: holdfast.fs.v1.Request.list:type_name -> holdfast.fs.v1.Span
+	9,  // 6: holdfast.fs.v1.Request.release:type_name -> holdfast.fs.v1.Release
+	10, // 7: holdfast.fs.v1.Request.read:type_name -> holdfast.fs.v1.Span
+	10, // 8: holdfast.fs.v1.Request.list:type_name -> holdfast.fs.v1.Span
 	6,  // 9: holdfast.fs.v1.Request.read_link:type_name -> holdfast.fs.v1.Empty
 	6,  // 10: holdfast.fs.v1.Request.list_xattrs:type_name -> holdfast.fs.v1.Empty
-	10, // 11: holdfast.fs.v1.Request.seek:type_name -> holdfast.fs.v1.Seek
+	11, // 11: holdfast.fs.v1.Request.seek:type_name -> holdfast.fs.v1.Seek
 	6,  // 12: holdfast.fs.v1.Request.space:type_name -> holdfast.fs.v1.Empty
-	11, // 13: holdfast.fs.v1.Request.flush:type_name -> holdfast.fs.v1.Flush
-	12, // 14: holdfast.fs.v1.Request.change:type_name -> holdfast.fs.v1.Change
-	20, // 15: holdfast.fs.v1.Request.set_lock:type_name -> holdfast.fs.v1.SetLock
-	19, // 16: holdfast.fs.v1.Request.test_lock:type_name -> holdfast.fs.v1.Lock
+	12, // 13: holdfast.fs.v1.Request.flush:type_name -> holdfast.fs.v1.Flush
+	13, // 14: holdfast.fs.v1.Request.change:type_name -> holdfast.fs.v1.Change
+	21, // 15: holdfast.fs.v1.Request.set_lock:type_name -> holdfast.fs.v1.SetLock
+	20, // 16: holdfast.fs.v1.Request.test_lock:type_name -> holdfast.fs.v1.Lock
 	6,  // 17: holdfast.fs.v1.Request.inspect:type_name -> holdfast.fs.v1.Empty
 	6,  // 18: holdfast.fs.v1.Request.grow:type_name -> holdfast.fs.v1.Empty
-	22, // 19: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
-	21, // 20: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	0,  // 21: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
-	13, // 22: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
-	14, // 23: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
-	15, // 24: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
-	16, // 25: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
-	17, // 26: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
-	18, // 27: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
-	3,  // 28: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
-	3,  // 29: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
-	1,  // 30: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
-	19, // 31: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
-	19, // 32: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
-	2,  // 33: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
-	25, // 34: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
-	24, // 35: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
-	4,  // 36: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
-	26, // 37: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
-	27, // 38: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
-	19, // 39: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
-	28, // 40: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
-	22, // 41: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
-	0,  // 42: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
-	4,  // 43: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
-	0,  // 44: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
-	33, // 45: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
-	30, // 46: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
-	31, // 47: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
-	32, // 48: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
-	21, // 49: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	12, // 50: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
-	19, // 51: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
-	19, // 52: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	23, // 19: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
+	7,  // 20: holdfast.fs.v1.Request.spares:type_name -> holdfast.fs.v1.Spares
+	22, // 21: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	0,  // 22: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
+	14, // 23: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
+	15, // 24: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
+	16, // 25: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
+	17, // 26: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
+	18, // 27: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
+	19, // 28: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
+	3,  // 29: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
+	3,  // 30: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
+	1,  // 31: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
+	20, // 32: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
+	20, // 33: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
+	2,  // 34: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
+	26, // 35: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
+	25, // 36: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
+	4,  // 37: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
+	27, // 38: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
+	28, // 39: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
+	20, // 40: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
+	29, // 41: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
+	23, // 42: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
+	25, // 43: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
+	0,  // 44: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
+	4,  // 45: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
+	0,  // 46: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
+	34, // 47: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
+	31, // 48: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
+	32, // 49: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
+	33, // 50: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
+	22, // 51: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	13, // 52: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
+	20, // 53: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
+	20, // 54: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_internal_clusterfs_fspb_fs_proto_init() }
@@ -3374,8 +3488,9 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		(*Request_Inspect)(nil),
 		(*Request_Grow)(nil),
 		(*Request_Quota)(nil),
+		(*Request_Spares)(nil),
 	}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[9].OneofWrappers = []any{
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[10].OneofWrappers = []any{
 		(*Change_Write)(nil),
 		(*Change_SetAttr)(nil),
 		(*Change_Allocate)(nil),
@@ -3386,9 +3501,9 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		(*Change_Remove)(nil),
 		(*Change_Rename)(nil),
 	}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[10].OneofWrappers = []any{}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[19].OneofWrappers = []any{}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[26].OneofWrappers = []any{
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[11].OneofWrappers = []any{}
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[20].OneofWrappers = []any{}
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[27].OneofWrappers = []any{
 		(*Record_Change)(nil),
 		(*Record_Outcome)(nil),
 		(*Record_Opened)(nil),
@@ -3401,7 +3516,7 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_clusterfs_fspb_fs_proto_rawDesc), len(file_internal_clusterfs_fspb_fs_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -22,18 +22,21 @@ func (s *Server) change(n *session, c *fspb.Change, data []byte) *fspb.Reply {
 	}
 	r := &fspb.Reply{}
 	victim, inUse := s.victimOf(n, c)
-	hid := false
+	hid, applied := false, false
 	s.onDisk(func() {
 		if inUse {
 			hid, r.Errno = s.hideIfLast(victim, c)
 		}
 		if r.Errno == fs.OK {
-			s.apply(c, data, r)
+			applied = s.apply(c, data, r)
 		}
 		s.conclude(c, files, len(data), r)
 	})
 	if hid {
 		s.hidden[victim] = true
+	}
+	if applied {
+		delete(s.hidden, c.GetCreate().GetSpare())
 	}
 	if r.File != 0 && r.Errno == fs.OK {
 		r.Grant = s.grant(n, s.file(r.File), fs.Write, r.Attrs[len(r.Attrs)-1])
@@ -69,17 +72,20 @@ func (s *Server) hideIfLast(victim fs.Handle, c *fspb.Change) (hid bool, _ fs.Er
 	return errno == fs.OK, errno
 }
 
-func (s *Server) apply(c *fspb.Change, data []byte, r *fspb.Reply) {
+// apply makes a change, unless it has happened. It reports whether it has made it now.
+func (s *Server) apply(c *fspb.Change, data []byte, r *fspb.Reply) (applied bool) {
 	done := false
 	if c.GetRepeated() && fs.ChangesNames(c) {
 		done, r.Errno = s.hasHappened(c)
 	}
 	if !done && r.Errno == fs.OK {
 		r.Count, r.Errno = s.Disk.Apply(c, data)
+		applied = r.Errno == fs.OK
 	}
-	if create := c.GetCreate(); create != nil && r.Errno == fs.OK {
+	if create := c.GetCreate(); create != nil && create.GetSpare() == 0 && r.Errno == fs.OK {
 		r.File, r.Errno = s.Disk.Lookup(c.GetFile(), create.GetName())
 	}
+	return applied
 }
 
 // hasHappened tells by the names whether an earlier server has made a change. The client knew them when it asked, and
@@ -89,6 +95,9 @@ func (s *Server) hasHappened(c *fspb.Change) (bool, fs.Errno) {
 	var before fs.Handle
 	switch k := c.GetKind().(type) {
 	case *fspb.Change_Create:
+		if spare := k.Create.GetSpare(); spare != 0 { // its name may have changed again
+			return !s.Disk.IsSpare(spare), fs.OK
+		}
 		name = k.Create.GetName()
 	case *fspb.Change_Link:
 		name = k.Link.GetName()
@@ -115,7 +124,7 @@ func (s *Server) conclude(c *fspb.Change, files []fs.Handle, length int, r *fspb
 	}
 	_, writes := c.GetKind().(*fspb.Change_Write)
 	partial := r.Errno != fs.OK || writes && r.Count < uint64(length)
-	if partial || c.GetFlush() || fs.ChangesNames(c) {
+	if partial || fs.NeedsFlush(c) {
 		if errno := s.Disk.Flush(files, false); errno != fs.OK {
 			r.Errno = errno
 			return

@@ -19,6 +19,9 @@ type Disk interface {
 	// Hide gives a file a link that no client sees, unless it has one. Unhide removes that link.
 	Hide(fs.Handle) fs.Errno
 	Unhide(fs.Handle) fs.Errno
+	// MakeSpares makes durable files that have only a hidden link. IsSpare says whether one has not got a name since.
+	MakeSpares(*fspb.Spares) ([]fs.Handle, fs.Errno)
+	IsSpare(fs.Handle) bool
 	// SetAge stores a number durably.
 	SetAge(uint64) fs.Errno
 	// Path of a file, for people; nil if it is not known.

@@ -51,6 +51,8 @@ func (s *Server) carryOut(c *Conn, q *fspb.Request) {
 		s.reply(c, q, s.change(c.session, op.Change, q.GetData()))
 	case *fspb.Request_Flush:
 		s.reply(c, q, &fspb.Reply{Errno: s.flush(op.Flush.GetFiles(), op.Flush.GetDataOnly())})
+	case *fspb.Request_Spares:
+		s.reply(c, q, s.makeSpares(c.session, op.Spares))
 	case *fspb.Request_Inspect:
 		s.reply(c, q, &fspb.Reply{Inspection: s.inspect()})
 	default:

@@ -4,7 +4,7 @@
 //	S1  A write token excludes the read and write tokens of all other sessions.
 //	S2  A token or lock leaves a session only by its word, or when the cluster has ended the session.
 //	S3  No new work begins before each session has repeated its changes or has ended.
-//	S4  A change of names is durable before its reply.
+//	S4  A change of names is durable before its reply, unless the client can repeat it after later ones.
 //	S5  Nothing is sent without a lease, nor after an I/O error.
 //	S6  The requests of a session's former connection have ended before those of the next one begin.
 //	S7  A session that has seen a later state of the volume is not served: its cache and its changes do not fit.
@@ -181,9 +181,24 @@ func (s *Server) recover() {
 		}
 		return true
 	})
+	for _, h := range slices.Sorted(maps.Keys(s.hidden)) {
+		s.unhideIfNamed(h)
+	}
 	s.serving = true
 	for _, h := range slices.Sorted(maps.Keys(s.hidden)) {
 		s.tidy(s.file(h))
+	}
+}
+
+// unhideIfNamed is for a file whose unlink was lost with its node and the server, and whose hidden link was not.
+func (s *Server) unhideIfNamed(h fs.Handle) {
+	attr, errno := s.stat(h)
+	if errno == fs.OK && attr.GetLinks() > 0 {
+		delete(s.hidden, h)
+		s.onDisk(func() { errno = s.Disk.Unhide(h) })
+	}
+	if isFailure(errno) {
+		s.resign(errno)
 	}
 }
 

@@ -118,6 +118,9 @@ func (d *Disk) changeNames(dir *openFile, c *fspb.Change) error {
 		if err := checkName(c.GetFile(), k.Create.GetName()); err != nil {
 			return err
 		}
+		if k.Create.GetSpare() != 0 {
+			return d.nameSpare(dir, k.Create)
+		}
 		return create(dir, k.Create)
 	case *fspb.Change_Link:
 		if err := checkName(c.GetFile(), k.Link.GetName()); err != nil {
@@ -245,12 +248,16 @@ func (d *Disk) flush(files, written []fs.Handle, dataOnly bool) error {
 	if dataOnly {
 		sync = unix.Fdatasync
 	}
+	synced := 0
 	for _, h := range written {
-		if err := d.use(h, func(f *openFile) error { return sync(f.fd) }); err != nil && !errors.Is(err, unix.ESTALE) {
+		err := d.use(h, func(f *openFile) error { return sync(f.fd) })
+		if err == nil {
+			synced++
+		} else if !errors.Is(err, unix.ESTALE) { // else the log has its deletion
 			return err
 		}
 	}
-	if len(written) == len(files) {
+	if synced == len(files) {
 		return nil
 	}
 	return d.forceLog()

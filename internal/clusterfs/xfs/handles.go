@@ -51,7 +51,7 @@ func makeHandle(inode uint64, generation uint32) (fs.Handle, error) {
 
 // handleAt returns the handle of what a name points to.
 func handleAt(dir int, name string) (fs.Handle, error) {
-	h, _, err := unix.NameToHandleAt(dir, name, 0)
+	h, _, err := unix.NameToHandleAt(dir, name, unix.AT_EMPTY_PATH)
 	if err != nil {
 		return 0, err
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	// HiddenName is the directory at the top that no client sees. It has the links of deleted, open files.
+	// HiddenName is the directory at the top that no client sees. It has the links of deleted, open files, and spares.
 	HiddenName = ".holdfast"
 	// The reserve is a file in it. A full file system gives its space to hidden links and repeated changes.
 	reserveName = "reserve"
@@ -33,6 +34,9 @@ func (d *Disk) openHidden() (err error) {
 	if d.hiddenDir, err = unix.Openat(d.root, HiddenName, flags, 0); err != nil {
 		return err
 	}
+	if err := unix.Fchmod(d.hiddenDir, 0o700); err != nil { // spares must not inherit the top directory's group
+		return err
+	}
 	entries, err := os.ReadDir("/proc/self/fd/" + strconv.Itoa(d.hiddenDir))
 	if err != nil {
 		return err
@@ -42,9 +46,10 @@ func (d *Disk) openHidden() (err error) {
 			continue
 		}
 		// A copy of the tree, such as xfsrestore makes, has other handles.
-		if h, err := handleAt(d.hiddenDir, e.Name()); err == nil && linkName(h) == e.Name() {
-			d.hidden[h] = true
-		} else if _, err := strconv.ParseUint(e.Name(), 16, 64); err == nil {
+		number := strings.TrimPrefix(e.Name(), sparePrefix)
+		if h, err := handleAt(d.hiddenDir, e.Name()); err == nil && linkName(h) == number {
+			d.hidden[h] = e.Name()
+		} else if _, err := strconv.ParseUint(number, 16, 64); err == nil {
 			_ = unix.Unlinkat(d.hiddenDir, e.Name(), 0)
 		}
 	}
@@ -98,13 +103,20 @@ func (d *Disk) Hide(h fs.Handle) fs.Errno {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.hidden[h] = true
+	d.hidden[h] = linkName(h)
 	return fs.OK
+}
+
+// hiddenName returns the name of a file's hidden link; empty: it has none.
+func (d *Disk) hiddenName(h fs.Handle) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.hidden[h]
 }
 
 // Unhide removes a hidden link.
 func (d *Disk) Unhide(h fs.Handle) fs.Errno {
-	if err := unix.Unlinkat(d.hiddenDir, linkName(h), 0); err != nil && !errors.Is(err, unix.ENOENT) {
+	if err := unix.Unlinkat(d.hiddenDir, d.hiddenName(h), 0); err != nil && !errors.Is(err, unix.ENOENT) {
 		return errnoOf(err)
 	}
 	d.mu.Lock()

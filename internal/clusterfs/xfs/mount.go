@@ -31,7 +31,8 @@ type Disk struct {
 	// open are the cached descriptors, and recent orders them, the longest unused first.
 	open   map[fs.Handle]*openFile
 	recent list.List
-	hidden map[fs.Handle]bool
+	// hidden has the names of the hidden links.
+	hidden map[fs.Handle]string
 	// written counts the changes of each file whose data are not known to be durable.
 	written map[fs.Handle]uint64
 	changes uint64
@@ -64,7 +65,7 @@ func Mount(device string) (*Disk, error) {
 	defer unix.Close(top)
 	d := &Disk{
 		device: device, hiddenDir: -1, readOnly: readOnly,
-		open: map[fs.Handle]*openFile{}, hidden: map[fs.Handle]bool{}, written: map[fs.Handle]uint64{},
+		open: map[fs.Handle]*openFile{}, hidden: map[fs.Handle]string{}, written: map[fs.Handle]uint64{},
 	}
 	if d.root, err = unix.Openat(top, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
 		return nil, fmt.Errorf("open the top directory of %s: %w", device, err)

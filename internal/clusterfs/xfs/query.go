@@ -22,10 +22,12 @@ const maxXattr = 64 << 10
 func (d *Disk) Stat(h fs.Handle) (*fspb.Attr, fs.Errno) {
 	var st unix.Stat_t
 	var xattrs int
+	var inherited bool
 	err := d.use(h, func(f *openFile) (err error) {
 		if err = unix.Fstat(f.fd, &st); err != nil {
 			return err
 		}
+		inherited = f.kind == unix.S_IFDIR && bequeaths(f.fd)
 		if f.special() {
 			xattrs, err = unix.Listxattr(f.path(), nil)
 		} else {
@@ -42,12 +44,12 @@ func (d *Disk) Stat(h fs.Handle) (*fspb.Attr, fs.Errno) {
 	}
 	attr := &fspb.Attr{
 		File: h, Size: uint64(st.Size), Blocks: uint64(st.Blocks), Mode: st.Mode, Links: uint32(st.Nlink),
-		Uid: st.Uid, Gid: st.Gid, Rdev: uint32(st.Rdev), HasXattrs: xattrs > 0,
+		Uid: st.Uid, Gid: st.Gid, Rdev: uint32(st.Rdev), HasXattrs: xattrs > 0, Bequeaths: inherited,
 		Atime: timeOf(st.Atim), Mtime: timeOf(st.Mtim), Ctime: timeOf(st.Ctim),
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.hidden[h] || h == fs.Root {
+	if d.hidden[h] != "" || h == fs.Root {
 		attr.Links--
 	}
 	return attr, fs.OK

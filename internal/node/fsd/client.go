@@ -70,7 +70,7 @@ func Answer(ctx context.Context, o Options) error {
 	c := &clientDaemon{daemon: d, rt: d.newRuntime()}
 	config := client.Config{
 		Runtime: c.rt, Kernel: keeper, Store: kept, Limits: client.DefaultLimits, Session: d.order.Session,
-		Broken: c.broken,
+		Broken: c.broken, SyncNames: d.order.Flags&(unix.MS_SYNCHRONOUS|unix.MS_DIRSYNC) != 0,
 	}
 	c.rt.Do(func() {
 		if session.Resumed() {

@@ -123,6 +123,7 @@ func (w *world) endServer(s *serverProcess) {
 
 // evict ends a session once its lease is over. A paused server is not told.
 func (w *world) evict(b *boot) {
+	w.nameOps = append(w.nameOps, &nameOp{verb: lose, session: b.session, began: w.step(), ended: Unended})
 	b.leaseEnd = min(b.leaseEnd, w.now+lease)
 	w.after(b.leaseEnd-w.now+w.upTo(lease), func() {
 		w.sessions = slices.DeleteFunc(w.sessions, func(other *boot) bool { return other == b })

@@ -29,7 +29,7 @@ type entry struct {
 type names map[entry]fs.Handle
 
 type inode struct {
-	mode, uid     uint32
+	mode          uint32
 	data, durable []byte
 	unflushed     []func([]byte) []byte
 	// named is the length of the journal after the last change of its names.
@@ -93,7 +93,11 @@ func (d *disk) hidden() (files []fs.Handle) {
 // mount the disk after a crash.
 func (d *disk) mount(p *process) *mounted {
 	d.mounts++
+	before := d.names()
 	d.journal = []names{d.journal[d.w.IntN(len(d.journal))]}
+	if !maps.Equal(before, d.names()) {
+		d.w.seen["lost name"]++
+	}
 	for _, h := range slices.Sorted(maps.Keys(d.inodes)) {
 		i := d.inodes[h]
 		for _, change := range i.unflushed {
@@ -136,7 +140,7 @@ func (m *mounted) Stat(h fs.Handle) (*fspb.Attr, fs.Errno) {
 	}
 	i := m.inodes[h]
 	links, _ := m.links(h)
-	return &fspb.Attr{File: h, Mode: i.mode, Uid: i.uid, Size: uint64(len(i.data)), Links: links}, fs.OK
+	return &fspb.Attr{File: h, Mode: i.mode, Size: uint64(len(i.data)), Links: links}, fs.OK
 }
 
 func (m *mounted) Lookup(dir fs.Handle, name []byte) (fs.Handle, fs.Errno) {
@@ -191,9 +195,10 @@ func (m *mounted) applyToNames(c *fspb.Change) fs.Errno {
 	}
 	switch k := c.GetKind().(type) {
 	case *fspb.Change_Create:
-		h := fs.Handle(m.w.Uint32())<<20 | fs.Handle(len(m.inodes)+1) // in no order, like real handles
-		m.inodes[h] = &inode{mode: k.Create.GetMode(), uid: k.Create.GetUid()}
-		return add(k.Create.GetName(), h)
+		if spare := k.Create.GetSpare(); spare != 0 {
+			return m.nameSpare(entry{dir, string(k.Create.GetName())}, spare, k.Create.GetMode())
+		}
+		return add(k.Create.GetName(), m.newInode(k.Create.GetMode()))
 	case *fspb.Change_Link:
 		return add(k.Link.GetName(), k.Link.GetTarget())
 	case *fspb.Change_Remove:
@@ -201,7 +206,7 @@ func (m *mounted) applyToNames(c *fspb.Change) fs.Errno {
 		if m.names()[e] == 0 {
 			return fs.ENOENT
 		}
-		m.changeNames(func(n names) { delete(n, e) }, dir)
+		m.changeNames(func(n names) { delete(n, e) }, dir, m.names()[e])
 	case *fspb.Change_Rename:
 		from := entry{dir, string(k.Rename.GetName())}
 		to := entry{k.Rename.GetNewDirectory(), string(k.Rename.GetNewName())}
@@ -214,6 +219,44 @@ func (m *mounted) applyToNames(c *fspb.Change) fs.Errno {
 			}
 		}, dir, to.dir)
 	}
+	return fs.OK
+}
+
+func (m *mounted) newInode(mode uint32) fs.Handle {
+	h := fs.Handle(m.w.Uint32())<<20 | fs.Handle(len(m.inodes)+1) // in no order, like real handles
+	m.inodes[h] = &inode{mode: mode}
+	return h
+}
+
+func spareLink(h fs.Handle) entry { return entry{name: "spare-" + hiddenLink(h).name} }
+
+func (m *mounted) MakeSpares(wanted *fspb.Spares) (made []fs.Handle, _ fs.Errno) {
+	if errno := m.enter(); errno != fs.OK {
+		return nil, errno
+	}
+	for range m.w.IntN(1 + min(int(wanted.GetCount()), 8)) {
+		h := m.newInode(fs.TypeRegular)
+		m.changeNames(func(n names) { n[spareLink(h)] = h }, h)
+		made = append(made, h)
+	}
+	return made, m.Flush(append(made, fs.Root), false)
+}
+
+func (m *mounted) IsSpare(h fs.Handle) bool { return m.names()[spareLink(h)] != 0 }
+
+func (m *mounted) nameSpare(e entry, spare fs.Handle, mode uint32) fs.Errno {
+	switch {
+	case !m.IsSpare(spare):
+		return fs.ENOENT
+	case m.names()[e] != 0:
+		return fs.EEXIST
+	}
+	m.w.seen["spare named"]++
+	m.inodes[spare].mode = mode
+	m.changeNames(func(n names) {
+		delete(n, spareLink(spare))
+		n[e] = spare
+	}, e.dir, spare)
 	return fs.OK
 }
 
@@ -246,7 +289,10 @@ func (m *mounted) Hide(h fs.Handle) fs.Errno {
 func (m *mounted) Unhide(h fs.Handle) fs.Errno {
 	errno := m.enter()
 	if errno == fs.OK {
-		m.changeNames(func(n names) { delete(n, hiddenLink(h)) })
+		m.changeNames(func(n names) {
+			delete(n, hiddenLink(h))
+			delete(n, spareLink(h))
+		})
 	}
 	return errno
 }

@@ -1,12 +1,8 @@
 package files
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/anishathalye/porcupine"
-
-	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/locks"
 )
@@ -104,91 +100,6 @@ func (w *world) judgeLog() {
 			default:
 				last = op
 			}
-		}
-	}
-}
-
-// slots is the number of names that the programs fight over.
-const slots = 4
-
-type verb int
-
-const (
-	create verb = iota
-	createToo
-	remove
-	rename
-	exchange
-	find
-)
-
-// nameOp is an operation on names. A file is known by the tag that its creator has chosen.
-type nameOp struct {
-	verb         verb
-	from, to     int
-	tag, result  uint32
-	errno        fs.Errno
-	began, ended int64
-}
-
-func (op *nameOp) String() string {
-	verbs := []string{"create", "create", "remove", "rename", "exchange", "find"}
-	return fmt.Sprintf("%s %d %d tag %d (%d..%d): error %d, tag %d",
-		verbs[op.verb], op.from, op.to, op.tag, op.began, op.ended, op.errno, op.result)
-}
-
-func (p *program) beginNames(op nameOp) *nameOp {
-	op.began, op.ended = p.w.step(), Unended
-	op.tag = uint32(op.began)
-	p.w.nameOps = append(p.w.nameOps, &op)
-	return &op
-}
-
-func (p *program) endNames(op *nameOp, errno fs.Errno, result uint32) {
-	op.errno, op.result, op.ended = errno, result, p.w.step()
-}
-
-// apply is the model of the names.
-func (op *nameOp) apply(names [slots]uint32) (_ [slots]uint32, _ fs.Errno, result uint32) {
-	creates := op.verb == create || op.verb == createToo
-	switch {
-	case creates && names[op.from] != 0:
-		return names, fs.EEXIST, 0
-	case creates:
-		names[op.from] = op.tag
-	case names[op.from] == 0, op.verb == exchange && names[op.to] == 0:
-		return names, fs.ENOENT, 0
-	case op.verb == find:
-		result = names[op.from]
-	case op.verb == remove:
-		names[op.from] = 0
-	case op.verb == exchange:
-		names[op.from], names[op.to] = names[op.to], names[op.from]
-	case op.from != op.to:
-		names[op.from], names[op.to] = 0, names[op.from]
-	}
-	return names, fs.OK, result
-}
-
-func (w *world) judgeNames() {
-	model := porcupine.Model{
-		Init: func() any { return [slots]uint32{} },
-		Step: func(state, input, _ any) (bool, any) {
-			op := input.(*nameOp)
-			names, errno, result := op.apply(state.([slots]uint32))
-			return op.ended == Unended || errno == op.errno && result == op.result, names
-		},
-	}
-	var ops []porcupine.Operation
-	for _, op := range w.nameOps {
-		if op.ended != Unended || op.verb != find {
-			ops = append(ops, porcupine.Operation{Input: op, Call: op.began, Return: op.ended})
-		}
-	}
-	if !porcupine.CheckOperations(model, ops) {
-		w.found("the names are not linearizable")
-		for _, op := range w.nameOps {
-			w.note("names", "%v", op)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func (p *program) must(what string, errno fs.Errno, allowed ...fs.Errno) {
 
 func (p *program) create(dir fs.Handle, name string, mode, tag uint32) fs.Errno {
 	return p.do(func(c *client.Client, id uint64) fs.Errno {
-		_, errno := c.Create(id, dir, &fspb.Create{Name: []byte(name), Mode: mode, Uid: tag})
+		_, errno := c.Create(id, dir, &fspb.Create{Name: []byte(name), Mode: mode | tag<<tagShift})
 		return errno
 	})
 }
@@ -174,7 +174,9 @@ func (p *program) changeName() {
 	switch op.verb {
 	case create, createToo:
 		errno = p.create(dir, name, fs.TypeRegular, op.tag)
-	case remove:
+	case syncDirectory:
+		errno = p.do(func(c *client.Client, _ uint64) fs.Errno { return c.Fsync(dir, false) })
+	case remove, removeToo:
 		errno = p.do(func(c *client.Client, id uint64) fs.Errno { return c.Remove(id, dir, name, false) })
 	case rename, exchange:
 		errno = p.do(func(c *client.Client, id uint64) fs.Errno {
@@ -191,7 +193,7 @@ func (p *program) find(slot int) *fspb.Attr {
 	op := p.beginNames(nameOp{verb: find, from: slot})
 	attr, errno := p.lookup(p.place(slot))
 	p.must("lookup", errno, fs.ENOENT)
-	p.endNames(op, errno, attr.GetUid())
+	p.endNames(op, errno, tagOf(attr))
 	return attr
 }
 
@@ -209,12 +211,18 @@ func (p *program) useName() {
 	}
 	p.must("open", errno)
 	p.w.seen["open"]++
-	p.must("write", p.write(client.Write{File: h, Data: encode(uint64(attr.GetUid()))}))
+	p.must("write", p.write(client.Write{File: h, Data: encode(uint64(tagOf(attr)))}))
+	if p.w.IntN(3) == 0 {
+		op := p.beginNames(nameOp{verb: syncFile})
+		op.tag = tagOf(attr)
+		p.must("fsync", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.Fsync(h, true) }))
+		p.endNames(op, fs.OK, 0)
+	}
 	p.sleep(p.w.upTo(1500 * time.Millisecond))
 	data, errno := p.read(h)
 	p.must("read of an open file", errno)
-	if number(data, 0) != uint64(attr.GetUid()) && p.Lease() > 0 {
-		p.w.found("%s reads %x from the open file %d", p.boot.name, data, attr.GetUid())
+	if number(data, 0) != uint64(tagOf(attr)) && p.Lease() > 0 {
+		p.w.found("%s reads %x from the open file %d", p.boot.name, data, tagOf(attr))
 	}
 	p.close(h, descriptor)
 }
@@ -251,8 +259,12 @@ func (p *program) lock() {
 	p.sleep(w.upTo(50 * time.Millisecond))
 	w.unlocked(p)
 	request = client.Lock{File: h, Lock: &fspb.Lock{Owner: p.id, Last: locks.End}}
+	began := w.step()
 	p.must("unlock", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.SetLock(request) }))
 	if lock.Kind == locks.Exclusive {
+		op := p.beginNames(nameOp{verb: unlock})
+		op.began = began
+		p.endNames(op, fs.OK, 0)
 		w.count = max(w.count, count)
 	}
 }

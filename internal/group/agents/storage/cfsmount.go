@@ -38,7 +38,7 @@ var cfsMountKind = host.Kind{
 			{Name: "BlockDevice", Kind: attr.Text, Required: true,
 				Description: "The volume: /dev/holdfast/GROUP/VOLUME. Nothing else may attach it."},
 			{Name: "MountOpt", Kind: attr.Text,
-				Description: "Options, separated by commas: ro, nosuid, nodev, noexec, nosymfollow, sync."},
+				Description: "Options, separated by commas: ro, nosuid, nodev, noexec, nosymfollow, sync, dirsync."},
 			{Name: "KillUsers", Kind: attr.Boolean, Default: "true",
 				Description: "Whether the agent ends processes that keep it from being unmounted. A clean always " +
 					"ends them."},
@@ -86,7 +86,7 @@ func cfsFlags(text string) (uintptr, error) {
 	o, err := parseMountOptions(text)
 	if err == nil && (o.flags&^known != 0 || o.data != "" && o.data != "cluster") {
 		err = fmt.Errorf("%q has an option that a cluster file system lacks; it knows ro, nosuid, nodev, noexec, "+
-			"nosymfollow and sync", text)
+			"nosymfollow, sync and dirsync", text)
 	}
 	return o.flags, err
 }

@@ -1,0 +1,102 @@
+//go:build linux
+
+package xfs
+
+import (
+	"errors"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
+
+// spareName differs from linkName, so a spare that has got its name never looks like a spare again.
+func spareName(h fs.Handle) string { return sparePrefix + linkName(h) }
+
+const sparePrefix = "spare-"
+
+// MakeSpares makes as many as space and quota allow.
+func (d *Disk) MakeSpares(wanted *fspb.Spares) (made []fs.Handle, _ fs.Errno) {
+	if d.readOnly || bequeaths(d.hiddenDir) {
+		return nil, fs.OK
+	}
+	err := as(wanted.GetUid(), wanted.GetGid(), func() error {
+		for range min(wanted.GetCount(), fs.MaxSpares) {
+			h, err := d.makeSpare()
+			if err != nil {
+				return err
+			}
+			made = append(made, h)
+		}
+		return nil
+	})
+	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+		err = nil
+	}
+	if err == nil && len(made) > 0 {
+		err = d.forceLog()
+	}
+	return made, errnoOf(err)
+}
+
+func (d *Disk) makeSpare() (fs.Handle, error) {
+	fd, err := unix.Openat(d.hiddenDir, ".", unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	defer unix.Close(fd)
+	h, err := handleAt(fd, "")
+	if err != nil {
+		return 0, err
+	}
+	if err := unix.Linkat(fd, "", d.hiddenDir, spareName(h), unix.AT_EMPTY_PATH); err != nil {
+		return 0, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.hidden[h] = spareName(h)
+	return h, nil
+}
+
+// IsSpare says whether a spare still lacks its name.
+func (d *Disk) IsSpare(h fs.Handle) bool { return d.hiddenName(h) == spareName(h) }
+
+// nameSpare gives a spare its mode and times first, so that no crash shows it without them.
+func (d *Disk) nameSpare(dir *openFile, c *fspb.Create) error {
+	h := c.GetSpare()
+	err := d.use(h, func(f *openFile) error {
+		if err := unix.Fchmod(f.fd, c.GetMode()&^unix.S_IFMT&^(c.GetUmask()&0o777)); err != nil {
+			return err
+		}
+		if _, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(f.fd), 0, 0, 0, 0, 0); errno != 0 { // futimens
+			return errno
+		}
+		return unix.Renameat2(d.hiddenDir, spareName(h), dir.fd, string(c.GetName()), unix.RENAME_NOREPLACE)
+	})
+	if err == nil {
+		d.mu.Lock()
+		delete(d.hidden, h)
+		d.mu.Unlock()
+	}
+	return err
+}
+
+// bequeaths says whether a directory may give new files more than its group: an ACL, a label, a project or a hint.
+func bequeaths(dir int) bool {
+	const getAttributes, hasAttributes = 0x801C581F, 1 << 31 // FS_IOC_FSGETXATTR
+	var a struct {
+		flags, extentSize, extents, project, cowExtentSize uint32
+		_                                                  [8]byte
+	}
+	if ioctl(dir, getAttributes, unsafe.Pointer(&a)) != nil || a.flags&^hasAttributes != 0 {
+		return true
+	}
+	for _, name := range []string{"system.posix_acl_default", "security.selinux"} {
+		if _, err := unix.Fgetxattr(dir, name, nil); err == nil {
+			return true
+		}
+	}
+	return false
+}
