@@ -124,4 +124,5 @@ func TestReboots(t *testing.T) {
 		active, standby = standby, active
 	}
 	load.verify()
+	s.stopsStrays()
 }

@@ -134,6 +134,14 @@ func (d *Findings) Directory(what, name string) {
 	}
 }
 
+// WayTo notes the directory that a service must get through to a path, which may come only with a mount.
+func (d *Findings) WayTo(path string) {
+	d.wayToMountPoint(path)
+	if filepath.IsAbs(path) && d.Provider(path) == "" {
+		d.Found = append(d.Found, UsedPath{filepath.Dir(path), unix.X_OK})
+	}
+}
+
 // wayToMountPoint notes the directory above the pending mount that brings a path. The service must get through it.
 func (d *Findings) wayToMountPoint(path string) {
 	for _, p := range d.Pending {

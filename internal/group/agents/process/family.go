@@ -22,7 +22,7 @@ var Family = host.Family{
 // protectLogins has guard stop the login sessions into which an Application's processes have moved.
 func protectLogins(p host.Place, typ string, _ map[string]string, out *guardpb.Protect) (bool, error) {
 	if typ == applicationKind.Type.GetName() && out.Cgroup != "" {
-		out.OtherCgroups = append(out.OtherCgroups, liveLogins(p.Record())...)
+		out.OtherCgroups = append(out.OtherCgroups, p.Logins()...)
 	}
 	return false, nil
 }

@@ -40,6 +40,7 @@ func protectUnit(p host.Place, typ string, a map[string]string, out *guardpb.Pro
 	ctx, cancel := context.WithTimeout(p.Host.Context(), protectTime)
 	defer cancel()
 	u := unit{h: p.Host, key: p.Key(), name: name}
+	out.OtherCgroups = append(out.OtherCgroups, p.Logins()...)
 	return true, u.withMembers(ctx, func(u unit, ctx context.Context) error {
 		dir, err := u.cgroup(ctx)
 		if err == nil && dir != "" {

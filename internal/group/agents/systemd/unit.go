@@ -43,6 +43,10 @@ var systemdUnitKind = host.Kind{
 		"A target or oneshot service includes the services that it starts and that have PartOf= or BindsTo= on it: " +
 		"the cluster monitors, stops and fences them with it, and refuses one that is enabled or has Restart=. " +
 		"It does not guard other units that the unit starts: make them resources of the group. " +
+		"A stop also kills what the unit leaves in its control group, as with KillMode=process. " +
+		"Do not use PAMName= or su: they move processes to a login session. The monitor warns of the sessions that " +
+		"it finds, and a stop and guard kill them too. It misses a su that ends between two monitors, unless that " +
+		"is in a start command or its script. " +
 		"The cluster orders the unit before its own by a drop-in under /run, " +
 		"so that a shutdown leaves its stop to the cluster. " +
 		"A resource type with an agent systemd does the same, with an attribute Unit of its own.",
@@ -100,16 +104,19 @@ func runSystemdUnit(ctx context.Context, h *host.Host, c agent.Call) agent.Resul
 	switch c.Entry {
 	case agent.Monitor:
 		r := u.monitor(ctx, c.Watch)
+		if r.State == v1.ResourceState_RESOURCE_STATE_ONLINE {
+			r.Warning = u.judgeLogins(ctx)
+		}
 		r.Log = "journalctl -u " + u.name
 		return r
 	case agent.Online:
 		err = u.online(ctx)
 	case agent.Offline:
-		if err = u.withMembers(ctx, unit.offline); err == nil {
+		if err = u.endWhole(ctx, unit.offline); err == nil {
 			return agent.Result{KilledAfter: u.killedAfter(ctx)}
 		}
 	case agent.Clean:
-		err = u.withMembers(ctx, unit.clean)
+		err = u.endWhole(ctx, unit.clean)
 	}
 	if err != nil {
 		return host.Failed(err)
@@ -258,7 +265,7 @@ func (u unit) failure(s unitState) string {
 	return why
 }
 
-func (u unit) online(ctx context.Context) error {
+func (u unit) online(ctx context.Context) (err error) {
 	s, err := u.lookUp(ctx)
 	if err != nil {
 		return err
@@ -268,6 +275,13 @@ func (u unit) online(ctx context.Context) error {
 	}
 	if err := u.fit(ctx, s); err != nil {
 		return err
+	}
+	if s.switchesUser() && u.h.Cgroup != "" {
+		end, waitErr := u.watchLogins(ctx)
+		if waitErr != nil {
+			return waitErr
+		}
+		defer func() { err = errors.Join(err, end()) }()
 	}
 	// A unit that has failed too often would be refused; how often is the cluster's business.
 	if err := buses.Of(u.h).manager(ctx, "ResetFailedUnit", u.name).Err; err != nil && !isBusError(err, "NoSuchUnit") {
