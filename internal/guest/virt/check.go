@@ -65,8 +65,39 @@ func (d *Domain) describe(flags libvirt.DomainXMLFlags) (def definition, _ error
 	if err != nil {
 		return def, err
 	}
-	err = xml.Unmarshal([]byte(text), &def)
-	return def, err
+	if err := xml.Unmarshal([]byte(text), &def); err != nil {
+		return def, err
+	}
+	for i, disk := range def.Disks {
+		if s := disk.Source; s.Pool != "" && s.File+s.Dev == "" {
+			def.Disks[i].Source.File = d.volumePath(s.Pool, s.Volume)
+		}
+	}
+	return def, nil
+}
+
+// volumePath returns the file or device of a pool's volume; empty if it has none, as on a server.
+func (d *Domain) volumePath(poolName, name string) string {
+	pool, err := d.l.StoragePoolLookupByName(poolName)
+	if err != nil {
+		return ""
+	}
+	var path string
+	if volume, err := d.l.StorageVolLookupByName(pool, name); err == nil {
+		path, _ = d.l.StorageVolGetPath(volume) // else it counts as having none
+	} else if text, err := d.l.StoragePoolGetXMLDesc(pool, 0); err == nil { // the pool may not be active yet
+		var p struct {
+			Type string `xml:"type,attr"`
+			Path string `xml:"target>path"`
+		}
+		if xml.Unmarshal([]byte(text), &p) == nil && p.Type == "dir" {
+			path = filepath.Join(p.Path, name)
+		}
+	}
+	if !filepath.IsAbs(path) {
+		return ""
+	}
+	return path
 }
 
 // Written are the files and devices that the domain's definition lets the guest write.
@@ -153,11 +184,10 @@ func (d *Domain) checkDisk(ctx context.Context, disk disk) error {
 	case source.Policy == "optional":
 		return nil
 	case source.Pool != "":
-		// Its volumes may come only with a mount of the group.
 		if _, err := d.l.StoragePoolLookupByName(source.Pool); err != nil {
 			return fmt.Errorf("libvirt on this node has no pool %s", source.Pool)
 		}
-		return nil
+		return checkFile(path)
 	case path != "" && disk.Device == "disk" && (format == "raw" || format == "qcow2"):
 		return qemu.Disk{Path: path, Format: format}.Check(ctx)
 	default:

@@ -163,6 +163,14 @@ func TestLibvirt(t *testing.T) {
 		r.Disks[disk] != qemu.DiskIdentity(disk) {
 		t.Errorf("the drill does not identify the disk that the guest writes: %+v", r)
 	}
+	a.virsh("pool-create-as", "images", "dir", "--target", filepath.Dir(disk))
+	pooled := strings.Replace(fmt.Sprintf(testDomain, linux, "/dev/null"), "<channel", `<disk type="volume">
+		<source pool="images" volume="`+filepath.Base(disk)+`"/><target dev="vdc"/></disk><channel`, 1)
+	a.check(os.WriteFile(dir+"/pooled.xml", []byte(pooled), 0o600))
+	a.virsh("define", dir+"/pooled.xml")
+	if r := a.ask(drill); r.Disks[disk] != qemu.DiskIdentity(disk) {
+		t.Errorf("the drill does not identify a disk in a pool: %+v", r)
+	}
 	a.virsh("define", dir+"/web.xml")
 	if r := a.ask(drill); r.Disks[disk] != "" || r.Disks[state.MediaKey] != disk {
 		t.Errorf("each node may have its own copy of a read-only disk, but must have one: %+v", r)

@@ -107,9 +107,11 @@ func (s Server) drill(_ context.Context, a map[string]string, d *host.Findings) 
 	}
 	d.User(a["User"])
 	d.Unchecked("its configuration and data")
-	if s.AsUser {
-		d.ReachableBy(a["User"])
+	if !s.AsUser {
+		d.Found = nil // root starts the program
 	}
+	d.WayTo(a["DataDir"])
+	d.ReachableBy(a["User"])
 }
 
 // Served is a resource of a server.
