@@ -42,7 +42,7 @@ type Disk struct {
 
 // Mount the XFS on a block device. The process's umask must be 0.
 func Mount(device string) (*Disk, error) {
-	readOnly := isReadOnly(device)
+	readOnly := IsReadOnly(device)
 	var top int
 	var err error
 	if readOnly {
@@ -84,7 +84,8 @@ func Mount(device string) (*Disk, error) {
 	return d, nil
 }
 
-func isReadOnly(device string) bool {
+// IsReadOnly says whether a block device refuses writes.
+func IsReadOnly(device string) bool {
 	fd, err := unix.Open(device, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false // the mount says what is wrong

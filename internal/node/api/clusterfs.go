@@ -65,7 +65,15 @@ func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume 
 		Node: node, MountPoint: attributes["MountPoint"], Options: attributes["MountOpt"], Group: g.GetName(),
 		Resource: r.GetName(), Session: state.SessionOf(l.GetMounted()[volume], node).GetId(), State: "away",
 	}
-	status := l.GetGroupStatus()[g.GetName()].GetNodes()[node].GetResources()[r.GetName()]
+	resources := l.GetGroupStatus()[g.GetName()].GetNodes()[node].GetResources()
+	status := resources[r.GetName()]
+	for _, name := range r.GetRequires() {
+		below := resources[name]
+		if status.GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE &&
+			below.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED {
+			status = below // it keeps the file system from being mounted
+		}
+	}
 	if state.MemberOf(l.State, node) != nil {
 		mount.Mounted = status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && mount.Session != 0
 		mount.State = strings.ToLower(strings.TrimPrefix(status.GetState().String(), "RESOURCE_STATE_"))

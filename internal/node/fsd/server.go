@@ -114,6 +114,10 @@ func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, 
 	if err != nil {
 		return nil, nil, err
 	}
+	// XFS and the clients' caches rely on a volume that nobody else changes.
+	if xfs.IsReadOnly(device) && !s.volume.isSnapshot(ctx) {
+		return nil, nil, errors.New("the volume is read-only, as at a replica's Secondary; see holdfast replica status")
+	}
 	disk, err := xfs.Mount(device)
 	if err != nil {
 		return nil, nil, err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,8 @@ type volume struct {
 	name    string
 	volumes v1.VolumeServiceClient
 	groups  v1.DiskGroupServiceClient
+	// snapshots reaches the disk group's master.
+	snapshots v1.SnapshotServiceClient
 }
 
 func newVolume(d *daemon) *volume {
@@ -30,7 +33,7 @@ func newVolume(d *daemon) *volume {
 	client := d.local("vold.sock")
 	return &volume{
 		d.Volume, v1.NewVolumeServiceClient(client, url, audit.AsAgent),
-		v1.NewDiskGroupServiceClient(client, url, audit.AsAgent),
+		v1.NewDiskGroupServiceClient(client, url, audit.AsAgent), v1.NewSnapshotServiceClient(client, url),
 	}
 }
 
@@ -54,6 +57,15 @@ func (v *volume) detach(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// isSnapshot is false also if that is not known.
+func (v *volume) isSnapshot(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, voldLimit)
+	defer cancel()
+	group, name, _ := strings.Cut(v.name, "/")
+	r, err := v.snapshots.List(ctx, connect.NewRequest(&v1.ListSnapshotsRequest{Group: group}))
+	return err == nil && slices.ContainsFunc(r.Msg.GetSnapshots(), func(s *v1.SnapshotInfo) bool { return s.Name == name })
 }
 
 // master returns the node that serves the disk group; empty: none is known.

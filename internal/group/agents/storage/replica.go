@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -54,6 +55,10 @@ var replicaPrimaryKind = host.Kind{
 			Name: "AutoTakeover", Kind: attr.Boolean, Default: "false",
 			Description: "Online takes over if the Primary is not connected. That site may only be cut off, so set " +
 				"this only for a group that people alone start.",
+		}, &v1.Attribute{
+			Name: "Shared", Kind: attr.Boolean, Default: "false",
+			Description: "It is in a parallel group, below a CFSMount. It needs the shared disk group on no certain " +
+				"node, and faults only when another site has taken over.",
 		}),
 		Limits: replicaLimits(),
 	},
@@ -73,7 +78,7 @@ type replica struct {
 // runReplica serves both types. A replica runs and has its role whether or not anybody wants that, so a record says
 // whether the resource was brought online.
 func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) agent.Result {
-	p := h.PlaceOf(c)
+	p, shared := h.PlaceOf(c), c.Attributes["Shared"] == "true"
 	switch {
 	case c.Entry == agent.Offline || c.Entry == agent.Clean:
 		if err := p.Save(host.Record{}); err != nil {
@@ -82,6 +87,8 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 		return agent.Result{}
 	case c.Entry == agent.Monitor && p.Record().Stage != host.Started:
 		return host.Found(false, false, "")
+	case c.Entry == agent.Monitor && shared:
+		return monitorSharedRole(ctx, h, c.Attributes)
 	}
 	if r, over := reachVold(ctx, h, c.Entry); over {
 		return r
@@ -89,6 +96,12 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 	r := replica{VolumeManager(h).replicas, c.Attributes["DiskGroup"], c.Attributes["Replica"]}
 	if c.Entry == agent.Monitor {
 		return r.monitor(ctx, h, c, primary)
+	}
+	if shared {
+		r.ReplicaServiceClient = VolumeManager(h).replicasAtMaster
+		if err := importShared(ctx, h, r.group); err != nil {
+			return host.Failed(err)
+		}
 	}
 	info, err := r.awaitRole(ctx, primary)
 	if err != nil {
@@ -127,6 +140,29 @@ func (r replica) monitor(ctx context.Context, h *host.Host, c agent.Call, primar
 	default:
 		return redundant(h, c, info.Conditions)
 	}
+}
+
+// monitorSharedRole must not fault while the disk group moves: that would end the mounts above it on all nodes.
+func monitorSharedRole(ctx context.Context, h *host.Host, a map[string]string) agent.Result {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	info, _ := replica{VolumeManager(h).replicasAtMaster, a["DiskGroup"], a["Replica"]}.show(ctx)
+	if info.GetRole() == "secondary" {
+		return host.Found(false, false, "site "+info.Primary+" has become the Primary")
+	}
+	return host.Found(true, false, "")
+}
+
+// importShared makes sure that some node has a shared disk group.
+func importShared(ctx context.Context, h *host.Host, group string) error {
+	if err := awaitView(ctx, h); err != nil {
+		return err
+	}
+	g, err := VolumeManager(h).Shared(ctx, group)
+	if err == nil && g.GetMaster() == "" {
+		_, err = VolumeManager(h).groups.Import(ctx, connect.NewRequest(&v1.ImportDiskGroupRequest{Group: group}))
+	}
+	return PlainError(err)
 }
 
 // awaitRole waits until the replica has read its log. A Primary must also have asked the other sites, if settled.

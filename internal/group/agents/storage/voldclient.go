@@ -25,6 +25,8 @@ type volumes struct {
 	replicas v1.ReplicaServiceClient
 	// atMaster asks as a person does: vold answers an agent itself, and passes other questions to the group's master.
 	atMaster v1.VolumeServiceClient
+	// replicasAtMaster does the same.
+	replicasAtMaster v1.ReplicaServiceClient
 }
 
 func VolumeManager(h *host.Host) volumes {
@@ -38,6 +40,7 @@ func VolumeManager(h *host.Host) volumes {
 	return volumes{
 		v1.NewDiskGroupServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url, o),
 		v1.NewReplicaServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url),
+		v1.NewReplicaServiceClient(c, url),
 	}
 }
 
