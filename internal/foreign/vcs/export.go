@@ -254,7 +254,7 @@ func (e *exporter) resource(g *v1.Group, r *v1.Resource) *cf.Object {
 }
 
 var vendorFileOf = map[string]string{"CVMCluster": "CVMTypes.cf", "CVMVolDg": "CVMTypes.cf",
-	"CVMVxconfigd": "CVMTypes.cf"}
+	"CVMVxconfigd": "CVMTypes.cf", "CFSMount": "CFSTypes.cf"}
 
 func (e *exporter) reverse(r *v1.Resource, m mapping, t *v1.ResourceType, node string) map[string]cf.Value {
 	back := &reversal{cfg: e.cfg, left: map[string]string{}, out: map[string]cf.Value{}}

@@ -84,6 +84,8 @@ var mappings = map[string]mapping{
 	"CVMVolDg": {to: "CVMVolDg", same: "CVMDiskGroup CVMVolume CVMActivation", in: diskGroupIn("CVMDiskGroup"),
 		idle: "CVMVolumeIoTest CVMDGAction CVMDeportOnOffline CVMDeactivateOnOffline ClearClone",
 		out:  func(r *reversal) { r.asList("CVMVolume") }},
+	"CFSMount": {to: "CFSMount", in: cfsMountIn, out: cfsMountOut,
+		idle: "Primary SetPrimary RemountRes ForceOff MountType AMFMountType"},
 	"RVG": {to: "Replica", same: "DiskGroup RVG=Replica", idle: "StorageDG StorageRVG StorageHostIds SRL RLinks",
 		in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, replica) }, out: nothing},
 	"RVGPrimary": {to: "ReplicaPrimary", idle: "AutoResync BunkerSyncTimeOut", in: primaryIn, out: primaryOut},
@@ -263,11 +265,23 @@ const (
 	ourVolumes   = "/dev/holdfast/"
 )
 
-func mountIn(c *conversion) {
-	c.out["BlockDevice"] = c.word("BlockDevice")
-	if volume, ok := strings.CutPrefix(c.out["BlockDevice"], theirVolumes); ok {
-		c.out["BlockDevice"] = ourVolumes + volume
+// ourDevice is the name that a volume's device has here.
+func ourDevice(device string) string {
+	if volume, ok := strings.CutPrefix(device, theirVolumes); ok {
+		return ourVolumes + volume
 	}
+	return device
+}
+
+func theirDevice(device string) string {
+	if volume, ok := strings.CutPrefix(device, ourVolumes); ok {
+		return theirVolumes + volume
+	}
+	return device
+}
+
+func mountIn(c *conversion) {
+	c.out["BlockDevice"] = ourDevice(c.word("BlockDevice"))
 	kind := c.take("FSType")
 	if c.out["FSType"] = kind.Word(); kind.Word() == "vxfs" {
 		c.out["FSType"] = "xfs"
@@ -285,11 +299,7 @@ func mountIn(c *conversion) {
 }
 
 func mountOut(r *reversal) {
-	device := r.take("BlockDevice")
-	if volume, ok := strings.CutPrefix(device, ourVolumes); ok {
-		device = theirVolumes + volume
-	}
-	r.put("BlockDevice", device)
+	r.put("BlockDevice", theirDevice(r.take("BlockDevice")))
 	r.put("FSType", r.take("FSType"))
 	if r.take("CreateMountPoint") == "true" {
 		r.put("CreateMntPt", "1")

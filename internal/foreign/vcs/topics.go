@@ -149,9 +149,6 @@ var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 		"Nothing to do"),
 	"SambaShare NetBios": warning("The resource is left out: SambaServer serves what its ConfigFile has",
 		"It added a share or a NetBIOS name to a running Samba", "Write it into that file on every node"),
-	"CFSMount": severe("Holdfast can't read VxFS. The mount is left out, and its group is frozen",
-		"All nodes mounted one VxFS at once",
-		"Make a file system with holdfast fs create, and copy the files. Then run holdfast group unfreeze"),
 	"Oracle Netlsnr ASMInst ASMDG": severe("Holdfast has no agent for Oracle. The resource is left out, and its "+
 		"group is frozen", "A compiled agent of VCS ran the database, its listener or ASM",
 		"Use the OCF agents oracle, oralsnr and oraasm, as in holdfast type import-ocf heartbeat:oracle. "+

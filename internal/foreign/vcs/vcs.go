@@ -56,6 +56,7 @@ func Import(files []source.File, o foreign.Options) *foreign.Result {
 			im.group(g)
 		}
 	}
+	im.clusterFileSystems()
 	return im.Finish()
 }
 
