@@ -181,6 +181,20 @@ groups:
         annotations:
           summary: "The {{ $labels.kind }} of {{ $labels.volume }} makes no progress"
           description: "Run holdfast task list."
+      - alert: HoldfastFileSystemWaiting
+        expr: max by (job, volume) (holdfast_fs_waiting) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Programs on all nodes wait for the file system {{ $labels.volume }}"
+          description: "Run holdfast fs show {{ $labels.volume }} and holdfast volume show {{ $labels.volume }}."
+      - alert: HoldfastFileSystemImpaired
+        expr: holdfast_fs_impaired_here == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mount of {{ $labels.volume }} on {{ $labels.instance }} is impaired"
+          description: "Run holdfast fs show {{ $labels.volume }}."
       - alert: HoldfastReplicaFailed
         expr: holdfast_replica_failed == 1
         for: 1m

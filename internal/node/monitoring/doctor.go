@@ -99,6 +99,9 @@ func (s *survey) examine(e *examination) {
 		e.check("links", "no link is down or loses heartbeats", s.checkLinks)
 		e.check("groups", "no group is faulted on any node", s.checkGroups)
 	}
+	if len(s.fileSystems) > 0 && s.status.GetSource().GetQuorum() {
+		e.check("fs", s.servers(), s.checkFileSystems)
+	}
 	if len(s.diskGroups) > 0 {
 		e.check("storage", "no disk or copy is missing", s.checkStorage)
 	}

@@ -84,6 +84,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	if s.status.GetSource().GetQuorum() { // what a node last knew would look like the present
 		s.groupMetrics(all)
+		s.clusterFSMetrics(all)
 	}
 	s.volumeMetrics(all)
 	s.snapshotMetrics(all)

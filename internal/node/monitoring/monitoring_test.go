@@ -54,6 +54,13 @@ func sample(broken bool, minutes int64) *survey {
 		{Node: "n1", Status: &v1.ResourceStatus{Restarts: uint32(bad)}},
 		{Node: "n2", Status: &v1.ResourceStatus{Restarts: 9}},
 	}}}
+	home := &v1.ClusterFS{Volume: "dg/home", Server: "n1", Mounts: []*v1.ClusterFSMount{{Node: "n1", Mounted: true}}}
+	s.fileSystems = []*v1.ClusterFS{home}
+	if broken {
+		home.Mounts[0].Message = "programs wait"
+		home.Mounts = append(home.Mounts, &v1.ClusterFSMount{Node: "n2", State: "faulted"})
+		s.fileSystems = append(s.fileSystems, &v1.ClusterFS{Volume: "dg/log", Server: "n1"})
+	}
 	s.notifiers = []*v1.NotifierStatus{{Pending: uint64(bad)}}
 	s.diskGroups = []*v1.DiskGroupInfo{{Name: "dg", Disks: 2, DisksMissing: int32(min(bad, 1))}}
 	s.volumes = append(s.volumes,
@@ -246,9 +253,9 @@ func TestAStrayPacketIsNoLink(t *testing.T) {
 
 func TestDoctor(t *testing.T) {
 	for broken, want := range map[bool]string{
-		false: "daemons ok; cluster ok; links ok; groups ok; storage ok; replicas ok; ",
+		false: "daemons ok; cluster ok; links ok; groups ok; fs ok; storage ok; replicas ok; ",
 		true: "daemons failed; cluster failed; cluster warning; cluster warning; cluster warning; links warning; " +
-			"groups warning; storage warning; storage failed; storage warning; " +
+			"groups warning; fs warning; fs failed; fs failed; storage warning; storage failed; storage warning; " +
 			"replicas warning; replicas warning; replicas warning; replicas failed; replicas failed; replicas failed; ",
 	} {
 		e, got := &examination{}, ""

@@ -43,6 +43,8 @@ type survey struct {
 	resources []*v1.ResourceInfo
 	notifiers []*v1.NotifierStatus
 
+	fileSystems []*v1.ClusterFS
+
 	diskGroups []*v1.DiskGroupInfo
 	volumes    []*v1.VolumeInfo
 	snapshots  *v1.ListSnapshotsResponse
@@ -108,6 +110,9 @@ func (s *survey) askClusterd(c *session, h *http.Client, url string) {
 	s.links = ask(c, v1.NewLinkServiceClient(h, url).List, &v1.ListLinksRequest{}).GetLinks()
 	s.resources = ask(c, v1.NewResourceServiceClient(h, url).List, &v1.ListResourcesRequest{}).GetResources()
 	s.notifiers = ask(c, v1.NewNotifierServiceClient(h, url).List, &v1.ListNotifiersRequest{Here: true}).GetNotifiers()
+	if slices.ContainsFunc(s.resources, isClusterMount) { // an older clusterd does not know the question
+		s.fileSystems = ask(c, v1.NewClusterFSServiceClient(h, url).List, &v1.ListClusterFSRequest{}).GetFileSystems()
+	}
 }
 
 func (s *survey) askVold(c *session, h *http.Client, url string) {

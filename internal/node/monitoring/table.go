@@ -57,6 +57,13 @@ var table = []section{
 		{"resource_restarts", "Restarts in place within confInterval."},
 		{"resource_monitor_seconds", "Average time of recent monitors."},
 	}},
+	{"Cluster file systems", "Only nodes with a quorum report these. Each is named by its volume.", "volume", []metric{
+		{"fs_mounts", "Nodes that mount it."},
+		{"fs_mounted_here", "1 if this node mounts it."},
+		{"fs_served_here", "1 if this node serves it."},
+		{"fs_waiting", "1 if programs on all nodes wait for a server. The disk group's master adds a failed volume."},
+		{"fs_impaired_here", "1 if programs on this node wait, can't reach the mount, or have lost writes."},
+	}},
 	{"Links", "From this node to each peer. Counters start anew with guard.", "peer link", []metric{
 		{"link_up", "1 if heartbeats pass both ways without trouble."},
 		{"link_round_trip_seconds", "99th percentile of recent round trips."},
