@@ -44,6 +44,7 @@ func (s *explainServer) Group(ctx context.Context, req *connect.Request[v1.Expla
 		resp.Source.Note += "; " + why
 	}
 	resp.Holds = l.groupInfo(g).GetHolds()
+	l.explainFSOfGroup(resp)
 	return connect.NewResponse(resp), nil
 }
 
@@ -69,8 +70,10 @@ func (s *explainServer) Resource(ctx context.Context, req *connect.Request[v1.Ex
 		said = append(said, stateWord(one.GetStatus().GetState())+" on "+n)
 	}
 	resp.Summary = fmt.Sprintf("%s (%s, group %s) is %s", r.GetName(), r.GetType(), g.GetName(), strings.Join(said, ", "))
+	volumes := l.explainFSOfResource(resp)
 	resp.Events = l.latest(func(e *v1.Event) bool {
-		return e.GetResource() == r.GetName() && (m.GetNode() == "" || e.GetNode() == m.GetNode())
+		own := e.GetResource() == r.GetName() || aboutFS(e, volumes)
+		return own && (m.GetNode() == "" || e.GetNode() == m.GetNode())
 	})
 	for _, d := range slices.Backward(l.GetDecisions()) {
 		if d.GetGroup() == g.GetName() && len(resp.Decisions) < explainDecisions {

@@ -34,6 +34,7 @@ func (s *explainServer) Node(ctx context.Context, req *connect.Request[v1.Explai
 	info := l.nodeInfo(n)
 	resp := &v1.ExplainNodeResponse{Source: l.source(), Node: name, Holds: info.GetHolds(), Load: info.GetLoad()}
 	resp.Summary, resp.Reasons = l.whyNode(info)
+	resp.Reasons = append(resp.Reasons, l.servedBy(name)...)
 	env := s.env(l)
 	for _, forecast := range planner.Forecasts(l.State, env) {
 		g := l.GetGroups()[forecast.GetGroup()]
@@ -141,7 +142,7 @@ func (l *look) ifLost(env planner.Env, node string) (out []string) {
 			out = append(out, fmt.Sprintf("%s would go to %s", g.GetGroup(), g.GetAfter()))
 		}
 	}
-	return append(out, sim.GetVerdict())
+	return append(out, sim.GetVerdict()+l.fsForecast(sim.GetGroups(), l.soleCopiesOn(node)))
 }
 
 // How far from an event its causes and consequences are looked for.
@@ -205,7 +206,7 @@ func (l *look) around(e *v1.Event, d *v1.Decision, near []*v1.Event, until int64
 			// Somebody has taken the matter over, and what was committed with that is told before it.
 			after = slices.DeleteFunc(after, func(a *v1.Event) bool { return a.GetTimeMs() == o.GetTimeMs() })
 			return last(before), after[:min(len(after), explainEvents)]
-		case asked(o), d != nil && o.GetDecision() == d.GetNumber():
+		case asked(o), d != nil && o.GetDecision() == d.GetNumber(), changesServer(o, e), changesServer(e, o):
 			related = true
 		case e.GetGroup() == "":
 			related = e.GetNode() != "" && o.GetNode() == e.GetNode() && o.GetGroup() == "" || later && d != nil && o.GetGroup() == d.GetGroup()

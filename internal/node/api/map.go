@@ -31,6 +31,7 @@ func (s *mapServer) Show(ctx context.Context, req *connect.Request[v1.ShowMapReq
 	}
 	l.State = secret.Hide(l.State) // attributes become plain text below
 	f.Nodes = l.nodeInfos()
+	f.ClusterFileSystems = l.clusterFileSystems()
 	for _, g := range sortedValues(l.GetGroups()) {
 		one := servicemap.Group{Config: g, Info: l.groupInfo(g)}
 		for _, r := range g.GetResources() {

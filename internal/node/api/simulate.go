@@ -29,7 +29,8 @@ func (s *simulateServer) Simulate(ctx context.Context, req *connect.Request[v1.S
 	if slices.ContainsFunc(req.Msg.GetSteps(), func(st *v1.SimulateStep) bool { return st.GetApply() != nil }) {
 		l.hideFromUsers(ctx)
 	}
-	resp, err := simulate(ctx, l, s.env(l), req.Msg)
+	storage, _ := s.b.(StorageBackend)
+	resp, err := simulate(ctx, l, s.env(l), storage, req.Msg)
 	if err != nil {
 		return nil, err
 	}
@@ -42,10 +43,13 @@ func (s *simulateServer) Simulate(ctx context.Context, req *connect.Request[v1.S
 func Simulate(s *statepb.State, now time.Time, req *v1.SimulateRequest) (*v1.SimulateResponse, error) {
 	l := &look{State: s, local: &Local{}, now: now}
 	env := planner.Env{Seeded: true, ClockMs: s.GetClockMs(), NowMs: now.UnixMilli()}
-	return simulate(context.Background(), l, env, req)
+	return simulate(context.Background(), l, env, nil, req)
 }
 
-func simulate(ctx context.Context, l *look, env planner.Env, req *v1.SimulateRequest) (*v1.SimulateResponse, error) {
+// simulate asks storage, if there is one, where the copies of volumes are.
+func simulate(ctx context.Context, l *look, env planner.Env, storage StorageBackend, req *v1.SimulateRequest) (
+	*v1.SimulateResponse, error,
+) {
 	steps := req.GetSteps()
 	if len(steps) == 0 || len(steps) > maxSteps {
 		return nil, fail(CodeBadRequest, "", "a simulation has 1 to %d steps, not %d", maxSteps, len(steps))
@@ -72,6 +76,10 @@ func simulate(ctx context.Context, l *look, env planner.Env, req *v1.SimulateReq
 		return cfg, err
 	}
 	resp := planner.SimulateWith(ctx, l.State, env, req, merge)
+	if resp == nil {
+		return nil, ctx.Err()
+	}
+	resp.Verdict += l.fsForecast(resp.GetGroups(), l.volumesLostWith(ctx, storage, l.goneAfter(steps)))
 	sourcesLive := !slices.ContainsFunc(steps, func(st *v1.SimulateStep) bool { return st.GetFailNodes() != nil })
 	for _, why := range l.doubts(resp.GetGroups(), sourcesLive) {
 		resp.Verdict += "; but " + why

@@ -25,6 +25,8 @@ type Facts struct {
 	Nodes   []*v1.NodeInfo
 	Groups  []Group
 	Storage Storage
+	// ClusterFileSystems are those that the groups mount.
+	ClusterFileSystems []*v1.ClusterFS
 	// Stranded returns the groups that would be online nowhere without a node, for lack of quorum or of a place.
 	Stranded func(node string) []string
 }
@@ -51,6 +53,8 @@ type part struct {
 	users   []*part
 	// mountPoint of a file system.
 	mountPoint string
+	// clusterFS is set for a cluster file system.
+	clusterFS *v1.ClusterFS
 	// auxiliary: a snapshot, or a volume that holds data of snapshots.
 	auxiliary bool
 	// active are the nodes that run a group.
@@ -63,6 +67,8 @@ type graph struct {
 	Facts
 	parts []*part
 	byID  map[string]*part
+	// clusterMounts are the parts that are cluster file systems.
+	clusterMounts []*part
 }
 
 // part returns the part of this name, which is new and unknown at first.
@@ -101,6 +107,7 @@ func Build(f Facts, target string) (*v1.ShowMapResponse, *NotFound) {
 	g := &graph{Facts: f, byID: map[string]*part{}}
 	g.addNodes()
 	g.addStorage()
+	g.addClusterFileSystems()
 	g.addGroups()
 	m := &v1.ShowMapResponse{Gaps: f.Storage.Gaps}
 	above, below := map[*part]bool{}, map[*part]bool{}
@@ -187,19 +194,10 @@ const (
 // loss follows the loss of one part upwards. What has failed already counts, so the last copy stops its volume.
 func (g *graph) loss(lost *part) *v1.MapLoss {
 	hit := map[string]effect{}
-	var spread func(*part, effect)
-	spread = func(p *part, e effect) {
-		if p.works() && e > hit[p.Id] {
-			hit[p.Id] = e
-			for _, user := range p.users {
-				spread(user, g.effectOn(user, lost, hit))
-			}
-		}
-	}
-	spread(lost, stops)
+	g.spread(lost, stops, lost, hit)
 	if lost.Kind == "node" && lost.works() {
 		for _, name := range g.Stranded(lost.Name) {
-			spread(g.byID["group:"+name], stops)
+			g.spread(g.byID["group:"+name], stops, lost, hit)
 		}
 	}
 	loss := &v1.MapLoss{}
@@ -210,6 +208,16 @@ func (g *graph) loss(lost *part) *v1.MapLoss {
 		}
 	}
 	return loss
+}
+
+// spread notes an effect on a part in hit, and what follows for its users.
+func (g *graph) spread(p *part, e effect, lost *part, hit map[string]effect) {
+	if p.works() && e > hit[p.Id] {
+		hit[p.Id] = e
+		for _, user := range p.users {
+			g.spread(user, g.effectOn(user, lost, hit), lost, hit)
+		}
+	}
 }
 
 func (g *graph) effectOn(p, lost *part, hit map[string]effect) (worst effect) {
@@ -234,7 +242,7 @@ func (g *graph) effectOn(p, lost *part, hit map[string]effect) (worst effect) {
 			return max(worst, moves)
 		}
 	case "resource", "guest", "filesystem", "diskgroup": // unlike data, these can be started anew
-		if places > len(p.active) {
+		if places > len(p.active) && lost.clusterFS == nil { // that one is the same on all nodes
 			return min(worst, moves)
 		}
 	}

@@ -61,7 +61,7 @@ func (g *graph) addGroups() {
 
 var resourceKinds = map[string]string{
 	"Container": "guest", "VirtualMachine": "guest", "Libvirt": "guest", "Mount": "filesystem",
-	"ocf-Filesystem": "filesystem", "DiskGroup": "diskgroup", "CVMVolDg": "diskgroup",
+	"ocf-Filesystem": "filesystem", "DiskGroup": "diskgroup", "CVMVolDg": "diskgroup", "CFSMount": "filesystem",
 }
 
 func (g *graph) addResources(group *part, x Group) {
@@ -82,6 +82,9 @@ func (g *graph) addResources(group *part, x Group) {
 		if p.Detail = strings.TrimSpace(r.Type + " " + what); p.Kind == "filesystem" {
 			p.mountPoint = cmp.Or(a["MountPoint"], a["directory"])
 			p.Detail = cmp.Or(a["FSType"], a["fstype"]) + " at " + p.mountPoint
+		}
+		if p.clusterFS != nil {
+			g.describeClusterFS(p)
 		}
 	}
 	// A critical resource speaks for those that it requires.
@@ -180,7 +183,7 @@ func (g *graph) linkStorage(p *part, a map[string]string, siblings []*part) {
 		p.needs(1, g.volume(name))
 	}
 	for _, name := range files {
-		if in := holders(siblings, name); len(in) > 0 && in[0] != p {
+		if in := holders(slices.Concat(siblings, g.clusterMounts), name); len(in) > 0 && in[0] != p {
 			p.needs(1, in[0])
 		} else if !volumeDevice.MatchString(name) {
 			device := g.part("device", name)

@@ -1,0 +1,163 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/node/servicemap"
+)
+
+// This file predicts what happens to cluster file systems. The planner can't: their groups stay online while programs
+// wait. Simulations, dry runs and explanations all ask here.
+
+// mostNamed is how many file systems or groups a sentence names.
+const mostNamed = 8
+
+// An fsEffect is what a change does to the programs of the nodes that still mount a file system.
+type fsEffect int
+
+const (
+	fsGoesOn fsEffect = iota
+	// fsPauses until another node serves it.
+	fsPauses
+	// fsWaits until a copy of its volume is back.
+	fsWaits
+)
+
+// effectOn a file system if only some nodes go on mounting it, and some volumes are lost.
+func effectOn(fs *v1.ClusterFS, stays func(*v1.ClusterFSMount) bool, lostVolumes []string) fsEffect {
+	left := mountingNodes(fs, stays)
+	switch {
+	case len(left) == 0:
+		return fsGoesOn // nobody is left to wait
+	case slices.Contains(lostVolumes, fs.GetVolume()):
+		return fsWaits
+	case !slices.Contains(left, fs.GetServer()):
+		return fsPauses
+	}
+	return fsGoesOn
+}
+
+// mountingNodes are the nodes of some of the mounts that have a session.
+func mountingNodes(fs *v1.ClusterFS, wanted func(*v1.ClusterFSMount) bool) (nodes []string) {
+	for _, m := range fs.GetMounts() {
+		if m.GetSession() != 0 && wanted(m) && !slices.Contains(nodes, m.GetNode()) {
+			nodes = append(nodes, m.GetNode())
+		}
+	}
+	return nodes
+}
+
+// soleCopiesOn returns the volumes whose only complete copy is on one of some nodes.
+func (l *look) soleCopiesOn(nodes ...string) (volumes []string) {
+	for _, node := range nodes {
+		if names, _ := state.SoleCopies(l.State, node); names != "" {
+			volumes = append(volumes, strings.Split(names, ", ")...)
+		}
+	}
+	return volumes
+}
+
+// volumesLostWith some nodes. The state knows only of single copies, so the volume manager tells what several take.
+func (l *look) volumesLostWith(ctx context.Context, storage StorageBackend, nodes []string) []string {
+	lost := l.soleCopiesOn(nodes...)
+	if len(nodes) < 2 || storage == nil || len(l.GetMounted()) == 0 {
+		return lost
+	}
+	facts := servicemap.Facts{Nodes: l.nodeInfos(), Storage: storage.Storage(ctx)}
+	return append(lost, servicemap.VolumesLostWith(facts, nodes)...)
+}
+
+// goneAfter returns the members that are away at the end of some steps.
+func (l *look) goneAfter(steps []*v1.SimulateStep) (nodes []string) {
+	for _, st := range steps {
+		nodes = append(nodes, st.GetFailNodes().GetNodes()...)
+		if node := st.GetStopNode().GetNode(); state.AwaitsCopy(l.State, node) == "" { // else the stop waits
+			nodes = append(nodes, node)
+		}
+		nodes = slices.DeleteFunc(nodes, func(node string) bool {
+			return node == st.GetJoinNode() || state.MemberOf(l.State, node) == nil
+		})
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// fsForecast continues a simulation's verdict with what it does to cluster file systems.
+func (l *look) fsForecast(groups []*v1.SimulatedGroup, lostVolumes []string) (text string) {
+	after := map[string][]string{}
+	for _, g := range groups {
+		if g.GetAfter() != "" {
+			after[g.GetGroup()] = strings.Split(g.GetAfter(), ", ")
+		}
+	}
+	stays := func(m *v1.ClusterFSMount) bool { return slices.Contains(after[m.GetGroup()], m.GetNode()) }
+	volumes, users := map[fsEffect][]string{}, map[fsEffect][]string{}
+	for _, fs := range l.clusterFileSystems() {
+		effect := effectOn(fs, stays, lostVolumes)
+		volumes[effect] = append(volumes[effect], fs.GetVolume())
+		for _, user := range l.usersOf(fs) {
+			if len(after[user]) > 0 && !slices.Contains(users[effect], user) {
+				users[effect] = append(users[effect], user)
+			}
+		}
+	}
+	for _, effect := range []fsEffect{fsWaits, fsPauses} {
+		if len(volumes[effect]) == 0 {
+			continue
+		}
+		text += "; " + effect.words(volumes[effect])
+		if len(users[effect]) > 0 {
+			text += ", which holds up " + human.ShortList(users[effect], mostNamed)
+		}
+	}
+	return text
+}
+
+func (e fsEffect) words(volumes []string) string {
+	subject := plural(volumes, "file system ", "file systems ") + human.ShortList(volumes, mostNamed)
+	if e == fsWaits {
+		return fmt.Sprintf("%s %s until a complete copy is back", subject, plural(volumes, "waits", "wait"))
+	}
+	return fmt.Sprintf("%s %s until another node serves %s", subject, plural(volumes, "pauses", "pause"),
+		plural(volumes, "it", "them"))
+}
+
+// mountingGroups are those that have a mount of a file system.
+func mountingGroups(fs *v1.ClusterFS) (groups []string) {
+	for _, m := range fs.GetMounts() {
+		if !slices.Contains(groups, m.GetGroup()) {
+			groups = append(groups, m.GetGroup())
+		}
+	}
+	return groups
+}
+
+// usersOf a file system are the groups that depend on its groups, also through others. A group that mounts it beside
+// resources that need the mount is one too.
+func (l *look) usersOf(fs *v1.ClusterFS) (users []string) {
+	for _, m := range fs.GetMounts() {
+		needsIt := func(r *v1.Resource) bool { return slices.Contains(r.GetRequires(), m.GetResource()) }
+		if slices.ContainsFunc(l.GetGroups()[m.GetGroup()].GetResources(), needsIt) {
+			users = append(users, m.GetGroup())
+		}
+	}
+	reached := mountingGroups(fs)
+	for i := 0; i < len(reached); i++ {
+		needsIt := func(d *v1.GroupDependency) bool {
+			return d.GetGroup() == reached[i] && d.GetCategory() != v1.GroupDependency_OFFLINE
+		}
+		for name, g := range l.GetGroups() {
+			if slices.ContainsFunc(g.GetDependsOn(), needsIt) && !slices.Contains(reached, name) {
+				reached, users = append(reached, name), append(users, name)
+			}
+		}
+	}
+	slices.Sort(users)
+	return slices.Compact(users)
+}
