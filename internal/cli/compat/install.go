@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
-var compatProducts = []string{"vcs", "vxvm", "serviceguard", "pacemaker"}
+var compatProducts = []string{"vcs", "vxvm", "cfs", "serviceguard", "pacemaker"}
 
 // compatNames are the commands of a product.
 func compatNames(product string) (names []string) {

@@ -3,6 +3,7 @@ package compat
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-ha/holdfast/internal/cli/compat/cfs"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/pacemaker"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/serviceguard"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
@@ -19,6 +20,7 @@ type product struct {
 func Products() []product {
 	return []product{
 		{"vcs", "Veritas Cluster Server", vcs.Tools()},
+		{"cfs", "Veritas Cluster File System", cfs.Tools()},
 		{"serviceguard", "Serviceguard", serviceguard.Tools()},
 		{"pacemaker", "Pacemaker", pacemaker.Tools()},
 	}

@@ -100,7 +100,7 @@ var folders = []folder{
 			"replicacmd fscmd",
 			"groupcmd",
 			"clustercmd",
-			"setupcmd upgradecmd topcmd compat/vcs compat/serviceguard compat/pacemaker compat/vxvm",
+			"setupcmd upgradecmd topcmd compat/vcs compat/serviceguard compat/pacemaker compat/vxvm compat/cfs",
 			"compat",
 			".",
 		}},

@@ -1,0 +1,2 @@
+// Package cfs has the commands of Veritas Cluster File System.
+package cfs
