@@ -20,6 +20,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat"
+	"github.com/holdfast-ha/holdfast/internal/cli/compat/cfs"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/pacemaker"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/vcs"
@@ -144,6 +145,11 @@ func TestCompatCommands(t *testing.T) {
 	for _, tool := range compat.CompatTools() {
 		for _, f := range tool.Forms {
 			unused[tool.Usage(&f)] = true
+		}
+	}
+	for _, tool := range cfs.Tools() { // they need real volumes: see TestClusterFSForAdministrators in the lab
+		for _, f := range tool.Forms {
+			delete(unused, tool.Usage(&f))
 		}
 	}
 	delete(unused, "hastatus [-group GROUP]...") // these have tests of their own

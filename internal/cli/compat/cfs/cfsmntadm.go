@@ -13,6 +13,8 @@ import (
 func cfsmntadm() tool.Command {
 	return tool.Command{Name: "cfsmntadm", Short: "Configure cluster file systems", Native: "fs",
 		Forms: []tool.Form{
+			tool.NewForm("add ckpt NAME MOUNT_POINT DIRECTORY NODE=OPTIONS...", "fs checkpoint mount",
+				changes((*site).addCheckpointMount)),
 			tool.NewForm("add DISK_GROUP VOLUME MOUNT_POINT [GROUP] NODE=OPTIONS...", "fs create --adopt",
 				changes((*site).addMount)),
 			tool.NewForm("delete MOUNT_POINT", "fs delete --keep-volume", changes((*site).deleteMount)),
@@ -29,9 +31,9 @@ func cfsmntadm() tool.Command {
 
 // addMount configures a file system, and leaves it unmounted as the original does.
 func (s *site) addMount() error {
-	if kind := s.Operand(0); (kind == "ckpt" || kind == "snapshot") && strings.HasPrefix(s.Operand(3), "/") {
-		return kit.Usage("cfsmntadm: add %s is not supported", kind).
-			Then("take one with fsckptadm create, and run: holdfast fs checkpoint mount FS NAME --mount DIRECTORY")
+	if s.Operand(0) == "snapshot" && strings.HasPrefix(s.Operand(3), "/") {
+		return kit.Usage("cfsmntadm: add snapshot is not supported").
+			Then("take a checkpoint with fsckptadm create, and mount it with cfsmntadm add ckpt")
 	}
 	volume, point, group, words := s.Operand(0)+"/"+s.Operand(1), s.Operand(2), "", s.Operands[3:]
 	if len(words) > 1 && !strings.Contains(words[0], "=") {
