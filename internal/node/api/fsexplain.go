@@ -20,6 +20,8 @@ func whoServes(fs *v1.ClusterFS) string {
 		return fmt.Sprintf("programs wait for file system %s: %s", fs.GetVolume(), fs.GetTrouble())
 	case len(nodes) == 0:
 		return ""
+	case fs.GetServer() == "":
+		return fmt.Sprintf("file system %s is mounted on %s", fs.GetVolume(), human.List(nodes))
 	}
 	return fmt.Sprintf("%s serves file system %s to %s", fs.GetServer(), fs.GetVolume(), human.List(nodes))
 }

@@ -37,7 +37,7 @@ func effectOn(fs *v1.ClusterFS, stays func(*v1.ClusterFSMount) bool, lostVolumes
 		return fsGoesOn // nobody is left to wait
 	case slices.Contains(lostVolumes, fs.GetVolume()):
 		return fsWaits
-	case !slices.Contains(left, fs.GetServer()):
+	case fs.GetServer() != "" && !slices.Contains(left, fs.GetServer()):
 		return fsPauses
 	}
 	return fsGoesOn

@@ -10,6 +10,10 @@ import (
 
 func isClusterMount(r *v1.ResourceInfo) bool { return r.GetResource().GetType() == clusterfs.MountType }
 
+func isMounted(fs *v1.ClusterFS) bool {
+	return slices.ContainsFunc(fs.GetMounts(), (*v1.ClusterFSMount).GetMounted)
+}
+
 func (s *survey) clusterFSMetrics(all samples) {
 	self := s.status.GetSource().GetNode()
 	for _, fs := range s.fileSystems {
@@ -34,7 +38,7 @@ func (s *survey) whyWaiting(fs *v1.ClusterFS) string {
 	failed := func(v *v1.VolumeInfo) bool {
 		return v.GetGroup()+"/"+v.GetName() == fs.GetVolume() && v.GetState() == v1.VolumeState_VOLUME_STATE_FAILED
 	}
-	if fs.GetServer() != "" && slices.ContainsFunc(s.volumes, failed) {
+	if isMounted(fs) && slices.ContainsFunc(s.volumes, failed) {
 		return "its volume has failed"
 	}
 	return fs.GetTrouble()
@@ -44,10 +48,13 @@ func (s *survey) whyWaiting(fs *v1.ClusterFS) string {
 func (s *survey) servers() string {
 	var parts []string
 	for _, fs := range s.fileSystems {
-		if fs.GetServer() == "" {
-			parts = append(parts, fs.GetVolume()+" is unmounted")
-		} else {
+		switch {
+		case fs.GetServer() != "":
 			parts = append(parts, fs.GetServer()+" serves "+fs.GetVolume())
+		case isMounted(fs):
+			parts = append(parts, fs.GetVolume()+" is mounted")
+		default:
+			parts = append(parts, fs.GetVolume()+" is unmounted")
 		}
 	}
 	return strings.Join(parts, ", ")

@@ -59,7 +59,7 @@ func sample(broken bool, minutes int64) *survey {
 	if broken {
 		home.Mounts[0].Message = "programs wait"
 		home.Mounts = append(home.Mounts, &v1.ClusterFSMount{Node: "n2", State: "faulted"})
-		s.fileSystems = append(s.fileSystems, &v1.ClusterFS{Volume: "dg/log", Server: "n1"})
+		s.fileSystems = append(s.fileSystems, &v1.ClusterFS{Volume: "dg/log", Server: "n1", Mounts: home.Mounts})
 	}
 	s.notifiers = []*v1.NotifierStatus{{Pending: uint64(bad)}}
 	s.diskGroups = []*v1.DiskGroupInfo{{Name: "dg", Disks: 2, DisksMissing: int32(min(bad, 1))}}

@@ -61,7 +61,14 @@ func (g *graph) addGroups() {
 
 var resourceKinds = map[string]string{
 	"Container": "guest", "VirtualMachine": "guest", "Libvirt": "guest", "Mount": "filesystem",
-	"ocf-Filesystem": "filesystem", "DiskGroup": "diskgroup", "CVMVolDg": "diskgroup", "CFSMount": "filesystem",
+	"ocf-Filesystem": "filesystem", "DiskGroup": "diskgroup", "CVMVolDg": "diskgroup",
+}
+
+func (g *graph) kindOf(r *v1.Resource) string {
+	if slices.ContainsFunc(g.clusterMounts, func(p *part) bool { return p.Name == r.Name }) {
+		return "filesystem"
+	}
+	return cmp.Or(resourceKinds[r.Type], "resource")
 }
 
 func (g *graph) addResources(group *part, x Group) {
@@ -69,7 +76,7 @@ func (g *graph) addResources(group *part, x Group) {
 	var own []*part
 	for _, info := range x.Resources {
 		r, on := info.Resource, tellingNode(info, group.active)
-		p, a := g.part(cmp.Or(resourceKinds[r.Type], "resource"), r.Name), map[string]string{}
+		p, a := g.part(g.kindOf(r), r.Name), map[string]string{}
 		maps.Copy(a, r.Attributes)
 		maps.Copy(a, r.NodeAttributes[on.GetNode()].GetValues())
 		maps.Copy(a, on.GetStatus().GetAttributes()) // those with which it was started
