@@ -98,6 +98,9 @@ func setOptions(r *v1.Resource, node, options string) {
 
 // mount on the chosen nodes that are there, and show the result.
 func (r run) mount(ctx context.Context, only []string) error {
+	if err := r.awaitProbes(ctx, only); err != nil {
+		return err
+	}
 	err := r.onEach(ctx, only, "mounted", func(m *v1.ClusterFSMount) (*v1.Operation, error) {
 		if m.GetState() == "faulted" {
 			clear := &v1.ClearGroupRequest{Group: m.GetGroup(), Node: m.GetNode()}
