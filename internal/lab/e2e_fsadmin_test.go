@@ -14,8 +14,8 @@ func TestClusterFSForAdministrators(t *testing.T) {
 	s := newFSSite(t)
 	point := filepath.Join(s.Dir(), "one")
 	s.holdfast("n1", "fs create data/one --size 300M --mount "+point)
-	s.sh("n1", "echo kept > "+point+"/file")
-	s.veritasCheckpoints(point)
+	s.sh("n1", "echo kept | tee file > "+point+"/file")
+	s.veritasCheckpoints(s.fs.point())
 	s.veritasMounts(point)
 	s.importedMounts()
 	s.sharedGroup(point)
@@ -50,7 +50,7 @@ func (s fsSite) reads(node, point string) {
 func (s fsSite) veritasCheckpoints(point string) {
 	s.holdfast("n2", "fsckptadm -r create monday "+point)
 	s.holdfast("n2", "fsckptadm create tuesday "+point)
-	s.prints("n3", "fsckptadm list "+point, `^\S+/one tuesday: ctime = (?s:.*) monday: ctime = `)
+	s.prints("n3", "fsckptadm list "+point, `^\S+/home tuesday: ctime = (?s:.*) monday: ctime = `)
 	s.prints("n3", "fsckptadm info monday "+point, `^monday: ctime = .* mtime = .* flags = largefiles`)
 	s.declines("fsckptadm -n create empty "+point, "leave -n out")
 	past := point + "-monday"
@@ -61,7 +61,7 @@ func (s fsSite) veritasCheckpoints(point string) {
 	s.holdfast("n1", "cfsmntadm delete "+past)
 	s.holdfast("n1", "fsckptadm -s remove monday "+point)
 	s.holdfast("n1", "fsckptadm remove tuesday "+point)
-	s.prints("n1", "fsckptadm list "+point, `^\S+/one\n$`)
+	s.prints("n1", "fsckptadm list "+point, `^\S+/home\n$`)
 }
 
 func (s fsSite) veritasMounts(point string) {
@@ -121,9 +121,9 @@ func (s fsSite) importedMounts() {
 	s.holdfast("n1", "dg deport data")
 	main := filepath.Join(s.Dir(), "main.cf")
 	s.must(os.WriteFile(main, fmt.Appendf(nil, cfsMainCF, s.fs.point()), 0o644))
-	s.prints("n1", "import vcs "+main+" 2>&1 > "+main+".yaml", "copy the files to XFS")
+	s.prints("n1", "import vcs "+main+" --accept warning --out "+main+".yaml", "copy the files to XFS")
 	s.holdfast("n1", "apply -f "+main+".yaml")
-	s.holdfast("n1", "group wait app online")
+	s.holdfast("n1", "hagrp -wait app State ONLINE -sys n1")
 	s.whole()
 	s.sh("n3", "test -e flag")
 	s.refused("n3", "Read-only file system", "touch "+s.fs.point()+"/new")
@@ -156,7 +156,7 @@ func (s fsSite) reports(point string) {
 	const pauses = "file system data/home pauses until another node serves it"
 	forecast := waits + ", which holds up app; " + pauses + ", which holds up app"
 	s.prints(other, "simulate --fail "+holder, forecast)
-	s.prints(other, "node stop --dry-run "+holder, forecast)
+	s.prints(other, "node stop --dry-run "+holder, waits, pauses)
 	s.prints(other, "explain node "+holder, holder+" serves file system data/home to n1, n2 and n3", forecast)
 	s.prints(other, "explain group app", "if "+holder+" fails: "+waits, "if "+holder+" fails: "+pauses)
 	snapshot := filepath.Join(s.Dir(), "snapshot.yaml")

@@ -40,6 +40,9 @@ func (s *site) runVolumes(nodes []string) error {
 		if !kit.IsMember(kit.ByName(s.view.GetNodes(), node)) {
 			continue
 		}
+		if err := s.awaitProbe(g.GetName(), node); err != nil {
+			return err
+		}
 		if err := s.Native("group online", []string{"--node=" + node}, g.GetName()); err != nil {
 			return err
 		}

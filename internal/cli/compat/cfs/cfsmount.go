@@ -6,6 +6,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
 func cfsmount() tool.Command {
@@ -58,11 +59,29 @@ func (s *site) turn(fs *v1.ClusterFS, nodes []string, command string, alone func
 	for _, m := range mounts {
 		if m.GetState() == "away" && len(nodes) == 0 {
 			fmt.Fprintf(s.Err, "%s is away, and is left out.\n", m.GetNode())
-		} else if err := alone(m); err != nil {
+			continue
+		}
+		if err := s.awaitProbe(m.GetGroup(), m.GetNode()); err != nil {
+			return err
+		}
+		if err := alone(m); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// awaitProbe waits until a member has looked at a group's new resources. The cluster refuses orders before that.
+func (s *site) awaitProbe(group, node string) error {
+	return s.Poll(kit.CallLimit, node+" has not probed "+group, func() (bool, error) {
+		v, err := s.Status()
+		if err != nil {
+			return false, err
+		}
+		probed := func(on *v1.GroupOnNodeInfo) bool { return on.GetNode() == node && on.GetProbed() }
+		return !kit.IsMember(kit.ByName(v.GetNodes(), node)) ||
+			slices.ContainsFunc(kit.ByName(v.GetGroups(), group).GetNodes(), probed), nil
+	})
 }
 
 func nodeFlags(nodes []string) (flags []string) {
