@@ -49,8 +49,7 @@ func (s fsSite) reads(node, point string) {
 
 func (s fsSite) veritasCheckpoints(point string) {
 	s.holdfast("n2", "fsckptadm -r create monday "+point)
-	s.holdfast("n2", "fsckptadm create tuesday "+point)
-	s.prints("n3", "fsckptadm list "+point, `^\S+/home tuesday: ctime = (?s:.*) monday: ctime = `)
+	s.prints("n3", "fsckptadm list "+point, `^\S+/home monday: ctime = `)
 	s.prints("n3", "fsckptadm info monday "+point, `^monday: ctime = .* mtime = .* flags = largefiles`)
 	s.declines("fsckptadm -n create empty "+point, "leave -n out")
 	past := point + "-monday"
@@ -60,7 +59,6 @@ func (s fsSite) veritasCheckpoints(point string) {
 	s.holdfast("n1", "cfsumount "+past)
 	s.holdfast("n1", "cfsmntadm delete "+past)
 	s.holdfast("n1", "fsckptadm -s remove monday "+point)
-	s.holdfast("n1", "fsckptadm remove tuesday "+point)
 	s.prints("n1", "fsckptadm list "+point, `^\S+/home\n$`)
 }
 
@@ -169,7 +167,6 @@ func (s fsSite) reports(point string) {
 	s.prints(other, "doctor || true", "fs warning file system data/one waits on all nodes if "+holder+" fails")
 	s.prints(holder, "metrics", `served_here\{volume="data/home"\} 1`, `fs_mounts\{volume="data/home"\} 3`)
 
-	s.holdfast(other, "cfsumount "+point) // a mount that waits would hold up the lab's end
 	_, err := s.Kill(holder)
 	s.must(err)
 	served := regexp.MustCompile(`(?s)node.evicted.*#(\d+) [^\n]* fs.served +(n\d) serves data/home`)

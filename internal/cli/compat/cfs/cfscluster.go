@@ -20,7 +20,7 @@ func cfscluster() tool.Command {
 			})),
 		},
 		Instead: map[string]string{
-			"unconfig": "run cfsmntadm delete for each mount point, then remove the group cvm with holdfast apply --prune",
+			"unconfig": "run cfsmntadm delete for each mount point; holdfast apply --prune removes the group cvm",
 			"add":      "holdfast node add adds a node; then run cfscluster config",
 			"delete":   "run cfsmntadm modify MOUNT_POINT delete NODE, then holdfast node remove",
 			"-t":       "leave -t out: the nodes use the cluster's links, and its timers",

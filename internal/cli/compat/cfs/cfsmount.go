@@ -56,6 +56,10 @@ func (s *site) turn(fs *v1.ClusterFS, nodes []string, command string, alone func
 	if !slices.ContainsFunc(mounts, s.sharesGroup) {
 		return s.Native(command, nodeFlags(nodes), fs.GetVolume())
 	}
+	// The server comes last, so that it need not hand over.
+	if i := slices.IndexFunc(mounts, func(m *v1.ClusterFSMount) bool { return m.Node == fs.Server }); i >= 0 {
+		mounts = append(slices.Concat(mounts[:i], mounts[i+1:]), mounts[i])
+	}
 	for _, m := range mounts {
 		if m.GetState() == "away" && len(nodes) == 0 {
 			fmt.Fprintf(s.Err, "%s is away, and is left out.\n", m.GetNode())
