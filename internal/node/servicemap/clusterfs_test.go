@@ -14,7 +14,8 @@ func sharedShop() Facts {
 	app := &f.Groups[0]
 	mount := app.Resources[0]
 	app.Resources, mount.Resource.Type = app.Resources[1:], "CFSMount"
-	f.Groups = append(f.Groups, Group{Config: &v1.Group{Name: "z"}, Info: app.Info, Resources: []*v1.ResourceInfo{mount}})
+	f.Groups = append(f.Groups,
+		Group{Config: &v1.Group{Name: "z"}, Info: app.Info, Resources: []*v1.ResourceInfo{mount}})
 	f.ClusterFileSystems = []*v1.ClusterFS{{Volume: "data/db", Server: "n2",
 		Mounts: []*v1.ClusterFSMount{{Resource: "files", MountPoint: "/srv/db"}}}}
 	return f
