@@ -64,12 +64,19 @@ var resourceKinds = map[string]string{
 	"ocf-Filesystem": "filesystem", "DiskGroup": "diskgroup", "CVMVolDg": "diskgroup",
 }
 
+func (g *graph) kindOf(r *v1.Resource) string {
+	if slices.ContainsFunc(g.clusterMounts, func(p *part) bool { return p.Name == r.Name }) {
+		return "filesystem"
+	}
+	return cmp.Or(resourceKinds[r.Type], "resource")
+}
+
 func (g *graph) addResources(group *part, x Group) {
 	byName, attributes := map[string]*part{}, map[*part]map[string]string{}
 	var own []*part
 	for _, info := range x.Resources {
 		r, on := info.Resource, tellingNode(info, group.active)
-		p, a := g.part(cmp.Or(resourceKinds[r.Type], "resource"), r.Name), map[string]string{}
+		p, a := g.part(g.kindOf(r), r.Name), map[string]string{}
 		maps.Copy(a, r.Attributes)
 		maps.Copy(a, r.NodeAttributes[on.GetNode()].GetValues())
 		maps.Copy(a, on.GetStatus().GetAttributes()) // those with which it was started
@@ -82,6 +89,9 @@ func (g *graph) addResources(group *part, x Group) {
 		if p.Detail = strings.TrimSpace(r.Type + " " + what); p.Kind == "filesystem" {
 			p.mountPoint = cmp.Or(a["MountPoint"], a["directory"])
 			p.Detail = cmp.Or(a["FSType"], a["fstype"]) + " at " + p.mountPoint
+		}
+		if p.clusterFS != nil {
+			g.describeClusterFS(p)
 		}
 	}
 	// A critical resource speaks for those that it requires.
@@ -180,7 +190,7 @@ func (g *graph) linkStorage(p *part, a map[string]string, siblings []*part) {
 		p.needs(1, g.volume(name))
 	}
 	for _, name := range files {
-		if in := holders(siblings, name); len(in) > 0 && in[0] != p {
+		if in := holders(slices.Concat(siblings, g.clusterMounts), name); len(in) > 0 && in[0] != p {
 			p.needs(1, in[0])
 		} else if !volumeDevice.MatchString(name) {
 			device := g.part("device", name)
