@@ -36,7 +36,7 @@ func TestClusterFSCheckpoints(t *testing.T) {
 	})
 	s.eventually("the program writes", func() bool { return count.Load() > 100 })
 	before := count.Load()
-	s.holdfast("n2", "fs checkpoint data/home --name monday")
+	s.holdfast("n2", "fs checkpoint create data/home --name monday")
 	after := count.Load()
 	s.eventually("the program goes on", func() bool { return count.Load() > after+100 })
 	stop.Store(true)
@@ -57,11 +57,11 @@ func TestClusterFSCheckpoints(t *testing.T) {
 
 	t.Log("bad input changes nothing")
 	for args, words := range map[string]string{
-		"delete data/home monday":  "checkpoint unmount data/home monday",
-		"restore data/home monday": "is mounted on",
-		"restore data/home friday": "friday",
-		"data/home --name monday":  "monday",
-		"data/home --every 1h":     "--keep",
+		"delete data/home monday":        "checkpoint unmount data/home monday",
+		"restore data/home monday":       "is mounted on",
+		"restore data/home friday":       "friday",
+		"create data/home --name monday": "monday",
+		"create data/home --every 1h":    "--keep",
 	} {
 		s.refused("n1", words, checkpoint+args)
 	}
@@ -77,9 +77,12 @@ func TestClusterFSCheckpoints(t *testing.T) {
 	}
 
 	t.Log("a schedule goes on by itself")
-	s.holdfast("n1", "fs checkpoint data/home --name hourly --every 1h --keep 2")
+	s.holdfast("n1", "fs checkpoint create data/home --name hourly --every 1h --keep 2")
 	s.eventually("the first checkpoint of the schedule", func() bool {
 		list := s.holdfast("n1", "fs checkpoint list data/home")
 		return strings.Contains(list, "hourly-") && strings.Contains(list, "undo-")
 	})
+	if events := s.holdfast("n1", "events"); strings.Contains(events, "snapshot.unfrozen") {
+		t.Errorf("a hold has not lasted:\n%s", events)
+	}
 }

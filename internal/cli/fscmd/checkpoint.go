@@ -18,23 +18,27 @@ import (
 // A checkpoint is a read-only snapshot of a file system's volume. The checkpoint NAME is the snapshot VOLUME.NAME.
 
 func checkpoint(a *kit.App) *cobra.Command {
+	return kit.Grouped(&cobra.Command{Use: "checkpoint", Short: "Keep, mount and restore moments of a file system"},
+		createCheckpoint(a), listCheckpoints(a), mountCheckpoint(a), unmountCheckpoint(a), restoreCheckpoint(a),
+		deleteCheckpoint(a))
+}
+
+func createCheckpoint(a *kit.App) *cobra.Command {
 	var name string
 	var every time.Duration
 	var keep uint32
 	c := &cobra.Command{
-		Use: "checkpoint FS", Short: "Keep one moment of all files, or list, mount and restore such moments",
+		Use: "create FS", Short: "Keep one moment of all files",
 		Long: `Take a checkpoint: a read-only snapshot with all that programs on any node have written so far.
 Changes wait for a moment, and reads go on. With --every and --keep the cluster repeats it.
-holdfast snapshot schedule lists and ends such schedules.`,
-		Example: `  holdfast fs checkpoint data/home --name monday
-  holdfast fs checkpoint data/home --name hourly --every 1h --keep 24`,
+To end that, use holdfast snapshot schedule delete.`,
+		Example: `  holdfast fs checkpoint create data/home --name monday
+  holdfast fs checkpoint create data/home --name hourly --every 1h --keep 24`,
 		Args: kit.Args(1, 1),
 	}
 	c.Flags().StringVar(&name, "name", "", "name of the checkpoint (default: the time), or of the schedule")
 	c.Flags().DurationVar(&every, "every", 0, "repeat this at an interval")
 	c.Flags().Uint32Var(&keep, "keep", 0, "with --every: how many checkpoints to keep")
-	c.AddCommand(listCheckpoints(a), mountCheckpoint(a), unmountCheckpoint(a), restoreCheckpoint(a),
-		deleteCheckpoint(a))
 	return withCheckpoints(a, c, func(ctx context.Context, k checkpoints, _ []string) error {
 		switch {
 		case every == 0 && keep == 0:

@@ -61,7 +61,7 @@ func (m *machine) Freeze(ctx context.Context, q manager.Freezing) (_ manager.Tha
 	var held holds
 	var unreplayed []string
 	m.loop.Outside(func() {
-		if frozen, err = m.vold.devices().Freeze(ctx, order); err != nil {
+		if frozen, err = m.vold.devices().Freeze(ctx, withoutServed(m.vold.RunDir, order)); err != nil {
 			return
 		}
 		unreplayed = order.Unreplayed()

@@ -3,6 +3,7 @@ package vold
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/volume/filesystem"
@@ -10,6 +11,17 @@ import (
 
 // holds are those of the cluster file systems that this node serves. They take the place of a freeze.
 type holds []*mountdir.Hold
+
+// withoutServed hides the devices of cluster file systems from a freeze, which would stop their servers' flush.
+func withoutServed(runDir string, o filesystem.Order) filesystem.Order {
+	o.Volumes = slices.Clone(o.Volumes)
+	for i, v := range o.Volumes {
+		if _, err := mountdir.Of(runDir, v.Name).Order(); err == nil && !o.Claim {
+			o.Volumes[i].Device = ""
+		}
+	}
+	return o
+}
 
 // beginHolds leaves nothing held if it fails.
 func beginHolds(ctx context.Context, runDir string, o filesystem.Order) (all holds, _ error) {

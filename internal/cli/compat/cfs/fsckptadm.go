@@ -15,9 +15,9 @@ func fsckptadm() tool.Command {
 	return tool.Command{Name: "fsckptadm", Short: "Manage checkpoints of cluster file systems", Native: "fs checkpoint",
 		Getopt: true,
 		Forms: []tool.Form{
-			tool.NewForm("[-r] create NAME MOUNT_POINT", "fs checkpoint",
+			tool.NewForm("[-r] create NAME MOUNT_POINT", "fs checkpoint create",
 				onCheckpoint(func(s *site, name, volume string) error {
-					return s.Native("fs checkpoint", []string{"--name=" + name}, volume)
+					return s.Native("fs checkpoint create", []string{"--name=" + name}, volume)
 				})),
 			tool.NewForm("[-s] remove NAME MOUNT_POINT", "fs checkpoint delete",
 				onCheckpoint(func(s *site, name, volume string) error {
