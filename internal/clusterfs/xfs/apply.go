@@ -17,6 +17,9 @@ import (
 // Apply makes a change. The client's kernel has checked the caller's rights.
 func (d *Disk) Apply(c *fspb.Change, data []byte) (written uint64, _ fs.Errno) {
 	defer link.Recycle(data)
+	if d.readOnly {
+		return 0, fs.Errno(unix.EPERM) // EROFS would mean that XFS has failed
+	}
 	err := d.use(c.GetFile(), func(f *openFile) error {
 		if f.kind == unix.S_IFREG {
 			defer d.noteWritten(c.GetFile())
@@ -115,6 +118,9 @@ func (d *Disk) changeNames(dir *openFile, c *fspb.Change) error {
 		if err := checkName(c.GetFile(), k.Create.GetName()); err != nil {
 			return err
 		}
+		if k.Create.GetSpare() != 0 {
+			return d.nameSpare(dir, k.Create)
+		}
 		return create(dir, k.Create)
 	case *fspb.Change_Link:
 		if err := checkName(c.GetFile(), k.Link.GetName()); err != nil {
@@ -202,6 +208,9 @@ func (d *Disk) noteWritten(h fs.Handle) {
 // Flush makes files durable. Those with changed data are synced one by one. XFS's log has all other changes in one
 // order, so one force of the log covers them.
 func (d *Disk) Flush(files []fs.Handle, dataOnly bool) fs.Errno {
+	if d.readOnly {
+		return fs.OK
+	}
 	d.mu.Lock()
 	upTo := d.changes
 	var written []fs.Handle
@@ -239,12 +248,16 @@ func (d *Disk) flush(files, written []fs.Handle, dataOnly bool) error {
 	if dataOnly {
 		sync = unix.Fdatasync
 	}
+	synced := 0
 	for _, h := range written {
-		if err := d.use(h, func(f *openFile) error { return sync(f.fd) }); err != nil && !errors.Is(err, unix.ESTALE) {
+		err := d.use(h, func(f *openFile) error { return sync(f.fd) })
+		if err == nil {
+			synced++
+		} else if !errors.Is(err, unix.ESTALE) { // else the log has its deletion
 			return err
 		}
 	}
-	if len(written) == len(files) {
+	if synced == len(files) {
 		return nil
 	}
 	return d.forceLog()

@@ -71,7 +71,15 @@ func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume 
 	if r.GetType() == state.GFS2MountType {
 		volume, mount.Session = l.gfs2Session(attributes["BlockDevice"], node)
 	}
-	status := l.GetGroupStatus()[g.GetName()].GetNodes()[node].GetResources()[r.GetName()]
+	resources := l.GetGroupStatus()[g.GetName()].GetNodes()[node].GetResources()
+	status := resources[r.GetName()]
+	for _, name := range r.GetRequires() {
+		below := resources[name]
+		if status.GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE &&
+			below.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED {
+			status = below // it keeps the file system from being mounted
+		}
+	}
 	if state.MemberOf(l.State, node) != nil {
 		mount.Mounted = status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && mount.Session != 0
 		mount.State = strings.ToLower(strings.TrimPrefix(status.GetState().String(), "RESOURCE_STATE_"))

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/link"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/live"
@@ -113,6 +114,10 @@ func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, 
 	if err != nil {
 		return nil, nil, err
 	}
+	// XFS and the clients' caches rely on a volume that nobody else changes.
+	if xfs.IsReadOnly(device) && !s.volume.isSnapshot(ctx) {
+		return nil, nil, errors.New("the volume is read-only, as at a replica's Secondary; see holdfast replica status")
+	}
 	disk, err := xfs.Mount(device)
 	if err != nil {
 		return nil, nil, err
@@ -164,6 +169,12 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 		return nil, err
 	}
 	defer arrivals.Close()
+	holds, err := listen("unix", s.dir.Holds())
+	if err != nil {
+		return nil, err
+	}
+	defer holds.Close()
+	go accept(holds, func(conn *net.UnixConn) { mountdir.ServeHold(conn, s.hold, s.resume) })
 	go accept(local, func(conn *net.UnixConn) { s.talk(conn) })
 	go accept(arrivals, s.admit)
 	go func() {
@@ -182,6 +193,16 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 		disk.Flush(nil, false) // while the clients still work; so the unmount is quick
 	}
 	return how, nil
+}
+
+func (s *serverDaemon) hold() (ok bool) {
+	s.rt.Do(func() { ok = s.core.Hold() == clusterfs.OK })
+	return ok
+}
+
+func (s *serverDaemon) resume() (ok bool) {
+	s.rt.Do(func() { ok = s.core.Resume() })
+	return ok
 }
 
 // followSessions tells the core of the sessions, until ctx or the server's number ends.
