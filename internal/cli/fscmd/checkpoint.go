@@ -61,6 +61,10 @@ type checkpoints struct {
 func withCheckpoints(a *kit.App, c *cobra.Command, do func(context.Context, checkpoints, []string) error,
 ) *cobra.Command {
 	return withFS(a, c, func(ctx context.Context, r run, more []string) (err error) {
+		err = r.refuseForGFS2("keep checkpoints of it", "on a volume, use holdfast snapshot create with --no-freeze")
+		if err != nil {
+			return err
+		}
 		k := checkpoints{run: r}
 		k.group, k.source, _ = strings.Cut(r.fs.GetVolume(), "/")
 		if k.vold, err = r.openVolume(r.fs.GetVolume()); err != nil {
