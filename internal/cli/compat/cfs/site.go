@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 )
 
 // A site is a call with what the cluster has.
@@ -29,6 +30,7 @@ func load(x *tool.Call, v *tool.View) (*site, error) {
 	}
 	all, err := kit.Call(x.Ctx, x.Client, x.Client.ClusterFS.List, &v1.ListClusterFSRequest{})
 	s := &site{Call: x, view: v, cfg: exported.GetConfiguration(), fileSystems: all.GetFileSystems()}
+	s.fileSystems = slices.DeleteFunc(s.fileSystems, func(fs *v1.ClusterFS) bool { return fs.GetType() == gfs2.Type })
 	for _, fs := range s.fileSystems {
 		for _, m := range fs.GetMounts() {
 			if kit.ByName(s.groupOf(m).GetResources(), m.GetResource()) == nil {
