@@ -5,10 +5,13 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 )
 
-func isClusterMount(r *v1.ResourceInfo) bool { return r.GetResource().GetType() == clusterfs.MountType }
+func isClusterMount(r *v1.ResourceInfo) bool {
+	return slices.Contains([]string{clusterfs.MountType, state.GFS2MountType}, r.GetResource().GetType())
+}
 
 func isMounted(fs *v1.ClusterFS) bool {
 	return slices.ContainsFunc(fs.GetMounts(), (*v1.ClusterFSMount).GetMounted)
