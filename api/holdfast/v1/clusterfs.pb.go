@@ -192,8 +192,7 @@ type ClusterFS struct {
 	Server string `protobuf:"bytes,3,opt,name=server,proto3" json:"server,omitempty"`
 	// Why programs wait; empty: they do not.
 	Trouble string `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`
-	// "gfs2", or empty for the served form. The server of a GFS2 keeps only its POSIX locks. On a disk, its volume is
-	// the disk's path.
+	// "gfs2", or empty for the served form. A GFS2 has no server. On a disk, its volume is the disk's path.
 	Type          string `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -34,6 +34,7 @@ func isDisk(name string) bool { return filepath.IsAbs(name) }
 
 // checkType checks the flags that depend on the type.
 func (k *creation) checkType() error {
+	k.fsType = cmp.Or(k.fsType, servedType)
 	k.volume = strings.TrimPrefix(k.volume, clusterfs.DeviceDir)
 	switch {
 	case k.fsType != servedType && k.fsType != gfs2.Type:

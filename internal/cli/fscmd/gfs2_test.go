@@ -16,6 +16,7 @@ func TestFlagsOfGFS2(t *testing.T) {
 		{creation{volume: "/dev/holdfast/data/home", fsType: "gfs2", size: minSize}, ""},
 		{creation{volume: disk, fsType: "gfs2", journals: 4}, ""},
 		{creation{volume: disk, fsType: "gfs2", adopt: true}, ""},
+		{creation{volume: "data/home", adopt: true}, ""},
 		{creation{volume: "data/home", fsType: "ocfs2", size: minSize}, "served or gfs2"},
 		{creation{volume: "data/home", fsType: "gfs2"}, "--size must be"},
 		{creation{volume: "data/home", fsType: "served", size: minSize, journals: 2}, "only for a new GFS2"},

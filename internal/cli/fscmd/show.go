@@ -56,10 +56,10 @@ func stateOf(fs *v1.ClusterFS) string {
 		return "faulted on " + strings.Join(faulted, " ")
 	case len(impaired) > 0:
 		return "impaired on " + strings.Join(impaired, " ")
+	case isGFS2(fs) && len(nodes(fs, (*v1.ClusterFSMount).GetMounted)) > 0:
+		return "mounted"
 	case fs.GetServer() == "":
 		return "unmounted"
-	case isGFS2(fs):
-		return "mounted"
 	}
 	return "served"
 }
@@ -130,8 +130,7 @@ func writeDetails(w io.Writer, d *v1.ClusterFSDetails) {
 		pairs = append(pairs, [2]string{"Size, locks", "not known: " + d.GetUnknown()})
 	}
 	if isGFS2(fs) {
-		pairs[2][0] = "POSIX locks on"
-		pairs = slices.Insert(pairs, 1, [2]string{"Type", fs.GetType()})
+		pairs[2] = [2]string{"Type", fs.GetType()}
 	}
 	kit.Pairs(w, pairs...)
 	rows := [][]string{{"NODE", "MOUNT POINT", "OPTIONS", "STATE", "GROUP", "NOTE"}}

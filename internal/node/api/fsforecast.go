@@ -9,6 +9,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 	"github.com/holdfast-ha/holdfast/internal/node/servicemap"
 )
 
@@ -25,6 +26,8 @@ const (
 	fsGoesOn fsEffect = iota
 	// fsPauses until another node serves it.
 	fsPauses
+	// fsRecovers: a GFS2 pauses for the departure of any node.
+	fsRecovers
 	// fsWaits until a copy of its volume is back.
 	fsWaits
 )
@@ -39,6 +42,8 @@ func effectOn(fs *v1.ClusterFS, stays func(*v1.ClusterFSMount) bool, lostVolumes
 		return fsWaits
 	case fs.GetServer() != "" && !slices.Contains(left, fs.GetServer()):
 		return fsPauses
+	case fs.GetType() == gfs2.Type && len(left) < len(mountingNodes(fs, func(*v1.ClusterFSMount) bool { return true })):
+		return fsRecovers
 	}
 	return fsGoesOn
 }
@@ -107,7 +112,7 @@ func (l *look) fsForecast(groups []*v1.SimulatedGroup, lostVolumes []string) (te
 			}
 		}
 	}
-	for _, effect := range []fsEffect{fsWaits, fsPauses} {
+	for _, effect := range []fsEffect{fsWaits, fsRecovers, fsPauses} {
 		if len(volumes[effect]) == 0 {
 			continue
 		}
@@ -121,6 +126,10 @@ func (l *look) fsForecast(groups []*v1.SimulatedGroup, lostVolumes []string) (te
 
 func (e fsEffect) words(volumes []string) string {
 	subject := plural(volumes, "file system ", "file systems ") + human.ShortList(volumes, mostNamed)
+	if e == fsRecovers {
+		return fmt.Sprintf("%s %s until the node has unmounted, or is shut out or fenced", subject,
+			plural(volumes, "pauses", "pause"))
+	}
 	if e == fsWaits {
 		return fmt.Sprintf("%s %s until a complete copy is back", subject, plural(volumes, "waits", "wait"))
 	}

@@ -51,9 +51,6 @@ func (l *look) addGFS2(byVolume map[string]*v1.ClusterFS, g *v1.Group, r *v1.Res
 		if byVolume[volume] == nil {
 			_, space := state.LockspaceOf(l.GetLockspaces(), gfs2.DeviceOf(volume))
 			byVolume[volume] = &v1.ClusterFS{Volume: volume, Type: gfs2.Type, Trouble: state.LockspaceTrouble(space)}
-			if entered := state.MembersIn(space, state.Entered); len(entered) > 0 {
-				byVolume[volume].Server = entered[0].GetNode()
-			}
 		}
 		byVolume[volume].Mounts = append(byVolume[volume].Mounts, mount)
 	}

@@ -27,7 +27,7 @@ func Snapshot(s *statepb.State) []byte {
 		Format: s.GetFormat(), Cluster: proto.CloneOf(s.GetCluster()), Nodes: s.GetNodes(), Types: s.GetTypes(), Groups: s.GetGroups(),
 		ConfigRevision: s.GetConfigRevision(), View: s.GetView(), NextRaftId: s.GetNextRaftId(), NodeStatus: s.GetNodeStatus(), GroupStatus: brief(s.GetGroupStatus()),
 		NextOperation: s.GetNextOperation(), NextIntent: s.GetNextIntent(), PlanRevision: s.GetPlanRevision(), ClockMs: s.GetClockMs(), Signals: s.GetSignals(),
-		Mounted: s.GetMounted(),
+		Mounted: s.GetMounted(), Lockspaces: s.GetLockspaces(),
 	}
 	for _, d := range c.GetCluster().GetFenceDevices() {
 		d.Parameters = nil
