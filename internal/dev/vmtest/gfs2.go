@@ -30,11 +30,11 @@ var gfs2Steps = []struct {
 	{"locks exclude, and killed waiters get none", lockAgainstEachOther},
 	{"mounts outlive clusterd, and leave and return", leaveAndReturn},
 	{"writers outlive vold, iod, a move of the master and a snapshot", disturbVolume},
+	{"both lose their power", killBoth},
 	{"n2 loses its power", killNode},
 	{"n1 is paused beyond its lease", pauseNode},
 	{"the lock manager's link fails", cutFirstLink},
 	{"dlmd is killed", killDaemon},
-	{"both lose their power", killBoth},
 	{"fsck finds no damage, and both are adopted again", checkAndAdopt},
 }
 
@@ -54,6 +54,10 @@ func createBoth(n1, n2 *directed) {
 	n1.run(create+"data/home --size 300M --mirrors 2 --mount "+onVolume, "gfs2", "mounted")
 	n2.run(create+sanDisk+" --mount "+onSAN, "gfs2", "mounted")
 	awaitMounts(n1, n2)
+	n1.run("holdfast simulate --fail n2", "data/home pause until the node has unmounted")
+	for _, command := range []string{"grow data/home +10M", "quota data/home", "checkpoint create data/home"} {
+		n1.refuses("holdfast fs "+command, "is a GFS2")
+	}
 	for _, dir := range []string{onVolume, onSAN} {
 		n1.run("echo one >" + dir + "/greeting")
 		n2.run("cat "+dir+"/greeting; echo two >>"+dir+"/greeting", "one")

@@ -142,7 +142,8 @@ func (m *machine) gfs2Node(ctx context.Context, number int, k *bootimage.Kernel,
 	return &directed{ctx: ctx, name: name, args: args, socket: file("shell")}, err
 }
 
-// boot machines, and start their nodes.
+// boot machines, and start their nodes. The volume's queue is short: an emulated processor can't pass the reads of a
+// mount before the data path's timers expire, and those do not follow peerinact.
 func boot(nodes ...*directed) {
 	for _, d := range nodes {
 		d.powerOn()
@@ -153,6 +154,7 @@ func boot(nodes ...*directed) {
 			ip address add 10.9.0.%[1]s/24 dev eth0
 			ip address add 10.9.1.%[1]s/24 dev eth0
 			ip link set eth0 up
+			echo 4 >/sys/block/nbd0/queue/nr_requests
 			mkdir -p /var/lib/holdfast
 			mount -t ext4 %s /var/lib/holdfast
 			chmod 700 /var/lib/holdfast
