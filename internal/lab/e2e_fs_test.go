@@ -319,10 +319,7 @@ func TestClusterFSCommands(t *testing.T) {
 	s.sh("n2", "echo after > restored; sync restored")
 	s.sh("n3", "grep after restored")
 	s.holdfast("n1", "snapshot restore data/home.before --wait --force --yes")
-	s.eventually("n3 mounts again", func() bool {
-		_, _ = s.Output(s.ctx, "n2", "sync", point+"/restored") // the server meets the error
-		return session() > before
-	})
+	s.eventually("n3 mounts again, although nobody uses the file system", func() bool { return session() > before })
 	s.whole()
 	s.sh("n3", "grep before restored")
 	s.holdfast("n1", "snapshot delete data/home.before")

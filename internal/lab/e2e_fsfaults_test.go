@@ -125,6 +125,7 @@ var fsFaultKinds = []fsFault{
 		}
 		return nil, nil
 	}},
+	{"upgrade", false, func(f *fsFaults, node string) (func() error, error) { return nil, f.upgrade(node) }},
 	{"network in an errand", true, func(f *fsFaults, node string) (func() error, error) {
 		if err := f.freezeInErrand(node); err != nil {
 			return nil, err
@@ -165,6 +166,27 @@ func (f *fsFaults) freezeInErrand(node string) error {
 		}
 	}
 	f.t.Logf("the keeper on %s has not been caught in an errand", node)
+	return nil
+}
+
+// upgrade gives a node a new file of the program, and waits until the mount's three daemons run it.
+func (f *fsFaults) upgrade(node string) error {
+	const install = `new=$(mktemp -p "$2") && cp -p "$1" $new && mount --bind $new "$1" && stat -c %i "$1"`
+	inode, err := f.Output(f.ctx, node, "sh", "-c", install, "sh", f.rec.Binary, f.Dir())
+	if err != nil {
+		return err
+	}
+	if err := f.fs.killDaemons(node, "clusterd"); err != nil {
+		return err
+	}
+	f.eventually("the daemons are replaced", func() bool {
+		pids, _ := f.find(node, func(argv []string) bool { return len(argv) > 1 && strings.HasPrefix(argv[1], "fs-") })
+		old := func(pid int) bool {
+			var st unix.Stat_t
+			return unix.Stat(fmt.Sprintf("/proc/%d/exe", pid), &st) != nil || fmt.Sprintln(st.Ino) != string(inode)
+		}
+		return len(pids) == 3 && !slices.ContainsFunc(pids, old)
+	})
 	return nil
 }
 

@@ -145,6 +145,22 @@ func (d *Disk) Close() {
 	unix.Close(d.root)
 }
 
+// Probe reads the device past all caches.
+func (d *Disk) Probe() error {
+	fd, err := unix.Open(d.device, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	block, err := unix.Mmap(-1, 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // aligned
+	if err != nil {
+		return nil // that says nothing of the device
+	}
+	defer unix.Munmap(block)
+	_, err = unix.Pread(fd, block, 0)
+	return err
+}
+
 // errnoOf an error of a system call.
 func errnoOf(err error) fs.Errno {
 	var errno unix.Errno

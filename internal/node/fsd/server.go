@@ -30,6 +30,9 @@ import (
 // startPatience is how long a server tries to start before it lets the next node try.
 const startPatience = 5 * time.Second
 
+// probeEvery is how often a server looks whether its volume still works.
+const probeEvery = 2 * time.Second
+
 type serverDaemon struct {
 	*daemon
 	volume *volume
@@ -144,7 +147,7 @@ func sessionIDs(m *v1.MountedFS) (ids []uint64) {
 func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Disk) (*v1.ChangeMountedFSRequest, error) {
 	term, end := context.WithCancel(ctx)
 	defer end()
-	over := make(chan *v1.ChangeMountedFSRequest, 3)
+	over := make(chan *v1.ChangeMountedFSRequest, 4)
 	resign := func(why error) {
 		kind := v1.ChangeMountedFSRequest_KIND_RESIGN
 		if errors.Is(why, server.ErrRestored) {
@@ -186,6 +189,14 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 		_, _ = s.change(term, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_SERVE})
 		if master := s.awaitOtherMaster(term); master != 0 {
 			over <- &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_HAND_OVER, OtherSession: master}
+		}
+	}()
+	go func() { // else a file system that nobody uses would count as served without its volume
+		for pause(term, probeEvery) {
+			if err := disk.Probe(); errors.Is(err, unix.EIO) {
+				resign(errors.New("its volume can't be read"))
+				return
+			}
 		}
 	}()
 	how := <-over
