@@ -13,6 +13,21 @@ func TestClusterFSCheckpoints(t *testing.T) {
 	s := newFSSite(t)
 	point, checkpoint := s.fs.point(), s.rec.Binary+" fs checkpoint "
 
+	t.Log("a checkpoint with an unreplayed log mounts, and its mounts end when it breaks")
+	s.holdfast("n1", "snapshot cache create data/small --size 32M --limit 32M --mirrors 3")
+	s.sh("n2", "head -c 48M /dev/urandom > large; sync large")
+	s.holdfast("n1", "snapshot create data/home --name raw --no-freeze --read-only --cache small")
+	s.holdfast("n2", "fs checkpoint mount data/home raw --mount "+point+"-raw")
+	s.sh("n3", "cmp large "+point+"-raw/large")
+	s.sh("n2", "dd if=/dev/urandom of=large bs=1M count=48 conv=notrunc,fsync")
+	s.eventually("the way out is shown", func() bool {
+		return strings.Contains(s.holdfast("n1", "fs show data/home.raw"), "checkpoint unmount data/home raw")
+	})
+	s.holdfast("n1", "fs checkpoint unmount data/home raw")
+	s.holdfast("n1", "fs checkpoint delete data/home raw")
+	s.holdfast("n1", "snapshot cache set data/small --limit 256M")
+	s.sh("n2", "rm large")
+
 	t.Log("a checkpoint has one moment of all nodes' writes, synced or not")
 	// One program counts in two files in turn, through two nodes. At any moment the first is ahead by one at most.
 	var files []*os.File

@@ -3,6 +3,7 @@ package fscmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
 )
 
 // A checkpoint is a read-only snapshot of a file system's volume. The checkpoint NAME is the snapshot VOLUME.NAME.
@@ -27,6 +29,7 @@ func createCheckpoint(a *kit.App) *cobra.Command {
 	var name string
 	var every time.Duration
 	var keep uint32
+	var noFreeze bool
 	c := &cobra.Command{
 		Use: "create FS", Short: "Keep one moment of all files",
 		Long: `Take a checkpoint: a read-only snapshot with all that programs on any node have written so far.
@@ -39,10 +42,12 @@ To end that, use holdfast snapshot schedule delete.`,
 	c.Flags().StringVar(&name, "name", "", "name of the checkpoint (default: the time), or of the schedule")
 	c.Flags().DurationVar(&every, "every", 0, "repeat this at an interval")
 	c.Flags().Uint32Var(&keep, "keep", 0, "with --every: how many checkpoints to keep")
+	c.Flags().BoolVar(&noFreeze, "no-freeze", false, "let nothing wait: take the state as after a power cut")
+	c.MarkFlagsMutuallyExclusive("no-freeze", "every")
 	return withCheckpoints(a, c, func(ctx context.Context, k checkpoints, _ []string) error {
 		switch {
 		case every == 0 && keep == 0:
-			return k.take(ctx, name)
+			return k.take(ctx, name, noFreeze)
 		case every == 0 || keep == 0:
 			return kit.Usage("a schedule needs both an interval and a number, as in --every 1h --keep 24")
 		}
@@ -99,9 +104,10 @@ func (k checkpoints) nameOf(s *v1.SnapshotInfo) string {
 
 func volumeOf(s *v1.SnapshotInfo) string { return s.GetGroup() + "/" + s.GetName() }
 
-func (k checkpoints) take(ctx context.Context, name string) error {
+func (k checkpoints) take(ctx context.Context, name string, noFreeze bool) error {
 	m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Create, &v1.CreateSnapshotsRequest{
 		Group: k.group, Sources: &v1.SnapshotSources{Volumes: []string{k.source}}, Label: name, ReadOnly: true,
+		NoFreeze: noFreeze,
 	})
 	if err != nil {
 		return err
@@ -180,8 +186,40 @@ func mountCheckpoint(a *kit.App) *cobra.Command {
 		if err := adoption.checkFlags(); err != nil {
 			return err
 		}
+		if s.GetState() == "broken" {
+			return conflict("checkpoint %s is broken: %s", k.nameOf(s), s.GetReason())
+		}
+		if err := k.replayLog(ctx, s); err != nil {
+			return err
+		}
 		return adoption.create(ctx)
 	})
+}
+
+// replayLog is for a checkpoint whose log vold has not replayed, since that took too long. The files stay the same.
+func (k checkpoints) replayLog(ctx context.Context, s *v1.SnapshotInfo) error {
+	v, unreplayed := volume{k.vold.VolumeClient, k.App, volumeOf(s)}, false
+	_ = v.use(ctx, func(device string) error { // the mount reports all other trouble
+		if !s.GetReadOnly() {
+			return nil
+		}
+		disk, err := xfs.Mount(device)
+		if unreplayed = errors.Is(err, xfs.ErrUnreplayed); err == nil {
+			disk.Close()
+		}
+		return err
+	})
+	if !unreplayed {
+		return nil
+	}
+	protect := func(ctx context.Context, readOnly bool) error {
+		_, err := kit.Call(ctx, v.Client, v.Volumes.Set, &v1.SetVolumeRequest{Volume: v.name, ReadOnly: &readOnly})
+		return err
+	}
+	if err := protect(ctx, false); err != nil {
+		return err
+	}
+	return errors.Join(v.use(ctx, xfs.ReplayLog), protect(context.WithoutCancel(ctx), true))
 }
 
 func unmountCheckpoint(a *kit.App) *cobra.Command {
@@ -190,7 +228,7 @@ func unmountCheckpoint(a *kit.App) *cobra.Command {
 	}
 	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
 		quiet := *k.App
-		quiet.Out = io.Discard
+		quiet.Out, quiet.Err = io.Discard, io.Discard
 		mounted := run{App: &quiet, cluster: k.cluster}
 		if mounted.find(ctx, volumeOf(s)) != nil {
 			return conflict("checkpoint %s is not mounted", k.nameOf(s))
@@ -226,7 +264,7 @@ The state before stays as the checkpoint undo-TIME, until you delete it.`,
 		restore := &v1.RestoreSnapshotsRequest{Group: k.group, Snapshots: []string{s.GetName()}}
 		m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Restore, restore)
 		if err != nil {
-			return err
+			return kit.FailureOf(err).Then("for --force and other choices, use holdfast snapshot restore " + volumeOf(s))
 		}
 		return k.Show("restore/1", m, func(w io.Writer) {
 			before := strings.TrimPrefix(strings.Join(m.GetUndo(), ""), k.source+".")

@@ -18,6 +18,9 @@ import (
 // ErrUnusable wraps the errors after which no other node could mount the file system either.
 var ErrUnusable = errors.New("XFS refuses the volume")
 
+// ErrUnreplayed is for a snapshot that has become read-only too early.
+var ErrUnreplayed = errors.New("the volume is read-only, and XFS's log has not been replayed")
+
 // Disk is a mounted XFS, and a server.Disk.
 type Disk struct {
 	device string
@@ -52,7 +55,7 @@ func Mount(device string) (*Disk, error) {
 	}
 	switch {
 	case errors.Is(err, unix.EROFS), errors.Is(err, unix.EPERM) && readOnly:
-		return nil, fmt.Errorf("%w: it is read-only, and its log has not been replayed", ErrUnusable)
+		return nil, ErrUnreplayed
 	case errors.Is(err, unix.ENODEV):
 		return nil, errors.New("this node's kernel has no XFS: load the module xfs")
 	case errors.Is(err, unix.EINVAL):

@@ -3,12 +3,14 @@
 package fsd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -91,11 +93,11 @@ func (s *serverDaemon) start(ctx context.Context) (*v1.MountedFS, *xfs.Disk) {
 			since = time.Now()
 		}
 		m, disk, err := s.tryStart(ctx)
-		switch now := s.current(); {
-		case err == nil:
+		if err == nil {
 			return m, disk
-		case errors.Is(err, xfs.ErrUnusable):
-			why := fmt.Sprintf("%v; run holdfast fs check %s", err, s.Volume)
+		}
+		switch now, why := s.current(), s.whyHopeless(ctx, err); {
+		case why != "":
 			s.giveUp(ctx, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_GIVE_UP, Why: why})
 			<-ctx.Done()
 		case now.GetServer() != s.order.Session, time.Since(since) > startPatience && len(now.GetSessions()) > 1:
@@ -112,13 +114,27 @@ func (s *serverDaemon) start(ctx context.Context) (*v1.MountedFS, *xfs.Disk) {
 	return nil, nil
 }
 
+// whyHopeless explains a failed start that no other server would do better; empty: waiting may help.
+func (s *serverDaemon) whyHopeless(ctx context.Context, err error) string {
+	if snapshot := s.volume.snapshot(ctx); snapshot.GetState() == "broken" || errors.Is(err, xfs.ErrUnreplayed) {
+		source := snapshot.GetGroup() + "/" + snapshot.GetSource()
+		name := strings.TrimPrefix(snapshot.GetName(), snapshot.GetSource()+".")
+		return fmt.Sprintf("the checkpoint can't be read: %s; run holdfast fs checkpoint unmount %s %s",
+			cmp.Or(snapshot.GetReason(), err.Error()), source, name)
+	}
+	if errors.Is(err, xfs.ErrUnusable) {
+		return fmt.Sprintf("%v; run holdfast fs check %s", err, s.Volume)
+	}
+	return ""
+}
+
 func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, error) {
 	device, err := s.volume.attach(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	// XFS and the clients' caches rely on a volume that nobody else changes.
-	if xfs.IsReadOnly(device) && !s.volume.isSnapshot(ctx) {
+	if xfs.IsReadOnly(device) && s.volume.snapshot(ctx) == nil {
 		return nil, nil, errors.New("the volume is read-only, as at a replica's Secondary; see holdfast replica status")
 	}
 	disk, err := xfs.Mount(device)

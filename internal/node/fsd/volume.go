@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -59,13 +58,21 @@ func (v *volume) detach(ctx context.Context) error {
 	return err
 }
 
-// isSnapshot is false also if that is not known.
-func (v *volume) isSnapshot(ctx context.Context) bool {
+// snapshot returns what the volume is as a snapshot; nil if it is none, or if that is not known.
+func (v *volume) snapshot(ctx context.Context) *v1.SnapshotInfo {
 	ctx, cancel := context.WithTimeout(ctx, voldLimit)
 	defer cancel()
 	group, name, _ := strings.Cut(v.name, "/")
 	r, err := v.snapshots.List(ctx, connect.NewRequest(&v1.ListSnapshotsRequest{Group: group}))
-	return err == nil && slices.ContainsFunc(r.Msg.GetSnapshots(), func(s *v1.SnapshotInfo) bool { return s.Name == name })
+	if err != nil {
+		return nil
+	}
+	for _, s := range r.Msg.GetSnapshots() {
+		if s.GetName() == name {
+			return s
+		}
+	}
+	return nil
 }
 
 // master returns the node that serves the disk group; empty: none is known.

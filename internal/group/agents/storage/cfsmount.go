@@ -231,7 +231,8 @@ func (m cfsMount) prepareVolume(ctx context.Context) error {
 		return err
 	}
 	if !slices.ContainsFunc(g.GetVolumes(), func(v *v1.SharedVolume) bool { return v.GetName() == name }) {
-		return fmt.Errorf("%s is no volume of a shared disk group; holdfast volume cluster show lists them", m.volume)
+		return fmt.Errorf("%s is no volume of a shared disk group; holdfast volume cluster show lists them; if it is "+
+			"gone for good, run holdfast fs delete %[1]s", m.volume)
 	}
 	if err := m.releaseVolume(ctx); err != nil {
 		return fmt.Errorf("this node uses %s in another way: %w", m.volume, err)
