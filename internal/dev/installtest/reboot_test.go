@@ -124,5 +124,6 @@ func TestReboots(t *testing.T) {
 		active, standby = standby, active
 	}
 	load.verify()
+	standby.drillsTheWayToTheData()
 	s.stopsStrays()
 }

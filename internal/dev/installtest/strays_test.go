@@ -5,6 +5,8 @@ package installtest
 // strayUnits each leave a process that systemd's own stop does not end.
 const strayUnits = `cd /etc/systemd/system
 	echo "su - postgres -c 'nohup sleep 7001 >/dev/null 2>&1 &'" >/usr/local/lib/start-with-su
+	# Somebody else's su, during the start.
+	echo "systemd-run --wait su - postgres -c 'nohup sleep 7009 >/dev/null 2>&1 &'" >>/usr/local/lib/start-with-su
 	cat >with-su.service <<-EOF
 	[Service]
 	Type=forking
@@ -30,6 +32,13 @@ func (s *site) stopsStrays() {
 	s.n1.await("holdfast status | grep -c 'with-su.service has processes in the login session'", "1")
 	s.n1.run("holdfast group switch strays --to n2")
 	s.n1.run(count, "0")
+	s.n1.run("pgrep -cf '^sleep 7009'", "1")
 	s.n2.await(count, "3")
 	s.n2.run("holdfast group offline strays")
+}
+
+// drillsTheWayToTheData checks that a standby is not ready if the database's user can't reach its mount point.
+func (m *machine) drillsTheWayToTheData() {
+	m.run("chmod 750 /srv; ! holdfast group drill database --node " + m.name + " >drill; chmod 755 /srv")
+	m.run("grep -c 'user postgres has no permission for /srv' drill", "1")
 }

@@ -24,6 +24,8 @@ type Findings struct {
 	// Pending are the resources that would come online first, and nodes those that the group may run on.
 	Pending []agent.Pending
 	Nodes   []string
+	// attributes are those of the resource.
+	attributes map[string]string
 	// Found are the programs and directories that are there.
 	Found []UsedPath
 	// See agent.Result.
@@ -92,7 +94,7 @@ func (d *Findings) Awaits(typ string) bool {
 
 // runDrill answers the action of a type that has a drill.
 func (k *Kind) runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result {
-	d := &Findings{Host: h, Key: KeyOf(c), Pending: c.Pending, Nodes: c.Nodes}
+	d := &Findings{Host: h, Key: KeyOf(c), Pending: c.Pending, Nodes: c.Nodes, attributes: c.Attributes}
 	if name := c.Attributes["Inside"]; name != "" {
 		d.inside(name, c.Attributes)
 	} else {
@@ -134,11 +136,22 @@ func (d *Findings) Directory(what, name string) {
 	}
 }
 
-// WayTo notes the directory that a service must get through to a path, which may come only with a mount.
+// WayTo notes the directory that a service must get through to a path that no pending resource brings.
 func (d *Findings) WayTo(path string) {
-	d.wayToMountPoint(path)
 	if filepath.IsAbs(path) && d.Provider(path) == "" {
 		d.Found = append(d.Found, UsedPath{filepath.Dir(path), unix.X_OK})
+	}
+}
+
+// waysToNamedMounts notes the ways to the pending mounts that the resource's attributes name, such as its arguments.
+func (d *Findings) waysToNamedMounts() {
+	for _, p := range d.Pending {
+		point := filepath.Clean(p.Attributes["MountPoint"])
+		for _, value := range d.attributes {
+			if p.Type == "Mount" && strings.Contains(value, point) {
+				d.wayToMountPoint(point)
+			}
+		}
 	}
 }
 

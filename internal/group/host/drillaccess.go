@@ -24,6 +24,7 @@ func (d *Findings) ReachableBy(user string) {
 
 // ReachableWith is ReachableBy for a service whose groups are not just those of its user.
 func (d *Findings) ReachableWith(user string, cred *syscall.Credential) {
+	d.waysToNamedMounts()
 	for _, p := range d.Found {
 		if errors.Is(accessAs(cred, p.Path, p.Mode), unix.EACCES) {
 			d.Missing("user %s has no permission for %s: see namei -l %[2]s", user, p.Path)

@@ -100,12 +100,17 @@ func (d *Domain) volumePath(poolName, name string) string {
 	return path
 }
 
-// Written are the files and devices that the domain's definition lets the guest write.
+// Written are the files, devices and directories that the domain's definition lets the guest write.
 func (d *Domain) Written() (paths []string, _ error) {
 	def, err := d.definition()
 	for _, disk := range def.Disks {
 		if path := disk.Source.File + disk.Source.Dev; path != "" && disk.ReadOnly == nil {
 			paths = append(paths, path)
+		}
+	}
+	for _, share := range def.Shares {
+		if share.Source.Dir != "" && share.ReadOnly == nil {
+			paths = append(paths, share.Source.Dir)
 		}
 	}
 	return paths, err

@@ -21,6 +21,7 @@ type hostDevices struct {
 		Source struct {
 			Dir string `xml:"dir,attr"`
 		} `xml:"source"`
+		ReadOnly *struct{} `xml:"readonly"`
 	} `xml:"devices>filesystem"`
 	Passed []struct {
 		Type    string     `xml:"type,attr"`

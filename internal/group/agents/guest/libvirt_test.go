@@ -165,11 +165,12 @@ func TestLibvirt(t *testing.T) {
 	}
 	a.virsh("pool-create-as", "images", "dir", "--target", filepath.Dir(disk))
 	pooled := strings.Replace(fmt.Sprintf(testDomain, linux, "/dev/null"), "<channel", `<disk type="volume">
-		<source pool="images" volume="`+filepath.Base(disk)+`"/><target dev="vdc"/></disk><channel`, 1)
+		<source pool="images" volume="`+filepath.Base(disk)+`"/><target dev="vdc"/></disk>
+		<filesystem type="mount"><source dir="`+dir+`"/><target dir="share"/></filesystem><channel`, 1)
 	a.check(os.WriteFile(dir+"/pooled.xml", []byte(pooled), 0o600))
 	a.virsh("define", dir+"/pooled.xml")
-	if r := a.ask(drill); r.Disks[disk] != qemu.DiskIdentity(disk) {
-		t.Errorf("the drill does not identify a disk in a pool: %+v", r)
+	if r := a.ask(drill); r.Disks[disk] != qemu.DiskIdentity(disk) || r.Disks[dir] == "" {
+		t.Errorf("the drill does not identify a disk in a pool and a shared directory: %+v", r)
 	}
 	a.virsh("define", dir+"/web.xml")
 	if r := a.ask(drill); r.Disks[disk] != "" || r.Disks[state.MediaKey] != disk {

@@ -28,7 +28,11 @@ func drillSystemdUnit(ctx context.Context, a map[string]string, d *host.Findings
 		d.Fails("Unit: %v", err)
 		return
 	}
-	d.OK("%s is there, and may be left to the cluster", u.name)
+	if why := u.escapes(ctx, s); why != "" {
+		d.OK("%s is there, but %s", u.name, why)
+	} else {
+		d.OK("%s is there, and may be left to the cluster", u.name)
+	}
 	// Nodes compare the first account, so each has to come to the same one.
 	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.name, b.name) })
 	units := []*drilled{{Findings: d, unit: u, state: s, mustRun: true, ofResource: true}}

@@ -3,13 +3,13 @@ package systemd
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
@@ -26,6 +26,25 @@ type login struct {
 	leader int
 	// service is its name for PAM.
 	service string
+}
+
+var (
+	switchesUser = regexp.MustCompile(`^(su|runuser|sudo)\b`)
+	ownCgroup    = regexp.MustCompile(`(?m)^0::(.*)$`)
+)
+
+// opener returns the control group of the process whose su has opened the session; empty if that is not known.
+// Sessions of people, such as those of a unit for ssh, have none.
+func (l login) opener() string {
+	leader, err := host.ReadStat(l.leader)
+	if err != nil || !switchesUser.MatchString(l.service) {
+		return ""
+	}
+	groups, _ := host.ReadKernel(fmt.Sprintf("/proc/%d/cgroup", leader.Parent))
+	if m := ownCgroup.FindSubmatch(groups); m != nil {
+		return string(m[1])
+	}
+	return ""
 }
 
 func currentLogins() (all []login) {
@@ -54,21 +73,20 @@ func (u unit) guardLogins(ctx context.Context) error {
 	if len(logins) == 0 || u.h.Cgroup == "" {
 		return nil
 	}
+	var own []string
+	for _, l := range logins { // first, since su may be about to end
+		if strings.HasSuffix(l.opener(), "/"+u.name) {
+			own = append(own, l.dir)
+		}
+	}
 	s, err := u.lookUp(ctx)
 	if err != nil {
 		return err
 	}
-	var own []string
-	main, _ := s.own["MainPID"].Value().(uint32)
-	if dir := u.h.LoginOf(int(main)); dir != "" {
-		own = append(own, dir)
-	}
-	dir, _ := u.cgroup(ctx) // without one it has no processes
-	inside, _ := host.CgroupMembers(dir)
-	for _, l := range logins {
-		leader, err := host.ReadStat(l.leader)
-		if err == nil && slices.ContainsFunc(inside, func(p host.ProcStat) bool { return p.Pid == leader.Parent }) {
-			own = append(own, l.dir)
+	for _, property := range []string{"MainPID", "ControlPID"} {
+		pid, _ := s.own[property].Value().(uint32)
+		if dir := u.h.LoginOf(int(pid)); dir != "" {
+			own = append(own, dir)
 		}
 	}
 	return u.h.Place(u.key).GuardLogins(own)
@@ -90,54 +108,29 @@ func (u unit) judgeLogins(ctx context.Context) string {
 		"can stop them: start them with User= or setpriv, not with PAMName= or su", u.name, filepath.Base(logins[0]))
 }
 
-var switchesUser = regexp.MustCompile(`\b(su|runuser|sudo)\b`)
-
-// switchesUser says whether a command of the unit, or a script that it names, has su or the like.
-func (s unitState) switchesUser() bool {
-	const maxScript = 1 << 20
-	for _, c := range s.commands() {
-		for _, argument := range c.argv {
-			if switchesUser.MatchString(argument) {
-				return true
+// watchLogins looks for the unit's sessions until end is called. That is for a start, whose su may end at once and
+// leave a daemon. Afterwards nothing tells whose session that is.
+func (u unit) watchLogins(ctx context.Context) (end func()) {
+	const often = 3 * time.Millisecond
+	over, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		for known := currentLogins(); ; {
+			select {
+			case <-over:
+				return
+			case <-time.After(often):
 			}
-			if st, err := os.Stat(argument); err != nil || !st.Mode().IsRegular() || !filepath.IsAbs(argument) {
-				continue
-			}
-			f, err := os.Open(argument)
-			if err != nil {
-				continue
-			}
-			text, _ := io.ReadAll(io.LimitReader(f, maxScript))
-			f.Close()
-			if !slices.Contains(text, 0) && switchesUser.Match(text) {
-				return true
+			if now := currentLogins(); !slices.Equal(now, known) {
+				known = now
+				_ = u.withMembers(ctx, unit.guardLogins) // the monitor reports a failure
 			}
 		}
+	}()
+	return func() {
+		close(over)
+		<-done
 	}
-	return false
-}
-
-// watchLogins is for the start of a unit that calls su. su may end and leave a daemon, and then only the time tells
-// whose session that is. So such units start one after the other. Call end after the start.
-func (u unit) watchLogins(ctx context.Context) (end func() error, _ error) {
-	turn := buses.Of(u.h).switchingUser
-	select {
-	case turn <- struct{}{}:
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%s has waited for the start of another unit that calls su", u.name)
-	}
-	before := currentLogins()
-	return func() error {
-		defer func() { <-turn }()
-		var own []string
-		for _, l := range currentLogins() {
-			// If its su still runs, guardLogins knows for sure.
-			if !slices.Contains(before, l) && switchesUser.MatchString(l.service) && u.h.LoginOf(l.leader) != l.dir {
-				own = append(own, l.dir)
-			}
-		}
-		return u.h.Place(u.key).GuardLogins(own)
-	}, nil
 }
 
 // endWhole stops a unit and its members in some way, and then kills what has outlived them.

@@ -33,9 +33,6 @@ const (
 // systemBus talks to systemd over the system bus, by one connection that is made when it is needed, and made again when
 // it was lost: then everybody whose unit was watched is told to look again.
 type systemBus struct {
-	// switchingUser is full while a unit starts that calls su.
-	switchingUser chan struct{}
-
 	tell func(host.Key, string)
 	log  *slog.Logger
 	dial func(dbus.ConnOption) (*dbus.Conn, error)
@@ -73,8 +70,8 @@ var buses = host.State[*systemBus]{
 
 func newSystemBus(tell func(host.Key, string), log *slog.Logger) *systemBus {
 	return &systemBus{
-		loaded: map[string]bool{}, switchingUser: make(chan struct{}, 1),
-		tell: tell, log: log, dial: func(o dbus.ConnOption) (*dbus.Conn, error) { return dbus.ConnectSystemBus(o) },
+		loaded: map[string]bool{},
+		tell:   tell, log: log, dial: func(o dbus.ConnOption) (*dbus.Conn, error) { return dbus.ConnectSystemBus(o) },
 		units: map[host.Key]string{}, watched: map[host.Key]dbus.ObjectPath{}, states: map[dbus.ObjectPath]string{},
 		ended: map[dbus.ObjectPath]string{}, news: make(chan struct{}),
 	}

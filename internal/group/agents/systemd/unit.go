@@ -45,8 +45,9 @@ var systemdUnitKind = host.Kind{
 		"It does not guard other units that the unit starts: make them resources of the group. " +
 		"A stop also kills what the unit leaves in its control group, as with KillMode=process. " +
 		"Do not use PAMName= or su: they move processes to a login session. The monitor warns of the sessions that " +
-		"it finds, and a stop and guard kill them too. It misses a su that ends between two monitors, unless that " +
-		"is in a start command or its script. " +
+		"it finds, and a stop and guard kill them too. It can miss a su that ends at once, or between two monitors. " +
+		"It also warns if an enabled unit wants this one, and if a command hands the work to docker, systemd-run, or " +
+		"podman without --cgroups=split. " +
 		"The cluster orders the unit before its own by a drop-in under /run, " +
 		"so that a shutdown leaves its stop to the cluster. " +
 		"A resource type with an agent systemd does the same, with an attribute Unit of its own.",
@@ -181,6 +182,9 @@ func (u unit) monitor(ctx context.Context, watch bool) agent.Result {
 	}
 	r := u.judge(ctx, s, watched)
 	r.Unguarded, _ = u.unguarded(ctx, s, false) // the unit's own state is known all the same
+	if r.Unguarded == "" {
+		r.Unguarded = u.escapes(ctx, s)
+	}
 	if err := u.outliveCluster(ctx, s); err != nil && r.Unguarded == "" {
 		r.Unguarded = fmt.Sprintf("at a shutdown, systemd may stop %s before the cluster does: %v", u.name, err)
 	}
@@ -265,7 +269,7 @@ func (u unit) failure(s unitState) string {
 	return why
 }
 
-func (u unit) online(ctx context.Context) (err error) {
+func (u unit) online(ctx context.Context) error {
 	s, err := u.lookUp(ctx)
 	if err != nil {
 		return err
@@ -276,12 +280,8 @@ func (u unit) online(ctx context.Context) (err error) {
 	if err := u.fit(ctx, s); err != nil {
 		return err
 	}
-	if s.switchesUser() && u.h.Cgroup != "" {
-		end, waitErr := u.watchLogins(ctx)
-		if waitErr != nil {
-			return waitErr
-		}
-		defer func() { err = errors.Join(err, end()) }()
+	if u.h.Cgroup != "" {
+		defer u.watchLogins(ctx)()
 	}
 	// A unit that has failed too often would be refused; how often is the cluster's business.
 	if err := buses.Of(u.h).manager(ctx, "ResetFailedUnit", u.name).Err; err != nil && !isBusError(err, "NoSuchUnit") {

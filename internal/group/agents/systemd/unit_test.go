@@ -645,6 +645,29 @@ func TestSystemdActivation(t *testing.T) {
 	}
 }
 
+func TestSystemdWarnsOfEscapes(t *testing.T) {
+	f := newFakeSystemd(t, map[string]*fakeUnit{
+		"front.service":  {file: "enabled"},
+		"manual.service": {},
+		"wanted.service": {related: map[string][]string{"WantedBy": {"manual.service", "front.service"}}},
+		"calm.service":   {related: map[string][]string{"WantedBy": {"manual.service"}}},
+		"pod.service":    {program: "/usr/bin/podman run web"},
+		"split.service":  {program: "/usr/bin/podman run --cgroups=split web"},
+		"docker.service": {program: "/usr/bin/docker compose up"},
+	})
+	r := newSystemdRig(t, f)
+	for name, want := range map[string]string{
+		"wanted": "front.service is enabled", "pod": "--cgroups=split", "docker": "with docker", "calm": "", "split": "",
+	} {
+		got := r.Call(agent.Call{
+			Type: "SystemdUnit", Resource: name, Entry: agent.Monitor, Attributes: map[string]string{"Unit": name},
+		}).Unguarded
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
 func TestSystemdKillsAtStop(t *testing.T) {
 	r := newSystemdRig(t, newFakeSystemd(t, map[string]*fakeUnit{"u.service": {active: "active", stop: "killed"}}))
 	res := r.Do("SystemdUnit", agent.Offline, map[string]string{"Unit": "u"})
