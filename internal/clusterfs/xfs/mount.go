@@ -18,6 +18,9 @@ import (
 // ErrUnusable wraps the errors after which no other node could mount the file system either.
 var ErrUnusable = errors.New("XFS refuses the volume")
 
+// ErrUnreplayed is for a snapshot that has become read-only too early.
+var ErrUnreplayed = errors.New("the volume is read-only, and XFS's log has not been replayed")
+
 // Disk is a mounted XFS, and a server.Disk.
 type Disk struct {
 	device string
@@ -52,7 +55,7 @@ func Mount(device string) (*Disk, error) {
 	}
 	switch {
 	case errors.Is(err, unix.EROFS), errors.Is(err, unix.EPERM) && readOnly:
-		return nil, fmt.Errorf("%w: it is read-only, and its log has not been replayed", ErrUnusable)
+		return nil, ErrUnreplayed
 	case errors.Is(err, unix.ENODEV):
 		return nil, errors.New("this node's kernel has no XFS: load the module xfs")
 	case errors.Is(err, unix.EINVAL):
@@ -143,6 +146,22 @@ func (d *Disk) Close() {
 	clear(d.open)
 	unix.Close(d.hiddenDir)
 	unix.Close(d.root)
+}
+
+// Probe reads the device past all caches.
+func (d *Disk) Probe() error {
+	fd, err := unix.Open(d.device, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	block, err := unix.Mmap(-1, 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // aligned
+	if err != nil {
+		return nil // that says nothing of the device
+	}
+	defer unix.Munmap(block)
+	_, err = unix.Pread(fd, block, 0)
+	return err
 }
 
 // errnoOf an error of a system call.

@@ -3,12 +3,14 @@
 package fsd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -29,6 +31,9 @@ import (
 
 // startPatience is how long a server tries to start before it lets the next node try.
 const startPatience = 5 * time.Second
+
+// probeEvery is how often a server looks whether its volume still works.
+const probeEvery = 2 * time.Second
 
 type serverDaemon struct {
 	*daemon
@@ -88,11 +93,11 @@ func (s *serverDaemon) start(ctx context.Context) (*v1.MountedFS, *xfs.Disk) {
 			since = time.Now()
 		}
 		m, disk, err := s.tryStart(ctx)
-		switch now := s.current(); {
-		case err == nil:
+		if err == nil {
 			return m, disk
-		case errors.Is(err, xfs.ErrUnusable):
-			why := fmt.Sprintf("%v; run holdfast fs check %s", err, s.Volume)
+		}
+		switch now, why := s.current(), s.whyHopeless(ctx, err); {
+		case why != "":
 			s.giveUp(ctx, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_GIVE_UP, Why: why})
 			<-ctx.Done()
 		case now.GetServer() != s.order.Session, time.Since(since) > startPatience && len(now.GetSessions()) > 1:
@@ -109,13 +114,27 @@ func (s *serverDaemon) start(ctx context.Context) (*v1.MountedFS, *xfs.Disk) {
 	return nil, nil
 }
 
+// whyHopeless explains a failed start that no other server would do better; empty: waiting may help.
+func (s *serverDaemon) whyHopeless(ctx context.Context, err error) string {
+	if snapshot := s.volume.snapshot(ctx); snapshot.GetState() == "broken" || errors.Is(err, xfs.ErrUnreplayed) {
+		source := snapshot.GetGroup() + "/" + snapshot.GetSource()
+		name := strings.TrimPrefix(snapshot.GetName(), snapshot.GetSource()+".")
+		return fmt.Sprintf("the checkpoint can't be read: %s; run holdfast fs checkpoint unmount %s %s",
+			cmp.Or(snapshot.GetReason(), err.Error()), source, name)
+	}
+	if errors.Is(err, xfs.ErrUnusable) {
+		return fmt.Sprintf("%v; run holdfast fs check %s", err, s.Volume)
+	}
+	return ""
+}
+
 func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, error) {
 	device, err := s.volume.attach(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	// XFS and the clients' caches rely on a volume that nobody else changes.
-	if xfs.IsReadOnly(device) && !s.volume.isSnapshot(ctx) {
+	if xfs.IsReadOnly(device) && s.volume.snapshot(ctx) == nil {
 		return nil, nil, errors.New("the volume is read-only, as at a replica's Secondary; see holdfast replica status")
 	}
 	disk, err := xfs.Mount(device)
@@ -144,7 +163,7 @@ func sessionIDs(m *v1.MountedFS) (ids []uint64) {
 func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Disk) (*v1.ChangeMountedFSRequest, error) {
 	term, end := context.WithCancel(ctx)
 	defer end()
-	over := make(chan *v1.ChangeMountedFSRequest, 3)
+	over := make(chan *v1.ChangeMountedFSRequest, 4)
 	resign := func(why error) {
 		kind := v1.ChangeMountedFSRequest_KIND_RESIGN
 		if errors.Is(why, server.ErrRestored) {
@@ -186,6 +205,14 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 		_, _ = s.change(term, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_SERVE})
 		if master := s.awaitOtherMaster(term); master != 0 {
 			over <- &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_HAND_OVER, OtherSession: master}
+		}
+	}()
+	go func() { // else a file system that nobody uses would count as served without its volume
+		for pause(term, probeEvery) {
+			if err := disk.Probe(); errors.Is(err, unix.EIO) {
+				resign(errors.New("its volume can't be read"))
+				return
+			}
 		}
 	}()
 	how := <-over
