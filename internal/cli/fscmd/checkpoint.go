@@ -237,12 +237,7 @@ func unmountCheckpoint(a *kit.App) *cobra.Command {
 		if mounted.find(ctx, volumeOf(s)) != nil {
 			return conflict("checkpoint %s is not mounted", k.nameOf(s))
 		}
-		err := mounted.onEach(ctx, nil, "unmounted", func(m *v1.ClusterFSMount) (*v1.Operation, error) {
-			offline := &v1.OfflineGroupRequest{Group: m.GetGroup(), Node: m.GetNode()}
-			answer, err := kit.Call(ctx, k.cluster, k.cluster.Groups.Offline, offline)
-			return answer.GetOperation(), err
-		})
-		if err != nil {
+		if err := mounted.unmount(ctx, nil); err != nil {
 			return err
 		}
 		if err := mounted.find(ctx, volumeOf(s)); err != nil {

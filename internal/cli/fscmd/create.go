@@ -220,9 +220,15 @@ func volumeGroup(config *v1.Configuration, nodes []string) *v1.Group {
 }
 
 func addNodes(g *v1.Group, nodes []string) {
+	// A group on a replica must not start by itself.
+	autoStarts := len(g.GetAutoStartList()) > 0 || len(g.GetSystemList()) == 0
 	for _, node := range nodes {
-		if !slices.Contains(g.GetSystemList(), node) {
-			g.SystemList, g.AutoStartList = append(g.SystemList, node), append(g.AutoStartList, node)
+		if slices.Contains(g.GetSystemList(), node) {
+			continue
+		}
+		g.SystemList = append(g.SystemList, node)
+		if autoStarts {
+			g.AutoStartList = append(g.AutoStartList, node)
 		}
 	}
 }

@@ -142,15 +142,36 @@ The command ends the programs that still use it. It refuses while groups that de
 		if len(only) > 0 {
 			where = strings.Join(only, ", ")
 		}
-		err := r.onEach(ctx, only, "unmounted", func(m *v1.ClusterFSMount) (*v1.Operation, error) {
-			offline := &v1.OfflineGroupRequest{Group: m.GetGroup(), Node: m.GetNode()}
-			answer, err := kit.Call(ctx, r.cluster, r.cluster.Groups.Offline, offline)
-			return answer.GetOperation(), err
-		})
-		if err != nil {
+		if err := r.unmount(ctx, only); err != nil {
 			return err
 		}
 		return r.Did(r.fs.GetVolume(), fmt.Sprintf("%s is unmounted on %s", r.fs.GetVolume(), where))
+	})
+}
+
+// unmount on the chosen nodes. It takes the whole group offline, unless that has other file systems too.
+func (r run) unmount(ctx context.Context, only []string) error {
+	all, err := kit.Call(ctx, r.cluster, r.cluster.ClusterFS.List, &v1.ListClusterFSRequest{})
+	if err != nil {
+		return err
+	}
+	hasOthers := map[string]bool{}
+	for _, fs := range all.GetFileSystems() {
+		for _, m := range fs.GetMounts() {
+			if fs.GetVolume() != r.fs.GetVolume() {
+				hasOthers[m.GetGroup()] = true
+			}
+		}
+	}
+	return r.onEach(ctx, only, "unmounted", func(m *v1.ClusterFSMount) (*v1.Operation, error) {
+		if hasOthers[m.GetGroup()] {
+			offline := &v1.OfflineResourceRequest{Resource: m.GetResource(), Node: m.GetNode()}
+			answer, err := kit.Call(ctx, r.cluster, r.cluster.Resources.Offline, offline)
+			return answer.GetOperation(), err
+		}
+		offline := &v1.OfflineGroupRequest{Group: m.GetGroup(), Node: m.GetNode()}
+		answer, err := kit.Call(ctx, r.cluster, r.cluster.Groups.Offline, offline)
+		return answer.GetOperation(), err
 	})
 }
 

@@ -83,7 +83,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	defer lock.Close()
 	if err := notePermit(o); err != nil {
-		return fmt.Errorf("guardd: %w", err)
+		o.Log.Error("agents can't be told whether this machine may be restarted", "error", err)
 	}
 	kept, err := loadState(o.RunDir)
 	if err != nil {
