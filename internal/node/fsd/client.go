@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -51,6 +52,7 @@ func Answer(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	runtime.GOMAXPROCS(1) // the core takes one request at a time, and waking another thread costs more than most
 	keeper, err := dialKeeper(d.dir.Socket(mountdir.Keeper))
 	if err != nil {
 		return err
