@@ -37,8 +37,11 @@ func (s *site) stopsStrays() {
 	s.n2.run("holdfast group offline strays")
 }
 
-// drillsTheWayToTheData checks that a standby is not ready if the database's user can't reach its mount point.
+// drillsTheWayToTheData checks that a standby is not ready if the database or QEMU can't reach its files.
 func (m *machine) drillsTheWayToTheData() {
-	m.run("chmod 750 /srv; ! holdfast group drill database --node " + m.name + " >drill; chmod 755 /srv")
+	m.run("chmod 750 /srv; holdfast group drill database --node " + m.name + " >drill || true; chmod 755 /srv")
 	m.run("grep -c 'user postgres has no permission for /srv' drill", "1")
+	m.run(`sed -i '/^user =/d; /^group =/d' /etc/libvirt/qemu.conf; systemctl restart libvirtd; chmod 750 /srv
+		holdfast group drill erp --node ` + m.name + " >drill || true; chmod 755 /srv")
+	m.run("grep -q 'user libvirt-qemu has no permission for /srv' drill")
 }

@@ -136,8 +136,9 @@ func (d *Findings) Directory(what, name string) {
 	}
 }
 
-// WayTo notes the directory that a service must get through to a path that no pending resource brings.
+// WayTo notes the directory that a service must get through to a path.
 func (d *Findings) WayTo(path string) {
+	d.wayToMountPoint(path)
 	if filepath.IsAbs(path) && d.Provider(path) == "" {
 		d.Found = append(d.Found, UsedPath{filepath.Dir(path), unix.X_OK})
 	}

@@ -30,7 +30,10 @@ type definition struct {
 	Emulator string `xml:"devices>emulator"`
 	Disks    []disk `xml:"devices>disk"`
 	Cards    []card `xml:"devices>interface>source"`
+	// Labels are set if the domain has a user of its own.
+	Labels []string `xml:"seclabel>label"`
 	hostDevices
+	outputs
 }
 
 type disk struct {
@@ -172,7 +175,7 @@ func (d *Domain) Check(ctx context.Context) []error {
 	for _, card := range def.Cards {
 		errs = append(errs, d.checkCard(card))
 	}
-	errs = append(errs, def.hostDevices.check()...)
+	errs = slices.Concat(errs, def.hostDevices.check(), def.checkOutputs())
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,6 +41,9 @@ var containerKind = host.Kind{
 			{Name: "WorkDir", Kind: attr.Path, Description: "Directory in the container; else the image's, or /."},
 			{Name: "Mounts", Kind: attr.List,
 				Description: "Directories and files of the node: `/srv/db:/data /etc/app:/config:ro`."},
+			{Name: "OwnDisks", Kind: attr.Boolean, Default: "false", Looks: true,
+				Description: "Whether each node is meant to have its own copy of the writable `Mounts`. Drills then " +
+					"accept that."},
 			{Name: "ReadOnly", Kind: attr.Boolean, Default: "false",
 				Description: "Whether its root is read-only. It then has /tmp in memory."},
 			{Name: "Network", Kind: attr.Text, Default: "host", Words: []string{"host", "none"},
@@ -142,6 +146,9 @@ func signalNamed(name string) unix.Signal {
 	return unix.SignalNum("SIG" + strings.TrimPrefix(name, "SIG"))
 }
 
+// volatile paths hold no data that a move could leave behind.
+var volatile = regexp.MustCompile(`^/(run|var/run|dev|proc|sys)(/|$)`)
+
 func drillContainer(ctx context.Context, a map[string]string, d *host.Findings) {
 	c := container{Place: host.Place{Host: d.Host, Group: d.Key.Group, Resource: d.Key.Resource}, a: a}
 	if runtime, err := c.runtime(); err != nil {
@@ -158,11 +165,15 @@ func drillContainer(ctx context.Context, a map[string]string, d *host.Findings) 
 		}
 	}
 	config, _ := containerConfig(a) // the cluster has checked the attributes
+	var written []string
 	for _, m := range config.Mounts {
 		if _, err := os.Stat(m.Source); err != nil {
 			d.Missing("Mounts: %v", err)
+		} else if !slices.Contains(m.Options, "ro") && !volatile.MatchString(m.Source) {
+			written = append(written, m.Source)
 		}
 	}
+	drillDisks(a, written, d)
 	if a["RootFS"] != "" && len(config.Args) > 0 {
 		drillCommand("Command", config.Args[0], a["RootFS"], config, d)
 	}

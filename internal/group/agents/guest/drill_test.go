@@ -55,6 +55,16 @@ func TestDrillIdentifiesDisks(t *testing.T) {
 	}
 }
 
+func TestDrillIdentifiesWhatAContainerWrites(t *testing.T) {
+	data, settings := t.TempDir(), t.TempDir()
+	d := &host.Findings{Host: newRig(t, "sessions").Host}
+	mounts := data + ":/data " + settings + ":/config:ro /run:/host"
+	drillContainer(t.Context(), map[string]string{"RootFS": t.TempDir(), "Command": "/x", "Mounts": mounts}, d)
+	if len(d.Disks) != 1 || d.Disks[data] == "" {
+		t.Errorf("%v", d.Disks)
+	}
+}
+
 // members is a cluster in which n2 and n4 run.
 type members struct{ host.Cluster }
 

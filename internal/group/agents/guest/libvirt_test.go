@@ -147,11 +147,12 @@ func TestLibvirt(t *testing.T) {
 	a.check(os.Rename(disk+".away", disk))
 	lacking := strings.Replace(fmt.Sprintf(testDomain, "<kernel>/no/kernel</kernel>", disk), "<channel",
 		`<interface type="network"><source network="lan"/></interface>
-		<disk type="volume"><source pool="images" volume="x"/><target dev="vdc"/></disk><channel`, 1)
+		<disk type="volume"><source pool="images" volume="x"/><target dev="vdc"/></disk>
+		<serial type="file"><source path="/no/logs/serial"/></serial><channel`, 1)
 	a.check(os.WriteFile(dir+"/lacking.xml", []byte(lacking), 0o600))
 	a.virsh("define", dir+"/lacking.xml")
 	lacks := a.ask(drill).Err
-	for _, want := range []string{"no /no/kernel", "no network lan", "no pool images"} {
+	for _, want := range []string{"no /no/kernel", "no network lan", "no pool images", "no /no/logs"} {
 		if !strings.Contains(lacks, want) {
 			t.Errorf("the drill does not say %q: %s", want, lacks)
 		}

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os/user"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,6 +31,7 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		if c.Autostarts() {
 			f.Fails("%s", autostartAdvice(a))
 		}
+		drillAccess(c, f)
 		paths, err := c.Written()
 		if err != nil {
 			return err
@@ -65,6 +68,19 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		return
 	}
 	drillTargets(ctx, a, local, f)
+}
+
+// drillAccess checks that QEMU's user gets to the domain's files.
+func drillAccess(c *virt.Domain, f *host.Findings) {
+	paths, uid := c.Opened()
+	account, err := user.LookupId(strconv.Itoa(uid))
+	if err != nil || uid == 0 {
+		return
+	}
+	for _, path := range paths {
+		f.WayTo(path)
+	}
+	f.ReachableBy(account.Username)
 }
 
 func localFiles(paths []string) []string {

@@ -34,17 +34,25 @@ func (u unit) delegates(s unitState) string {
 	return ""
 }
 
-// pulledIn says which other unit would start this one when a standby boots; empty: none would.
+// pulledIn says which other unit would start this one on a standby, also through others; empty: none would.
 func (u unit) pulledIn(ctx context.Context, s unitState) string {
-	for _, name := range s.related("WantedBy", "RequiredBy", "BoundBy", "UpheldBy") {
-		if buses.Of(u.h).inGroup(u.key.Group, name) {
+	const most = 64
+	starters := []string{"WantedBy", "RequiredBy", "BoundBy", "UpheldBy"}
+	names := s.related(starters...)
+	for i := 0; i < min(len(names), most); i++ {
+		name := names[i]
+		if name == u.name || slices.Index(names, name) < i || buses.Of(u.h).inGroup(u.key.Group, name) {
 			continue
 		}
 		by, err := unit{h: u.h, name: name}.lookUp(ctx)
-		if err == nil && word(by.unit, "UnitFileState") == "enabled" {
-			return fmt.Sprintf("%s is enabled, and starts %s at boot, whatever the cluster wants: remove that "+
-				"dependency, or run systemctl disable %[1]s", name, u.name)
+		if err != nil {
+			continue
 		}
+		if word(by.unit, "UnitFileState") == "enabled" {
+			return fmt.Sprintf("%s is enabled, and can start %s whatever the cluster wants: remove that dependency, or "+
+				"run systemctl disable %[1]s", name, u.name)
+		}
+		names = slices.Concat(names, by.related(starters...), by.related("TriggeredBy"))
 	}
 	return ""
 }

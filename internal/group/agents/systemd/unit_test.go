@@ -650,6 +650,8 @@ func TestSystemdWarnsOfEscapes(t *testing.T) {
 		"front.service":  {file: "enabled"},
 		"manual.service": {},
 		"wanted.service": {related: map[string][]string{"WantedBy": {"manual.service", "front.service"}}},
+		"mid.target":     {related: map[string][]string{"RequiredBy": {"front.service"}}},
+		"far.service":    {related: map[string][]string{"WantedBy": {"mid.target"}}},
 		"calm.service":   {related: map[string][]string{"WantedBy": {"manual.service"}}},
 		"pod.service":    {program: "/usr/bin/podman run web"},
 		"split.service":  {program: "/usr/bin/podman run --cgroups=split web"},
@@ -658,6 +660,7 @@ func TestSystemdWarnsOfEscapes(t *testing.T) {
 	r := newSystemdRig(t, f)
 	for name, want := range map[string]string{
 		"wanted": "front.service is enabled", "pod": "--cgroups=split", "docker": "with docker", "calm": "", "split": "",
+		"far": "front.service is enabled",
 	} {
 		got := r.Call(agent.Call{
 			Type: "SystemdUnit", Resource: name, Entry: agent.Monitor, Attributes: map[string]string{"Unit": name},
