@@ -51,6 +51,6 @@ var topics = []topic{
 		goBench + "Takeover -benchtime 5x ./internal/node/vold",
 		volbench + "-groups '^paths$'",
 	}},
-	{"fs", []string{lab + "fs"}},
 	{"replication", []string{"bin/volbench -size 256 -seconds 1 -groups replica"}},
+	{"fs", []string{lab + "fs --repeats 1"}},
 }
