@@ -8,6 +8,7 @@ import (
 	"container/list"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -23,7 +24,8 @@ var ErrUnreplayed = errors.New("the volume is read-only, and XFS's log has not b
 
 // Disk is a mounted XFS, and a server.Disk.
 type Disk struct {
-	device string
+	// device is a link to node.
+	device, node string
 	// root and hiddenDir are open directories.
 	root, hiddenDir int
 	rootInode       uint64
@@ -70,6 +72,7 @@ func Mount(device string) (*Disk, error) {
 		device: device, hiddenDir: -1, readOnly: readOnly,
 		open: map[fs.Handle]*openFile{}, hidden: map[fs.Handle]string{}, written: map[fs.Handle]uint64{},
 	}
+	d.node, _ = filepath.EvalSymlinks(device) // the mount has just followed it
 	if d.root, err = unix.Openat(top, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
 		return nil, fmt.Errorf("open the top directory of %s: %w", device, err)
 	}
@@ -148,9 +151,9 @@ func (d *Disk) Close() {
 	unix.Close(d.root)
 }
 
-// Probe reads the device past all caches.
+// Probe reads the device past all caches. It does not use the link, which goes with the volume.
 func (d *Disk) Probe() error {
-	fd, err := unix.Open(d.device, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(d.node, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
