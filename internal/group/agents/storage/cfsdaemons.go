@@ -63,6 +63,10 @@ func (m cfsMount) endStraySession(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	err := m.releaseVolume(ctx)
+	if err != nil && ctx.Err() == nil {
+		// The device may refuse what is left in its cache, as after a takeover. Nothing flushed is in there.
+		err = Detach(ctx, m.Host, m.volume, true)
+	}
 	if err == nil {
 		err = m.submit(ctx, &v1.ChangeMountedFSRequest{
 			Kind: v1.ChangeMountedFSRequest_KIND_UNMOUNT, Session: session.GetId(),
