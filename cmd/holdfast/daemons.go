@@ -40,7 +40,9 @@ func daemons() []*cobra.Command {
 			})
 		})
 	guard.Flags().StringVar(&watchdog, "watchdog", "off", "reset this machine if guard fails or can't stop what runs: a device such as /dev/watchdog, auto (the first one, else softdog), or off")
-	guard.Flags().BoolVar(&mayRestart, "allow-restart", false, "restart this machine when a package demands it (nodeFailFastEnabled, failFastEnabled of a service), or when it is lost with a GFS2 mounted; without it the node only leaves the cluster")
+	guard.Flags().BoolVar(&mayRestart, "allow-restart", false,
+		"restart this machine when a package demands it (nodeFailFastEnabled, failFastEnabled of a service), "+
+			"or when it is lost with a GFS2 mounted; without it the node only leaves the cluster")
 	guard.Flags().DurationVar(&leaveTime, "leave-time", time.Minute,
 		"how long the node may take to leave the cluster when guard gets SIGTERM; then everything is killed. "+
 			"Without this flag and under systemd, the time counts from the latest progress")

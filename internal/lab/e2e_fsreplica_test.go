@@ -63,7 +63,8 @@ func TestClusterFSMovesWithItsReplica(t *testing.T) {
 	s.holdfast("n1", "fs unmount data/home")
 	for _, c := range []siteCluster{east, west} {
 		file := filepath.Join(l.Dir(), c.name()+".yaml")
-		s.must(os.WriteFile(file, fmt.Appendf(nil, replicatedFS, strings.Join(c.lab.Nodes(), ", "), s.fs.point()), 0o600))
+		text := fmt.Appendf(nil, replicatedFS, strings.Join(c.lab.Nodes(), ", "), s.fs.point())
+		s.must(os.WriteFile(file, text, 0o600))
 		s.must(c.run("apply", "-f", file)(ctx))
 	}
 	s.holdfast("n1", "fs mount data/home")

@@ -263,7 +263,8 @@ The state before stays as the checkpoint undo-TIME, until you delete it.`,
 		restore := &v1.RestoreSnapshotsRequest{Group: k.group, Snapshots: []string{s.GetName()}}
 		m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Restore, restore)
 		if err != nil {
-			return kit.FailureOf(err).Then("for --force and other choices, use holdfast snapshot restore " + volumeOf(s))
+			return kit.FailureOf(err).
+				Then("for --force and other choices, use holdfast snapshot restore " + volumeOf(s))
 		}
 		return k.Show("restore/1", m, func(w io.Writer) {
 			before := strings.TrimPrefix(strings.Join(m.GetUndo(), ""), k.source+".")

@@ -14,7 +14,8 @@ const strayUnits = `cd /etc/systemd/system
 	GuessMainPID=no
 	ExecStart=/bin/sh /usr/local/lib/start-with-su
 	EOF
-	printf '[Service]\nUser=postgres\nPAMName=login\nExecStart=/bin/sh -c "sleep 7002 & exec sleep 3d"\n' >with-pam.service
+	printf '[Service]\nUser=postgres\nPAMName=login\nExecStart=/bin/sh -c "sleep 7002 & exec sleep 3d"\n' \
+		>with-pam.service
 	printf '[Service]\nKillMode=process\nExecStart=/bin/sh -c "sleep 7003 & exec sleep 3d"\n' >with-worker.service
 	systemctl daemon-reload`
 

@@ -81,7 +81,9 @@ func cfsOptionsIn(c *conversion) {
 
 // isCFSOption asks the agent, so that the importer keeps no list of its own.
 func isCFSOption(option string) bool {
-	attributes := map[string]string{"MountPoint": "/mnt", "BlockDevice": ourVolumes + "group/volume", "MountOpt": option}
+	attributes := map[string]string{
+		"MountPoint": "/mnt", "BlockDevice": ourVolumes + "group/volume", "MountOpt": option,
+	}
 	return len(catalog.Check(&v1.Resource{Type: clusterfs.MountType, Attributes: attributes})) == 0
 }
 

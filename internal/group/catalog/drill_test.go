@@ -98,7 +98,8 @@ func TestDrillLooksWithTheEyesOfTheUser(t *testing.T) {
 			t.Errorf("with mode %s: %q", mode, got)
 		}
 		database := map[string]string{"Program": "/bin/true", "DataDir": dir + "/data", "User": "nobody"}
-		if got := agenttest.Drilled(t, h, "MySQL", database).Err; !strings.HasPrefix(got, want) || want == "" && got != "" {
+		got = agenttest.Drilled(t, h, "MySQL", database).Err
+		if !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("a database with mode %s: %q", mode, got)
 		}
 	}

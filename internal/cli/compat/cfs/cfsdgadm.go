@@ -51,7 +51,8 @@ func (s *site) addDiskGroup() error {
 	}
 	for _, node := range nodes {
 		if !slices.Contains([]string{"sw", "sharedwrite", "shared-write"}, modes[node]) {
-			return kit.Usage("cfsdgadm: the activation mode %q is not supported; write sw", modes[node]).Then(modeAdvice)
+			return kit.Usage("cfsdgadm: the activation mode %q is not supported; write sw", modes[node]).
+				Then(modeAdvice)
 		}
 	}
 	groups, err := s.sharedGroups(name)

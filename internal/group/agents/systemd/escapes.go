@@ -16,19 +16,23 @@ func (u unit) delegates(s unitState) string {
 		words := strings.Fields(strings.Join(c.argv, " ")) // also those of sh -c
 		has := func(wanted ...string) bool {
 			return slices.ContainsFunc(words, func(word string) bool {
-				return slices.Contains(wanted, word) || filepath.IsAbs(word) && slices.Contains(wanted, filepath.Base(word))
+				if filepath.IsAbs(word) {
+					word = filepath.Base(word)
+				}
+				return slices.Contains(wanted, word)
 			})
 		}
 		starts := has("run", "start", "up")
 		switch {
 		case has("podman", "podman-compose") && starts && !has("--cgroups=split", "--cgroups=disabled", "split"):
-			return fmt.Sprintf("guard can't stop the container that %s starts with podman: add --cgroups=split, or use "+
-				"the type Container", u.name)
+			return fmt.Sprintf("guard can't stop the container that %s starts with podman: add --cgroups=split, "+
+				"or use the type Container", u.name)
 		case has("docker", "docker-compose") && starts:
 			return fmt.Sprintf("guard can't stop the container that %s starts with docker: use the type Container, or "+
 				"a fence device", u.name)
 		case has("systemd-run"):
-			return fmt.Sprintf("guard can't stop what %s starts with systemd-run: make that a unit of the group", u.name)
+			return fmt.Sprintf("guard can't stop what %s starts with systemd-run: make that a unit of the group",
+				u.name)
 		}
 	}
 	return ""
@@ -49,8 +53,8 @@ func (u unit) pulledIn(ctx context.Context, s unitState) string {
 			continue
 		}
 		if word(by.unit, "UnitFileState") == "enabled" {
-			return fmt.Sprintf("%s is enabled, and can start %s whatever the cluster wants: remove that dependency, or "+
-				"run systemctl disable %[1]s", name, u.name)
+			return fmt.Sprintf("%s is enabled, and can start %s whatever the cluster wants: remove that dependency, "+
+				"or run systemctl disable %[1]s", name, u.name)
 		}
 		names = slices.Concat(names, by.related(starters...), by.related("TriggeredBy"))
 	}

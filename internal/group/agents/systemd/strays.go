@@ -104,8 +104,9 @@ func (u unit) judgeLogins(ctx context.Context) string {
 	if len(logins) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s has processes in the login session %s, which systemd kills at a shutdown before the cluster "+
-		"can stop them: start them with User= or setpriv, not with PAMName= or su", u.name, filepath.Base(logins[0]))
+	return fmt.Sprintf("%s has processes in the login session %s, which systemd kills at a shutdown before the "+
+		"cluster can stop them: start them with User= or setpriv, not with PAMName= or su",
+		u.name, filepath.Base(logins[0]))
 }
 
 // watchLogins looks for the unit's sessions until end is called. That is for a start, whose su may end at once and

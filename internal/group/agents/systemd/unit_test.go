@@ -659,8 +659,8 @@ func TestSystemdWarnsOfEscapes(t *testing.T) {
 	})
 	r := newSystemdRig(t, f)
 	for name, want := range map[string]string{
-		"wanted": "front.service is enabled", "pod": "--cgroups=split", "docker": "with docker", "calm": "", "split": "",
-		"far": "front.service is enabled",
+		"wanted": "front.service is enabled", "pod": "--cgroups=split", "docker": "with docker",
+		"far": "front.service is enabled", "calm": "", "split": "",
 	} {
 		got := r.Call(agent.Call{
 			Type: "SystemdUnit", Resource: name, Entry: agent.Monitor, Attributes: map[string]string{"Unit": name},
