@@ -267,12 +267,17 @@ func (c *Client) hasAnswered() bool {
 }
 
 func (c *Client) flushFile(f *file, dataOnly bool) fs.Errno {
+	return c.flush([]*file{f}, &fspb.Flush{Files: []fs.Handle{f.handle}, DataOnly: dataOnly && f.keepsOnlyWrites()})
+}
+
+// keepsOnlyWrites says whether a flush of a file's data covers all its kept changes.
+func (f *file) keepsOnlyWrites() bool {
 	for _, ch := range f.kept {
 		if _, writes := ch.change().GetKind().(*fspb.Change_Write); !writes {
-			dataOnly = false
+			return false
 		}
 	}
-	return c.flush([]*file{f}, &fspb.Flush{Files: []fs.Handle{f.handle}, DataOnly: dataOnly})
+	return true
 }
 
 // flush has the server make files durable, and forgets the changes that it had answered before.

@@ -1,11 +1,11 @@
 // Package client is the core of a node's mount of a cluster file system. It answers the kernel's requests from its
 // cache or from the server, and waits while there is none.
 //
-//	C1  It answers from the cache only under a token and a lease. The kernel keeps attributes no longer than either.
+//	C1  It answers from the cache only under a token and a lease. The kernel keeps nothing longer than either.
 //	C2  It stores each change before it sends it, and holds the write tokens until it has forgotten the change.
 //	C3  It forgets a change only when that is durable or has failed. Each new connection gets the others again.
 //	C4  It forgets a lock or token before it sends the release.
-//	C5  A recall waits for requests that have their tokens, and for the kernel's pages only a moment.
+//	C5  A recall waits for requests that have their tokens, and for the kernel's pages and names only a moment.
 //	C6  Requests that need several tokens take them in the order of their handles.
 //	C7  A successor that has the store gives a repeated request of the kernel no second effect.
 package client
@@ -27,6 +27,8 @@ type Kernel interface {
 	DropPages(fs.Handle)
 	// Renew returns when the kernel has these attributes or newer ones. For that it may call [Client.PlainAttr].
 	Renew(*fspb.Attr)
+	// CacheName has the kernel look a name up through [Client.LookupToCache], and returns when it has the answer.
+	CacheName(dir fs.Handle, name string)
 }
 
 // Store keeps records beyond the death of the client's process. It does not block.
@@ -49,10 +51,14 @@ type Limits struct {
 	Files, Names int
 	// Unflushed bytes of changes.
 	Unflushed int
+	// HotLookups of a name within its lifetime let the kernel keep it, unless another node has changed its directory
+	// within Restless.
+	HotLookups int
+	Restless   time.Duration
 }
 
 // DefaultLimits keep a client under 256 MiB.
-var DefaultLimits = Limits{Files: 50_000, Names: 200_000, Unflushed: 64 << 20}
+var DefaultLimits = Limits{Files: 50_000, Names: 200_000, Unflushed: 64 << 20, HotLookups: 8, Restless: 5 * time.Second}
 
 // Config of a client.
 type Config struct {
@@ -76,6 +82,7 @@ type Client struct {
 	// idle files give up their tokens as soon as no lookup is recent.
 	idle   map[fs.Handle]*file
 	names  int
+	hot    hotNames
 	spares map[ownerKey]*spares
 
 	conn   *Conn
@@ -102,7 +109,7 @@ func New(config Config) *Client {
 	c := &Client{
 		Config: config, files: map[fs.Handle]*file{}, idle: map[fs.Handle]*file{}, calls: map[uint64]*call{},
 		kept: map[uint64]*change{}, unfinished: map[uint64]*change{}, changedDirs: map[*file]int{},
-		spares: map[ownerKey]*spares{},
+		spares: map[ownerKey]*spares{}, hot: hotNames{lookups: map[dirName]int{}, caching: map[dirName]*promise{}},
 	}
 	c.Go(c.flushOld)
 	c.Go(c.releaseIdle)

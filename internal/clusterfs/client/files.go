@@ -113,7 +113,8 @@ type Write struct {
 	Append bool
 	// Mapped: it is a page of a mapping, which never makes a file longer.
 	Mapped bool
-	Sync   bool
+	// Sync is O_SYNC, and with DataOnly O_DSYNC.
+	Sync, DataOnly bool
 	// Unprivileged: the writer may not keep the file's setuid and setgid bits.
 	Unprivileged bool
 }
@@ -147,6 +148,10 @@ func (c *Client) Write(w Write) (written int, _ fs.Errno) {
 		}
 		f.paged = f.paged || !w.Append
 		write := &fspb.Change{File: w.File, Flush: w.Sync, Kind: &fspb.Change_Write{Write: w.Offset}}
+		if f.wrote() && !w.Sync {
+			write.Flush, w.DataOnly = true, true
+		}
+		write.DataOnly = w.DataOnly && f.keepsOnlyWrites()
 		o := c.change(w.Request, write, data)
 		written = int(o.GetCount()) + len(w.Data) - len(data)
 		return o.GetErrno()
@@ -244,6 +249,12 @@ func (c *Client) SetXattr(x Xattr) fs.Errno {
 func (c *Client) Fsync(h fs.Handle, dataOnly bool) fs.Errno {
 	f := c.use(h)
 	defer c.done(f)
+	if dataOnly {
+		f.synced()
+		if len(f.kept) == 0 && f.token >= fs.Read && c.Lease() > 0 { // others have flushed it before it came here
+			return f.errno()
+		}
+	}
 	if errno := c.flushFile(f, dataOnly); errno != fs.OK {
 		return errno
 	}

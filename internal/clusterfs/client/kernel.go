@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 )
 
-// The kernel caches attributes and pages, but no names. A recall makes it forget the attributes, so the next read asks
+// The kernel caches attributes and pages. A recall makes it forget the attributes, so the next read asks
 // for them, and the client drops the pages before it answers. The kernel then ignores that answer, as it does any that
 // an invalidation has overtaken, and would read with the old size. So the client first has it take the attributes
 // through a request of its own (Kernel.Renew).
@@ -36,10 +36,10 @@ type kernelCopy struct {
 	graceUntil time.Duration
 }
 
-// Entry is a file's attributes, and how long the kernel may keep them.
+// Entry is a file's attributes, and how long the kernel may keep them and the name that led to them.
 type Entry struct {
-	Attr     *fspb.Attr
-	Lifetime time.Duration
+	Attr                   *fspb.Attr
+	Lifetime, NameLifetime time.Duration
 }
 
 func (f *file) pagesStale() bool { return len(f.opens) > 0 && f.pagesAt != f.losses }
@@ -53,7 +53,7 @@ func (c *Client) entry(f *file) Entry {
 	if f.kernelStale() {
 		return Entry{Attr: f.attr}
 	}
-	return Entry{f.attr, max(0, min(c.Lease(), maxLifetime))}
+	return Entry{Attr: f.attr, Lifetime: max(0, min(c.Lease(), maxLifetime))}
 }
 
 // GetAttr returns a file's attributes. Afterwards the kernel has nothing of it that is older than this call.
@@ -69,11 +69,12 @@ func (c *Client) GetAttr(h fs.Handle) (e Entry, _ fs.Errno) {
 		return e, fs.OK
 	}
 	losses, pages := f.losses, f.pagesStale()
+	empty := f.pagesAt > 0 && !f.mayHavePages() // before the first drop, it may have pages from an earlier open
 	f.renewals++
 	f.graceUntil = c.Now() + grace
 	f.unpin() // C5
 	c.Outside(func() {
-		if pages {
+		if pages && !empty {
 			c.Kernel.DropPages(h)
 		}
 		c.Kernel.Renew(e.Attr)
@@ -108,6 +109,7 @@ func (c *Client) awaitRenewal(f *file) {
 
 // forgetInKernel ends what the kernel was promised of a file whose token goes.
 func (c *Client) forgetInKernel(f *file) {
+	c.awaitNamesExpired(f)
 	f.losses++
 	// A kernel that does not know the file may be about to take in the answer to a lookup.
 	for !c.Kernel.ForgetAttr(f.handle) && c.Now() < f.promisedUntil {

@@ -34,6 +34,12 @@ func (f *file) owner(who locks.Owner) *owner {
 	return nil
 }
 
+func (o *owner) excludes() bool {
+	return slices.ContainsFunc(o.table, func(held *fspb.Lock) bool { return held.GetKind() == locks.Exclusive })
+}
+
+func (f *file) lockedForWriting() bool { return slices.ContainsFunc(f.owners, (*owner).excludes) }
+
 // note applies a lock or unlock to what the client knows that it holds.
 func (c *Client) note(f *file, descriptor uint64, l *fspb.Lock) {
 	o := f.owner(locks.OwnerOf(l))
@@ -138,10 +144,11 @@ func (c *Client) acquireLock(f *file, l Lock) fs.Errno {
 // weaken releases a range, or makes it shared. The next holder must find all that was written under the lock, even if
 // this node dies with the server.
 func (c *Client) weaken(f *file, o *owner, l *fspb.Lock) {
-	if slices.ContainsFunc(o.table, func(held *fspb.Lock) bool { return held.GetKind() == locks.Exclusive }) {
+	if o.excludes() {
 		if f.mayHavePages() {
 			c.dropPages(f)
 		}
+		f.synced()
 		if len(f.kept) > 0 {
 			c.flushFile(f, true)
 		}

@@ -24,9 +24,9 @@ func (c *Client) find(dir *file, name string) (fs.Handle, fs.Errno) {
 	return r.GetFile(), fs.OK
 }
 
-// peek is find for a directory that is not pinned.
-func (c *Client) peek(dir fs.Handle, name string, token fspb.Token) (h fs.Handle, errno fs.Errno) {
-	errno = c.with(dir, token, func(d *file) (errno fs.Errno) {
+// peek is find for a directory that is not pinned, and about to be changed.
+func (c *Client) peek(dir fs.Handle, name string) (h fs.Handle, errno fs.Errno) {
+	errno = c.with(dir, fs.Write, func(d *file) (errno fs.Errno) {
 		h, errno = c.find(d, name)
 		return errno
 	})
@@ -57,9 +57,20 @@ func (c *Client) forgetNames(dir *file) {
 }
 
 // Lookup finds a name.
-func (c *Client) Lookup(dir fs.Handle, name string) (e Entry, _ fs.Errno) {
+func (c *Client) Lookup(dir fs.Handle, name string) (Entry, fs.Errno) {
+	return c.lookup(dir, name, func(d *file) { c.countLookup(d, name) })
+}
+
+// lookup calls found while the directory is pinned.
+func (c *Client) lookup(dir fs.Handle, name string, found func(dir *file)) (e Entry, _ fs.Errno) {
 	for gone := fs.Handle(0); ; {
-		h, errno := c.peek(dir, name, fs.Read)
+		var h fs.Handle
+		errno := c.with(dir, fs.Read, func(d *file) (errno fs.Errno) {
+			if h, errno = c.find(d, name); h != 0 {
+				found(d)
+			}
+			return errno
+		})
 		switch {
 		case errno != fs.OK:
 			return e, errno
@@ -174,7 +185,7 @@ func (c *Client) Remove(request uint64, dir fs.Handle, name string, directory bo
 	}
 	var tried [2]fs.Handle
 	for {
-		victim, errno := c.peek(dir, name, fs.Write)
+		victim, errno := c.peek(dir, name)
 		if errno != fs.OK {
 			return errno
 		}
@@ -231,11 +242,11 @@ func (c *Client) Rename(r Rename) fs.Errno {
 	}
 	var tried [2]fs.Handle
 	for {
-		source, errno := c.peek(r.Dir, r.Name, fs.Write)
+		source, errno := c.peek(r.Dir, r.Name)
 		if errno != fs.OK {
 			return errno
 		}
-		victim, errno := c.peek(r.NewDir, r.NewName, fs.Write)
+		victim, errno := c.peek(r.NewDir, r.NewName)
 		if errno != fs.OK {
 			return errno
 		}
@@ -282,6 +293,8 @@ func (c *Client) rename(r Rename, source, victim fs.Handle) fs.Errno {
 	if errno := c.changeNames(r.Request, c.files[source], what); errno != fs.OK {
 		return errno
 	}
+	c.movePromises(from, to)
+	c.movePromises(to, from)
 	c.setName(from, r.Name, 0)
 	c.setName(to, r.NewName, source)
 	if r.Exchange {

@@ -48,6 +48,8 @@ type file struct {
 	owners      []*owner
 
 	kernelCopy
+	promisedNames
+	syncHabit
 }
 
 func (c *Client) file(h fs.Handle) *file {
@@ -163,8 +165,12 @@ func (c *Client) pin(f *file, token fspb.Token) fs.Errno {
 		if has() {
 			continue
 		}
+		wanted := token
+		if f.lockedForWriting() {
+			wanted = fs.Write // a write is likely to follow, and would need a second recall
+		}
 		f.acquiring = true
-		r := c.call(f, &fspb.Request{Op: &fspb.Request_Acquire{Acquire: token}})
+		r := c.call(f, &fspb.Request{Op: &fspb.Request_Acquire{Acquire: wanted}})
 		f.acquiring = false
 		if r.GetErrno() != fs.OK {
 			return r.GetErrno()

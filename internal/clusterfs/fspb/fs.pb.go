@@ -1216,6 +1216,8 @@ type Change struct {
 	Flush bool `protobuf:"varint,2,opt,name=flush,proto3" json:"flush,omitempty"`
 	// An earlier connection has carried it, so it may have happened.
 	Repeated bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	// The flush is as fdatasync.
+	DataOnly bool `protobuf:"varint,4,opt,name=data_only,json=dataOnly,proto3" json:"data_only,omitempty"`
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*Change_Write
@@ -1279,6 +1281,13 @@ func (x *Change) GetFlush() bool {
 func (x *Change) GetRepeated() bool {
 	if x != nil {
 		return x.Repeated
+	}
+	return false
+}
+
+func (x *Change) GetDataOnly() bool {
+	if x != nil {
+		return x.DataOnly
 	}
 	return false
 }
@@ -3171,11 +3180,12 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04hole\x18\x02 \x01(\bR\x04hole\":\n" +
 	"\x05Flush\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x1b\n" +
-	"\tdata_only\x18\x02 \x01(\bR\bdataOnly\"\xe2\x03\n" +
+	"\tdata_only\x18\x02 \x01(\bR\bdataOnly\"\xff\x03\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x14\n" +
 	"\x05flush\x18\x02 \x01(\bR\x05flush\x12\x1a\n" +
-	"\brepeated\x18\x03 \x01(\bR\brepeated\x12\x16\n" +
+	"\brepeated\x18\x03 \x01(\bR\brepeated\x12\x1b\n" +
+	"\tdata_only\x18\x04 \x01(\bR\bdataOnly\x12\x16\n" +
 	"\x05write\x18\n" +
 	" \x01(\x04H\x00R\x05write\x124\n" +
 	"\bset_attr\x18\v \x01(\v2\x17.holdfast.fs.v1.SetAttrH\x00R\asetAttr\x126\n" +

@@ -37,13 +37,29 @@ func Summarize(a *fspb.Attr) Summary {
 	return Summary{a.GetSize(), a.GetMode(), a.GetUid(), a.GetGid()}
 }
 
+func openByHandle(root int, h fs.Handle) (int, error) {
+	const handleType = 0x81
+	order := binary.NativeEndian
+	name := order.AppendUint32(order.AppendUint32(order.AppendUint32(nil, uint32(h>>32)), uint32(h)), 0)
+	return unix.OpenByHandleAt(root, unix.NewFileHandle(handleType, name), unix.O_PATH|unix.O_CLOEXEC)
+}
+
+// CacheName looks a name up, so that the kernel keeps the answer. Like DropPages, it is not for the client's process.
+func CacheName(root int, dir fs.Handle, name string) {
+	fd, err := openByHandle(root, dir)
+	if err != nil {
+		return // the kernel has forgotten the directory
+	}
+	defer unix.Close(fd)
+	var st unix.Statx_t
+	_ = unix.Statx(fd, name, unix.AT_SYMLINK_NOFOLLOW|unix.AT_STATX_DONT_SYNC, 0, &st) // the name may be gone
+}
+
 // Renew returns when the kernel has a file's attributes as they are wanted, or newer ones. root is an open directory of
 // the mount. Like DropPages, it is not for the client's process.
 func Renew(root int, h fs.Handle, wanted Summary) {
-	const tries, handleType = 1000, 0x81
-	order := binary.NativeEndian
-	name := order.AppendUint32(order.AppendUint32(order.AppendUint32(nil, uint32(h>>32)), uint32(h)), 0)
-	fd, err := unix.OpenByHandleAt(root, unix.NewFileHandle(handleType, name), unix.O_PATH|unix.O_CLOEXEC)
+	const tries = 1000
+	fd, err := openByHandle(root, h)
 	if err != nil {
 		return // the kernel has forgotten the file
 	}

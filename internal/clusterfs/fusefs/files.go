@@ -72,6 +72,7 @@ func (s *Session) write(r *request) fs.Errno {
 	}
 	if !w.Mapped {
 		w.Append, w.Sync = in.Flags&unix.O_APPEND != 0, in.Flags&unix.O_DSYNC != 0
+		w.DataOnly = in.Flags&unix.O_SYNC == unix.O_DSYNC
 	}
 	written, errno := s.Client.Write(w)
 	r.out = bytesOf(&fuse.WriteOut{Size: uint32(written)})

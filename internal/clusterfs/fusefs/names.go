@@ -13,9 +13,11 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 )
 
-// entryOut gives the name no lifetime: to drop one, a recall would have to wait for the directory's lock.
 func entryOut(e client.Entry) fuse.EntryOut {
-	return fuse.EntryOut{NodeId: e.Attr.GetFile(), AttrValidNsec: lifetime(e), Attr: kernelAttr(e.Attr)}
+	return fuse.EntryOut{
+		NodeId: e.Attr.GetFile(), Attr: kernelAttr(e.Attr),
+		EntryValidNsec: nanoseconds(e.NameLifetime), AttrValidNsec: nanoseconds(e.Lifetime),
+	}
 }
 
 func (r *request) answerEntry(e client.Entry, errno fs.Errno) fs.Errno {
@@ -31,6 +33,9 @@ func (s *Session) handleName(r *request) fs.Errno {
 		name, _ := names(after[fuse.InHeader](r.bytes))
 		if len(name) > fs.MaxName {
 			return fs.Errno(unix.ENAMETOOLONG)
+		}
+		if c.IsCaching(dir, name) && s.IsKeeper(r.Pid) {
+			return r.answerEntry(c.LookupToCache(dir, name))
 		}
 		return r.answerEntry(c.Lookup(dir, name))
 	case opSymlink:

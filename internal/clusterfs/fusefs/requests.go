@@ -152,19 +152,19 @@ func kernelAttr(a *fspb.Attr) fuse.Attr {
 	}
 }
 
-// lifetime is an entry's in nanoseconds. The kernel rounds up to its next tick, so it gets one less.
-func lifetime(e client.Entry) uint32 {
+// nanoseconds of a lifetime. The kernel rounds up to its next tick, so it gets less.
+func nanoseconds(lifetime time.Duration) uint32 {
 	const tick = 10 * time.Millisecond
-	return uint32(max(0, e.Lifetime-2*tick))
+	return uint32(max(0, lifetime-2*tick))
 }
 
 func (r *request) answerAttr(e client.Entry, errno fs.Errno) fs.Errno {
-	r.out = bytesOf(&fuse.AttrOut{AttrValidNsec: lifetime(e), Attr: kernelAttr(e.Attr)})
+	r.out = bytesOf(&fuse.AttrOut{AttrValidNsec: nanoseconds(e.Lifetime), Attr: kernelAttr(e.Attr)})
 	return errno
 }
 
 func (s *Session) getAttr(r *request) fs.Errno {
-	if s.IsRenewal(r.Pid) {
+	if s.IsKeeper(r.Pid) {
 		return r.answerAttr(s.Client.PlainAttr(r.NodeId))
 	}
 	return r.answerAttr(s.Client.GetAttr(r.NodeId))

@@ -34,8 +34,8 @@ const (
 type Session struct {
 	Runtime *live.Runtime
 	Client  *client.Client
-	// IsRenewal says whether a thread is one that calls [Renew].
-	IsRenewal func(thread uint32) bool
+	// IsKeeper says whether a thread is one that calls [Renew] and [CacheName].
+	IsKeeper func(thread uint32) bool
 
 	device int
 	memory []byte
@@ -172,7 +172,7 @@ func (s *Session) dispatch(slot int) {
 		s.Runtime.Do(func() { s.interrupted[r.Unique] = false }) // before its interrupt can be read
 		fallthrough
 	default:
-		go s.answer(slot, r)
+		live.Spawn(func() { s.answer(slot, r) })
 		return
 	}
 	s.release(slot, 0)

@@ -7,12 +7,15 @@ import (
 	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
 )
 
-// pools of large buffers, by the logarithm of their size.
+// unpooled is the size of buffers that are too small for a pool.
+const unpooled = 2 << 10
+
+// pools of buffers, by the logarithm of their size.
 var pools [21]sync.Pool
 
 // Buffer returns memory with any content, for at most [fs.MaxData] bytes.
 func Buffer(length int) []byte {
-	if length <= copied {
+	if length <= unpooled {
 		return make([]byte, length)
 	}
 	class := bits.Len(uint(length - 1))
@@ -24,7 +27,7 @@ func Buffer(length int) []byte {
 
 // Recycle takes back a buffer that nobody uses any more.
 func Recycle(b []byte) {
-	if size := cap(b); size > copied && size <= fs.MaxData && bits.OnesCount(uint(size)) == 1 {
+	if size := cap(b); size > unpooled && size <= fs.MaxData && bits.OnesCount(uint(size)) == 1 {
 		pools[bits.Len(uint(size-1))].Put(&b)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,6 +26,8 @@ const (
 	maxFrame = 64 << 20
 	// copied is the most data that is copied behind its frame, to be sent with it.
 	copied = 16 << 10
+	// batch is how much goes to the kernel at once.
+	batch = 256 << 10
 )
 
 // message is a request or a reply.
@@ -45,9 +48,12 @@ func bulk(m proto.Message) (*[]byte, *uint32) {
 // A Link sends messages of one kind.
 type Link[M message] struct {
 	conn   net.Conn
-	wake   chan struct{}
-	closed chan struct{}
-	once   sync.Once
+	socket *socket
+	// writing is held by whoever writes to them.
+	writing sync.Mutex
+	wake    chan struct{}
+	closed  chan struct{}
+	once    sync.Once
 
 	mu sync.Mutex
 	// queue has what is to be written, before tail.
@@ -60,15 +66,27 @@ type piece struct {
 	recycle bool
 }
 
-// New starts to write to a connection.
+// New starts to write to a connection. One with TLS must lie on a [Socket].
 func New[M message](conn net.Conn) *Link[M] {
-	l := &Link[M]{conn: conn, wake: make(chan struct{}, 1), closed: make(chan struct{})}
+	l := &Link[M]{wake: make(chan struct{}, 1), closed: make(chan struct{})}
+	l.conn, l.socket = gathering(conn)
 	go l.write()
 	return l
 }
 
 // Send queues a message. A request's data must stay as they are until its reply. A reply's data are recycled.
 func (l *Link[M]) Send(m M) {
+	l.enqueue(m)
+	if l.sendAtOnce() {
+		return
+	}
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (l *Link[M]) enqueue(m M) {
 	field, length := bulk(m)
 	data := *field
 	*field, *length = nil, uint32(len(data))
@@ -82,48 +100,73 @@ func (l *Link[M]) Send(m M) {
 	}
 	l.mu.Unlock()
 	*field = data
-	select {
-	case l.wake <- struct{}{}:
-	default:
+}
+
+// sendAtOnce sends a short queue without waking the writer, if that needs no wait. It says whether nothing is left.
+func (l *Link[M]) sendAtOnce() bool {
+	if !l.writing.TryLock() {
+		return false
 	}
+	defer l.writing.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.queue) > 0 || len(l.tail) > 2*copied {
+		return false
+	}
+	if _, err := l.conn.Write(l.tail); err != nil {
+		return false // the writer meets it again
+	}
+	l.tail = l.tail[:0]
+	return l.socket.tryFlush()
 }
 
 func (l *Link[M]) write() {
-	ping, _ := wire.AppendFrame(nil, &fspb.Empty{})
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	defer l.conn.Close()
-	var spare []byte
 	for last := false; !last; {
 		select {
 		case <-l.wake:
 		case <-tick.C:
-			if _, err := l.conn.Write(ping); err != nil {
-				return
-			}
+			l.mu.Lock()
+			l.tail, _ = wire.AppendFrame(l.tail, &fspb.Empty{})
+			l.mu.Unlock()
 		case <-l.closed:
 			last = true // a server's resignation is still to be sent
 		}
-		l.mu.Lock()
-		queue, tail := l.queue, l.tail
-		l.queue, l.tail = nil, spare[:0]
-		l.mu.Unlock()
-		if last && len(queue) > 0 {
-			return // a client may have given the memory of these data to other changes
+		if l.writeQueue(last) != nil {
+			return
 		}
-		for _, p := range append(queue, piece{bytes: tail}) {
-			if len(p.bytes) == 0 {
-				continue
-			}
-			if _, err := l.conn.Write(p.bytes); err != nil {
-				return
-			}
-			if p.recycle {
-				Recycle(p.bytes)
-			}
-		}
-		spare = tail
 	}
+}
+
+func (l *Link[M]) writeQueue(last bool) error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.mu.Lock()
+	queue, tail := l.queue, l.tail
+	l.queue, l.tail = nil, nil
+	l.mu.Unlock()
+	if last && len(queue) > 0 {
+		return net.ErrClosed // a client may have given the memory of these data to other changes
+	}
+	for _, p := range append(queue, piece{bytes: tail}) {
+		for part := range slices.Chunk(p.bytes, batch) {
+			if _, err := l.conn.Write(part); err != nil {
+				return err
+			}
+			if len(part) <= copied {
+				continue // it goes with what follows
+			}
+			if err := l.socket.flush(); err != nil {
+				return err
+			}
+		}
+		if p.recycle {
+			Recycle(p.bytes)
+		}
+	}
+	return l.socket.flush()
 }
 
 // Close ends the connection in a moment. It does not wait.

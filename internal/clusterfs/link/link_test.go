@@ -53,7 +53,7 @@ func TestOrderAndSilence(t *testing.T) {
 func encoded[M message](messages ...M) []byte {
 	l := &Link[M]{}
 	for _, m := range messages {
-		l.Send(m)
+		l.enqueue(m)
 	}
 	return l.tail
 }

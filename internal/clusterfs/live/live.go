@@ -45,10 +45,10 @@ func (r *Runtime) pass() {
 			w.wake <- struct{}{}
 			return
 		}
-		go func() {
+		Spawn(func() {
 			w.start()
 			r.pass()
-		}()
+		})
 		return
 	}
 	r.turn.Unlock()
@@ -56,6 +56,15 @@ func (r *Runtime) pass() {
 
 // Go starts a procedure when the caller waits or ends.
 func (r *Runtime) Go(run func()) { r.waiting = append(r.waiting, &waiter{start: run}) }
+
+// RunStarted runs the procedure that the caller has just started, if any, in the caller's stead. That wakes no thread.
+func (r *Runtime) RunStarted() {
+	if last := len(r.waiting) - 1; last >= 0 && r.waiting[last].start != nil {
+		start := r.waiting[last].start
+		r.waiting = slices.Delete(r.waiting, last, last+1)
+		start()
+	}
+}
 
 // Until waits for a condition.
 func (r *Runtime) Until(holds func() bool) {

@@ -125,7 +125,7 @@ func (s *Server) conclude(c *fspb.Change, files []fs.Handle, length int, r *fspb
 	_, writes := c.GetKind().(*fspb.Change_Write)
 	partial := r.Errno != fs.OK || writes && r.Count < uint64(length)
 	if partial || fs.NeedsFlush(c) {
-		if errno := s.Disk.Flush(files, false); errno != fs.OK {
+		if errno := s.Disk.Flush(files, c.GetDataOnly()); errno != fs.OK {
 			r.Errno = errno
 			return
 		}

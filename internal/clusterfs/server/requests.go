@@ -36,6 +36,13 @@ func (s *Server) Receive(c *Conn, q *fspb.Request) {
 	}
 }
 
+// IsQuick says whether a request is likely to be done before another thread would have woken for it.
+func (s *Server) IsQuick(q *fspb.Request) bool {
+	const small = 16 << 10
+	_, writes := q.GetChange().GetKind().(*fspb.Change_Write)
+	return writes && !q.GetChange().GetFlush() && len(q.GetData()) <= small && s.holds == 0
+}
+
 // carryOut a request that may wait. A client sends only repeated changes until it has the reply to Recovered.
 func (s *Server) carryOut(c *Conn, q *fspb.Request) {
 	switch op := q.GetOp().(type) {

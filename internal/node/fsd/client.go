@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/live"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/store"
+	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
 
@@ -52,7 +53,8 @@ func Answer(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	runtime.GOMAXPROCS(1) // the core takes one request at a time, and waking another thread costs more than most
+	runtime.GOMAXPROCS(1)                // the core takes one request at a time, and waking another thread costs more than most
+	thread.SlowMonitor(time.Millisecond) // it makes no blocking calls
 	keeper, err := dialKeeper(d.dir.Socket(mountdir.Keeper))
 	if err != nil {
 		return err
@@ -82,7 +84,7 @@ func Answer(ctx context.Context, o Options) error {
 		}
 		c.rt.Go(func() { c.tellConnection(keeper) })
 	})
-	session.Runtime, session.Client, session.IsRenewal = c.rt, c.core, keeper.isKeeper
+	session.Runtime, session.Client, session.IsKeeper = c.rt, c.core, keeper.isKeeper
 	go c.keepConnected(ctx)
 	go accept(questions, c.answerQuestion)
 	failed := make(chan error, 1)
@@ -126,7 +128,7 @@ func (c *clientDaemon) tellConnection(keeper *keeperLink) {
 			c.rt.Outside(func() { c.note(mountdir.Waiting, why) })
 		}
 		c.rt.Outside(func() { c.note(mountdir.Waiting, "") })
-		go keeper.run(errand{Kind: ready})
+		go keeper.run(errand{errandHead: errandHead{Kind: ready}})
 		c.rt.Until(func() bool { return !c.core.Connected() })
 	}
 }
@@ -204,7 +206,7 @@ func (c *clientDaemon) dialNode(ctx context.Context, id *identity.Identity, node
 	if err != nil {
 		return nil, err
 	}
-	conn := tls.Client(raw, nodeTLS(id, node))
+	conn := tls.Client(link.Socket(raw), nodeTLS(id, node))
 	if _, err = raw.Write([]byte(mountdir.Preamble + mountdir.Name(c.Volume))); err == nil {
 		err = conn.HandshakeContext(ctx)
 	}

@@ -55,27 +55,41 @@ func receiveFiles(conn *net.UnixConn) (files, error) {
 	return files{fds[0], fds[1], fds[2]}, nil
 }
 
-// Kinds of errands. The first two wait for the client's answers in a way that no signal ends. A client that was killed
+// Kinds of errands. All but ready wait for the client's answers in a way that no signal ends. A client that was killed
 // in one could not exit, and so would have no successor.
 const (
 	dropPages = 1 + iota
 	renew
 	// ready tells that the client has a server.
 	ready
+	cacheName
 )
 
 type errand struct {
+	errandHead
+	name string
+}
+
+type errandHead struct {
 	ID, File uint64
 	Kind     uint32
 	Wanted   fusefs.Summary
 }
 
 func sendErrand(conn *net.UnixConn, e errand) error {
-	return binary.Write(conn, binary.LittleEndian, e)
+	packet, _ := binary.Append(nil, binary.LittleEndian, e.errandHead) // it has a fixed size
+	_, err := conn.Write(append(packet, e.name...))
+	return err
 }
 
 func receiveErrand(conn *net.UnixConn) (e errand, _ error) {
-	err := binary.Read(conn, binary.LittleEndian, &e)
+	packet := make([]byte, binary.Size(e.errandHead)+fs.MaxName)
+	length, err := conn.Read(packet)
+	if err != nil {
+		return e, err
+	}
+	head, err := binary.Decode(packet[:length], binary.LittleEndian, &e.errandHead)
+	e.name = string(packet[head:length])
 	return e, err
 }
 
@@ -175,10 +189,16 @@ func (l *keeperLink) run(e errand) {
 
 func (l *keeperLink) ForgetAttr(h fs.Handle) bool { return fusefs.ForgetAttr(l.files.device, h) }
 
-func (l *keeperLink) DropPages(h fs.Handle) { l.run(errand{Kind: dropPages, File: h}) }
+func (l *keeperLink) DropPages(h fs.Handle) {
+	l.run(errand{errandHead: errandHead{Kind: dropPages, File: h}})
+}
 
 func (l *keeperLink) Renew(a *fspb.Attr) {
-	l.run(errand{Kind: renew, File: a.GetFile(), Wanted: fusefs.Summarize(a)})
+	l.run(errand{errandHead: errandHead{Kind: renew, File: a.GetFile(), Wanted: fusefs.Summarize(a)}})
+}
+
+func (l *keeperLink) CacheName(dir fs.Handle, name string) {
+	l.run(errand{errandHead{Kind: cacheName, File: dir}, name})
 }
 
 // isKeeper says whether a thread is the keeper's.

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/store"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
+	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 )
@@ -59,6 +60,7 @@ func Keep(ctx context.Context, o Options) error {
 		}
 		return err
 	}
+	thread.SlowMonitor(250 * time.Microsecond)
 	k := &keeper{daemon: d, has: make(chan struct{}), attached: make(chan struct{}), ready: make(chan struct{}, 1)}
 	k.root = sync.OnceValue(k.openRoot)
 	if err = k.keep(ctx, life); err != nil {
@@ -282,6 +284,8 @@ func (k *keeper) do(e errand) {
 		fusefs.DropPages(k.files.device, e.File)
 	case renew:
 		fusefs.Renew(k.root(), e.File, e.Wanted)
+	case cacheName:
+		fusefs.CacheName(k.root(), e.File, e.name)
 	case ready:
 		select {
 		case k.ready <- struct{}{}:

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/server"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
 	"github.com/holdfast-ha/holdfast/internal/linux/rights"
+	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 )
 
@@ -51,6 +52,7 @@ func Serve(ctx context.Context, o Options) error {
 		return err
 	}
 	unix.Umask(0)
+	thread.SlowMonitor(250 * time.Microsecond)
 	s := &serverDaemon{daemon: d, volume: newVolume(d), rt: d.newRuntime()}
 	m, disk := s.start(ctx)
 	if disk == nil {
@@ -129,10 +131,12 @@ func (s *serverDaemon) whyHopeless(ctx context.Context, err error) string {
 }
 
 func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, error) {
+	began := time.Now()
 	device, err := s.volume.attach(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+	attaching := time.Since(began)
 	// XFS and the clients' caches rely on a volume that nobody else changes.
 	if xfs.IsReadOnly(device) && s.volume.snapshot(ctx) == nil {
 		return nil, nil, errors.New("the volume is read-only, as at a replica's Secondary; see holdfast replica status")
@@ -141,6 +145,7 @@ func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, 
 	if err != nil {
 		return nil, nil, err
 	}
+	s.Log.Info("XFS is mounted", "attach", attaching, "mount", time.Since(began)-attaching)
 	m, err := s.change(ctx, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_START})
 	if err == nil && m.GetServer() != s.order.Session {
 		err = errors.New("the cluster has chosen another server")
@@ -202,6 +207,7 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 	}()
 	go func() {
 		s.rt.Do(func() { s.rt.Until(s.core.Serving) })
+		s.Log.Info("all clients have recovered")
 		_, _ = s.change(term, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_SERVE})
 		if master := s.awaitOtherMaster(term); master != 0 {
 			over <- &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_HAND_OVER, OtherSession: master}
@@ -286,7 +292,7 @@ func (s *serverDaemon) admit(from *net.UnixConn) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), dialLimit)
 	defer cancel()
-	if conn := tls.Server(raw, nodeTLS(id, "")); conn.HandshakeContext(ctx) == nil {
+	if conn := tls.Server(link.Socket(raw), nodeTLS(id, "")); conn.HandshakeContext(ctx) == nil {
 		s.talk(conn)
 	}
 }
@@ -295,7 +301,11 @@ func (s *serverDaemon) talk(conn net.Conn) {
 	var end *server.Conn
 	s.rt.Do(func() { end = s.core.Connect(link.New[*fspb.Reply](conn)) })
 	_ = link.Receive(conn, func() *fspb.Request { return &fspb.Request{} }, func(q *fspb.Request) {
-		s.rt.Do(func() { s.core.Receive(end, q) })
+		s.rt.Do(func() {
+			if s.core.Receive(end, q); s.core.IsQuick(q) {
+				s.rt.RunStarted()
+			}
+		})
 	})
 	s.rt.Do(func() { s.core.Disconnect(end) })
 }

@@ -140,7 +140,10 @@ func (b *boot) startClient(successor bool) {
 	b.client = c
 	config := client.Config{
 		Runtime: c.process, Kernel: notices{b.kernel, c.process}, Store: storeOf{b.store, c}, Session: b.session,
-		Limits: client.Limits{Files: 2 + w.IntN(20), Names: 2 + w.IntN(20), Unflushed: (2 + w.IntN(30)) << 10},
+		Limits: client.Limits{
+			Files: 2 + w.IntN(20), Names: 2 + w.IntN(20), Unflushed: (2 + w.IntN(30)) << 10,
+			HotLookups: 1 + w.IntN(3), Restless: time.Duration(w.IntN(3)) * 200 * time.Millisecond,
+		},
 		Broken: func(h fs.Handle, errno fs.Errno) { w.found("%s has lost changes of %x: error %d", b.name, h, errno) },
 	}
 	if successor {

@@ -16,6 +16,9 @@ type kernel struct {
 	*process
 	inodes   map[fs.Handle]*cached
 	requests map[uint64]*request
+	names    map[entry]*cachedName
+	// changingNames counts the requests that hold a directory's lock.
+	changingNames int
 	// version rises with each change of cached attributes. An answer that a change has overtaken is ignored.
 	version uint64
 }
@@ -39,6 +42,7 @@ type request struct {
 func newKernel(b *boot) *kernel {
 	return &kernel{
 		process: &process{w: b.w, boot: b}, inodes: map[fs.Handle]*cached{}, requests: map[uint64]*request{},
+		names: map[entry]*cachedName{},
 	}
 }
 
@@ -148,10 +152,6 @@ func (k notices) Renew(attr *fspb.Attr) {
 		k.w.seen["renewal"]++
 		attr, _ = k.askAttr(k.client, func(c *client.Client) (client.Entry, fs.Errno) { return c.PlainAttr(h) })
 	}
-}
-
-func (k *kernel) lookup(dir fs.Handle, name string) (*fspb.Attr, fs.Errno) {
-	return k.askAttr(k.process, func(c *client.Client) (client.Entry, fs.Errno) { return c.Lookup(dir, name) })
 }
 
 func (k *kernel) open(h fs.Handle) (descriptor uint64, _ fs.Errno) {

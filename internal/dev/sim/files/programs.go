@@ -102,6 +102,7 @@ func (w *world) startPrograms(b *boot) {
 		all := []func(*program){
 			(*program).writeCell, (*program).readCells, (*program).readCells, (*program).sync, (*program).append,
 			(*program).readLog, (*program).changeName, (*program).changeName, (*program).useName, (*program).lock,
+			(*program).findNames,
 		}
 		w.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		habits, rest := all[:2+w.IntN(len(all)-1)], time.Duration(1+w.IntN(60))*time.Millisecond
@@ -140,8 +141,8 @@ func (p *program) readCells() {
 }
 
 func (p *program) sync() {
-	name, began := sharedFiles[p.w.IntN(2)], p.w.step()
-	p.must("fsync", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.Fsync(p.files[name], false) }))
+	name, began, dataOnly := sharedFiles[p.w.IntN(2)], p.w.step(), p.w.IntN(3) > 0
+	p.must("fsync", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.Fsync(p.files[name], dataOnly) }))
 	p.w.synced(name, p.boot, began)
 }
 
@@ -177,12 +178,10 @@ func (p *program) changeName() {
 	case syncDirectory:
 		errno = p.do(func(c *client.Client, _ uint64) fs.Errno { return c.Fsync(dir, false) })
 	case remove, removeToo:
-		errno = p.do(func(c *client.Client, id uint64) fs.Errno { return c.Remove(id, dir, name, false) })
+		errno = p.remove(dir, name)
 	case rename, exchange:
-		errno = p.do(func(c *client.Client, id uint64) fs.Errno {
-			return c.Rename(client.Rename{
-				Request: id, Dir: dir, Name: name, NewDir: newDir, NewName: newName, Exchange: op.verb == exchange,
-			})
+		errno = p.rename(client.Rename{
+			Dir: dir, Name: name, NewDir: newDir, NewName: newName, Exchange: op.verb == exchange,
 		})
 	}
 	p.must(op.String(), errno, fs.ENOENT, fs.EEXIST)
@@ -195,6 +194,12 @@ func (p *program) find(slot int) *fspb.Attr {
 	p.must("lookup", errno, fs.ENOENT)
 	p.endNames(op, errno, tagOf(attr))
 	return attr
+}
+
+func (p *program) findNames() {
+	for range 3 {
+		p.find(p.w.IntN(slots))
+	}
 }
 
 // useName keeps a file open for a while, during which others may delete it (FS-E).
