@@ -82,7 +82,9 @@ func TestClusterFSIsPOSIX(t *testing.T) {
 		s.must(os.Mkdir(s.on("n2", name), 0o755))
 		t.Run(name, func(t *testing.T) { posixtest.All[name](t, s.on("n2", name)) })
 	}
-	for _, check := range []func(){s.rights, s.manyFiles, s.oddNames, s.locks, s.openFiles, s.outsideJudges} {
+	for _, check := range []func(){
+		s.rights, s.manyFiles, s.oddNames, s.hotNames, s.locks, s.openFiles, s.outsideJudges,
+	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		s.ctx = ctx
 		check()
@@ -152,6 +154,27 @@ func (s fsSite) oddNames() {
 		s.t.Errorf("the hidden directory shows:\n%s", top)
 	}
 	s.refused("n1", "not permitted", "mkdir "+s.fs.point()+"/.holdfast")
+}
+
+// hotNames stay in the kernel, which then needs no client for them, and still show another node's rename at once.
+func (s fsSite) hotNames() {
+	s.sh("n1", "mkdir -p hot/a")
+	hot, err := os.Open(s.on("n2", "hot"))
+	s.must(err)
+	defer hot.Close()
+	find := func(resolve uint64) error {
+		fd, err := unix.Openat2(int(hot.Fd()), "a", &unix.OpenHow{Flags: unix.O_PATH, Resolve: resolve})
+		unix.Close(fd)
+		return err
+	}
+	const onlyCached = 0x20 // RESOLVE_CACHED
+	for find(onlyCached) != nil {
+		s.must(errors.Join(find(0), s.ctx.Err()))
+	}
+	s.must(os.Rename(s.on("n1", "hot/a"), s.on("n1", "hot/b")))
+	if err := find(0); !errors.Is(err, unix.ENOENT) {
+		s.t.Errorf("a name that another node has changed gives: %v", err)
+	}
 }
 
 func (s fsSite) locks() {

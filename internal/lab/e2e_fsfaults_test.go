@@ -35,10 +35,12 @@ type fsSite struct {
 	fs fsLab
 }
 
-func newFSSite(t *testing.T) fsSite {
+func newFSSite(t *testing.T) fsSite { return newFSSiteOf(t, 512) }
+
+func newFSSiteOf(t *testing.T, mebibytes int) fsSite {
 	s := newSite(t, Options{Sample: "volumes"})
 	f := fsSite{s, fsLab{stage{w: io.Discard, lab: s.Lab}}}
-	s.must(f.fs.create(s.ctx, 512))
+	s.must(f.fs.create(s.ctx, mebibytes))
 	f.whole()
 	return f
 }

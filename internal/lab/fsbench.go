@@ -80,8 +80,13 @@ func (b *fsBench) run(ctx context.Context, out io.Writer) error {
 		fmt.Fprintf(out, "| %s | %.0f | %.0f | %.0f | %.0f | %.2f |\n", job.name,
 			rates[0], rates[1], rates[2], rates[3], rates[2]/rates[3])
 	}
-	if err := b.reportMemory(out); err != nil || !chosen.MatchString("pauses") {
+	mebibytes, err := b.peakOfClient("n2")
+	if err != nil {
 		return err
+	}
+	fmt.Fprintf(out, "\nThe client has needed %d MiB at most.\n", mebibytes)
+	if !chosen.MatchString("pauses") {
+		return nil
 	}
 	return b.measurePauses(ctx, out)
 }
@@ -158,19 +163,17 @@ func (b *fsBench) prepare(ctx context.Context) ([]fsTarget, error) {
 
 var peakMemory = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)
 
-func (b *fsBench) reportMemory(out io.Writer) error {
-	pids, err := b.lab.find("n2", func(argv []string) bool { return len(argv) > 1 && argv[1] == mountdir.Client })
+// peakOfClient returns the most memory that a node's client has used.
+func (f fsLab) peakOfClient(node string) (mebibytes int, _ error) {
+	pids, err := f.lab.find(node, func(argv []string) bool { return len(argv) > 1 && argv[1] == mountdir.Client })
 	if err != nil || len(pids) != 1 {
-		return errors.Join(errors.New("n2 has no client"), err)
+		return 0, errors.Join(fmt.Errorf("%s has no client", node), err)
 	}
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pids[0]))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	var kibibytes int
-	if _, err := fmt.Sscanf(peakMemory.FindString(string(status)), "VmHWM: %d", &kibibytes); err != nil {
-		return err
-	}
-	fmt.Fprintf(out, "\nThe client has needed %d MiB at most.\n", kibibytes>>10)
-	return nil
+	_, err = fmt.Sscanf(peakMemory.FindString(string(status)), "VmHWM: %d", &kibibytes)
+	return kibibytes >> 10, err
 }

@@ -59,8 +59,7 @@ func (v volume) make(ctx context.Context, size int64, mirrors uint32) error {
 		return err
 	}
 	return v.makeWith(ctx, size, mirrors, func(device string) error {
-		// A larger log would take longer to replay after a crash.
-		return runMkfs(ctx, mkfs, "-q", "-K", "-l", "size=64m", device)
+		return runMkfs(ctx, mkfs, "-q", "-K", "-l", xfs.LogOptions, device)
 	})
 }
 

@@ -16,6 +16,9 @@ import (
 	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
 )
 
+// LogOptions are for mkfs.xfs. A replay takes time for each record of the log, and these leave room for 4,096.
+const LogOptions = "size=64m,su=16k"
+
 // ErrUnusable wraps the errors after which no other node could mount the file system either.
 var ErrUnusable = errors.New("XFS refuses the volume")
 

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 )
 
@@ -23,6 +24,8 @@ type record struct {
 	last *v1.WatchMountedFSResponse
 	// changed is closed when last changes.
 	changed chan struct{}
+	// lastServer is the session whose server has started last; 0: none is known.
+	lastServer uint64
 }
 
 func watchRecord(ctx context.Context, client *http.Client, order mountdir.Order) *record {
@@ -52,6 +55,9 @@ func (r *record) set(now *v1.WatchMountedFSResponse) {
 		return
 	}
 	r.last = now
+	if now.GetMounted().GetNumber() != 0 {
+		r.lastServer = now.GetMounted().GetServer()
+	}
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -78,6 +84,14 @@ func (r *record) current() *v1.MountedFS {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last.GetMounted()
+}
+
+// mayHaveCrashed says whether the last server may have left XFS's log to be replayed. A wrong guess only costs time.
+func (r *record) mayHaveCrashed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	session := state.SessionByID(r.last.GetMounted(), r.lastServer)
+	return session == nil || session.GetFailed()
 }
 
 // change asks the cluster for a change in the name of this node's session, until it has an answer.

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/linux/rights"
 	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
+	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
 )
 
 // startPatience is how long a server tries to start before it lets the next node try.
@@ -41,6 +42,8 @@ type serverDaemon struct {
 	volume *volume
 	rt     *live.Runtime
 	core   *server.Server
+	// replayed: it has replayed XFS's log. A second replay could keep the device busy for the next try to mount it.
+	replayed bool
 }
 
 // Serve is fs-server. It returns after one term, so that the next begins in a fresh process.
@@ -141,6 +144,9 @@ func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, 
 	if xfs.IsReadOnly(device) && s.volume.snapshot(ctx) == nil {
 		return nil, nil, errors.New("the volume is read-only, as at a replica's Secondary; see holdfast replica status")
 	}
+	if s.mayHaveCrashed() && !s.replayed && !xfs.IsReadOnly(device) {
+		s.replayLog(device)
+	}
 	disk, err := xfs.Mount(device)
 	if err != nil {
 		return nil, nil, err
@@ -155,6 +161,15 @@ func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, 
 		return nil, nil, err
 	}
 	return m, disk, nil
+}
+
+// replayLog does in advance what the mount would do slowly: XFS needs seven requests, one after the other, for each
+// sync of the last half minute.
+func (s *serverDaemon) replayLog(device string) {
+	err := blockdev.WithCache(device, xfs.ReplayLog)
+	if s.replayed = err == nil; err != nil {
+		s.Log.Warn("XFS's log can't be replayed through the cache", "error", err)
+	}
 }
 
 func sessionIDs(m *v1.MountedFS) (ids []uint64) {

@@ -30,11 +30,6 @@ type LoopOptions struct {
 
 // AddLoop makes a loop device of a file, with direct I/O, and returns its path. The device keeps the file open.
 func AddLoop(file *os.File, options LoopOptions) (device string, err error) {
-	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
-	if err != nil {
-		return "", fmt.Errorf("%w (is the kernel's module loop there?)", err)
-	}
-	defer control.Close()
 	config := unix.LoopConfig{Fd: uint32(file.Fd()), Size: uint32(options.BlockSize)}
 	config.Info.Flags = unix.LO_FLAGS_DIRECT_IO
 	config.Info.Sizelimit = mark
@@ -44,30 +39,44 @@ func AddLoop(file *os.File, options LoopOptions) (device string, err error) {
 	// The name is for tools that don't read sysfs: its end says more than its beginning.
 	name := file.Name()
 	copy(config.Info.File_name[:len(config.Info.File_name)-1], name[max(0, len(name)-len(config.Info.File_name)+1):])
+	loop, err := configureLoop(&config)
+	if err != nil {
+		return "", err
+	}
+	defer loop.Close()
+	limitDirty(loop.Name(), options.Dirty)
+	return loop.Name(), nil
+}
+
+// configureLoop takes a free loop device, and returns it open.
+func configureLoop(config *unix.LoopConfig) (*os.File, error) {
+	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
+	if err != nil {
+		return nil, fmt.Errorf("%w (is the kernel's module loop there?)", err)
+	}
+	defer control.Close()
 	for {
 		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {
-			return "", fmt.Errorf("find a free loop device: %w", err)
+			return nil, fmt.Errorf("find a free loop device: %w", err)
 		}
 		path := fmt.Sprintf("/dev/loop%d", number)
 		device, err := openLoop(path, number)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		err = unix.IoctlLoopConfigure(int(device.Fd()), &config)
-		if err == nil && !options.ReadOnly {
+		err = unix.IoctlLoopConfigure(int(device.Fd()), config)
+		if err == nil && config.Info.Flags&unix.LO_FLAGS_READ_ONLY == 0 {
 			if err = errors.Join(passFlushes(path), setReadOnly(device, false)); err != nil {
 				_ = unix.IoctlSetInt(int(device.Fd()), unix.LOOP_CLR_FD, 0)
 			}
 		}
+		if err == nil {
+			return device, nil
+		}
 		device.Close()
-		switch {
-		case err == nil:
-			limitDirty(path, options.Dirty)
-			return path, nil
-		case errors.Is(err, unix.EBUSY): // somebody else was faster
-		default:
-			return "", fmt.Errorf("%s: configure: %w", path, err)
+		if !errors.Is(err, unix.EBUSY) { // else somebody else was faster
+			return nil, fmt.Errorf("%s: configure: %w", path, err)
 		}
 	}
 }
