@@ -1017,10 +1017,10 @@ func (x *FSQuotas) GetQuotas() []*FSQuotas_Quota {
 
 type FSQuotas_Quota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "user" or "group".
+	// "user", "group" or "directory".
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Id   uint32 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	// As this node knows it.
+	// As this node knows it. A directory that is not known has its project's number.
 	Name  string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Bytes uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Files uint64 `protobuf:"varint,5,opt,name=files,proto3" json:"files,omitempty"`

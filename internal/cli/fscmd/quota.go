@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os/user"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
@@ -17,17 +20,21 @@ import (
 )
 
 func quota(a *kit.App) *cobra.Command {
-	var userName, groupName string
+	var userName, groupName, directory string
 	var space kit.SizeValue
 	var files uint64
 	c := &cobra.Command{
-		Use: "quota FS", Short: "Show or limit what users and groups store", Args: kit.Args(1, 1),
+		Use: "quota FS", Short: "Show or limit what users, groups and directories store", Args: kit.Args(1, 1),
+		Long: `Show or limit what users, groups and directories store.
+With --directory the command visits all files below it. --space 0 --files 0 ends a directory's quota.`,
 		Example: `  holdfast fs quota data/home
-  holdfast fs quota data/home --user www-data --space 5G --files 100000`,
+  holdfast fs quota data/home --user www-data --space 5G --files 100000
+  holdfast fs quota data/home --directory /srv/home/shop --space 5G`,
 	}
 	f := c.Flags()
 	f.StringVar(&userName, "user", "", "the user to limit, by name or number")
 	f.StringVar(&groupName, "group", "", "the group to limit, by name or number")
+	f.StringVar(&directory, "directory", "", "the directory to limit, with all that is below it")
 	f.Var(&space, "space", "most space; 0: no limit")
 	f.Uint64Var(&files, "files", 0, "most files; 0: no limit")
 	return withFS(a, c, func(ctx context.Context, r run, _ []string) (err error) {
@@ -41,11 +48,14 @@ func quota(a *kit.App) *cobra.Command {
 		if f.Changed("files") {
 			limit.MaxFiles = &files
 		}
+		named := slices.DeleteFunc([]string{userName, groupName, directory}, func(s string) bool { return s == "" })
 		switch limits := limit.MaxBytes != nil || limit.MaxFiles != nil; {
-		case userName != "" && groupName != "", limits && userName+groupName == "":
-			return kit.Usage("name either --user or --group")
-		case !limits && userName+groupName != "":
+		case len(named) > 1, limits && len(named) == 0:
+			return kit.Usage("name one of --user, --group and --directory")
+		case !limits && len(named) > 0:
 			return kit.Usage("name a limit: --space or --files")
+		case directory != "":
+			limit, err = r.limitDirectory(ctx, directory, limit)
 		case userName != "":
 			limit.Id, err = idOf(fspb.Quota_KIND_USER, userName)
 		case groupName != "":
@@ -59,7 +69,9 @@ func quota(a *kit.App) *cobra.Command {
 	})
 }
 
-var kindNames = map[fspb.Quota_Kind]string{fspb.Quota_KIND_USER: "user", fspb.Quota_KIND_GROUP: "group"}
+var kindNames = map[fspb.Quota_Kind]string{
+	fspb.Quota_KIND_USER: "user", fspb.Quota_KIND_GROUP: "group", fspb.Quota_KIND_PROJECT: "directory",
+}
 
 func idOf(kind fspb.Quota_Kind, name string) (uint32, error) {
 	number := name
@@ -78,35 +90,60 @@ func idOf(kind fspb.Quota_Kind, name string) (uint32, error) {
 	return uint32(id), nil
 }
 
-func nameOf(kind fspb.Quota_Kind, id uint32) string {
-	number := fmt.Sprint(id)
-	if kind == fspb.Quota_KIND_GROUP {
+// nameOf what a quota limits, in a file system that is mounted at point.
+func nameOf(q *fspb.Quota, point string) string {
+	number := fmt.Sprint(q.GetId())
+	switch q.GetKind() {
+	case fspb.Quota_KIND_USER:
+		if u, err := user.LookupId(number); err == nil {
+			return u.Username
+		}
+	case fspb.Quota_KIND_GROUP:
 		if g, err := user.LookupGroupId(number); err == nil {
 			return g.Name
 		}
-	} else if u, err := user.LookupId(number); err == nil {
-		return u.Username
+	case fspb.Quota_KIND_PROJECT:
+		if len(q.GetPath()) > 0 {
+			return point + strings.ToValidUTF8(string(q.GetPath()), "\uFFFD")
+		}
 	}
 	return number
 }
 
+// quotasOf sets the limits that q has, and returns all of its kind.
+func (r run) quotasOf(ctx context.Context, q *fspb.Quota) ([]*fspb.Quota, error) {
+	reply, err := r.ask(ctx, &fspb.Request{Op: &fspb.Request_Quota{Quota: q}})
+	switch {
+	case errors.Is(err, unix.ESRCH) && q.GetKind() == fspb.Quota_KIND_PROJECT:
+		return nil, errNoProjects
+	case errors.Is(err, unix.ENOSYS), errors.Is(err, unix.ESRCH):
+		return nil, conflict("the kernel of %s has no quotas for XFS, or is older than Linux 5.14", r.fs.GetServer())
+	}
+	// Project 0 has the files of no other one. A deleted directory leaves its limits behind.
+	return slices.DeleteFunc(reply.GetQuotas(), func(q *fspb.Quota) bool {
+		return q.GetKind() == fspb.Quota_KIND_PROJECT && (q.GetId() == 0 || len(q.GetPath()) == 0 && q.GetFiles() == 0)
+	}), err
+}
+
+var errNoProjects = conflict("this XFS counts no directories: it is a checkpoint, or has the old format V4").
+	Then("copy the files to a new file system, or limit a user or group")
+
 // quota sets the limits that are given, and shows all.
 func (r run) quota(ctx context.Context, limit *fspb.Quota) error {
 	all := &v1.FSQuotas{}
-	for _, kind := range []fspb.Quota_Kind{fspb.Quota_KIND_USER, fspb.Quota_KIND_GROUP} {
+	_, point, _ := r.ownMount() // without one, the first question fails
+	for _, kind := range slices.Sorted(maps.Keys(kindNames)) {
 		q := &fspb.Quota{Kind: kind}
 		if kind == limit.GetKind() {
 			q = limit
 		}
-		reply, err := r.ask(ctx, &fspb.Request{Op: &fspb.Request_Quota{Quota: q}})
-		if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.ESRCH) {
-			return conflict("the kernel of %s has no quotas for XFS, or is older than Linux 5.14", r.fs.GetServer())
-		} else if err != nil {
+		quotas, err := r.quotasOf(ctx, q)
+		if err != nil && (q == limit || err != errNoProjects) {
 			return err
 		}
-		for _, q := range reply.GetQuotas() {
+		for _, q := range quotas {
 			all.Quotas = append(all.Quotas, &v1.FSQuotas_Quota{
-				Kind: kindNames[kind], Id: q.GetId(), Name: nameOf(kind, q.GetId()), Bytes: q.GetBytes(),
+				Kind: kindNames[kind], Id: q.GetId(), Name: nameOf(q, point), Bytes: q.GetBytes(),
 				Files: q.GetFiles(), MaxBytes: q.GetMaxBytes(), MaxFiles: q.GetMaxFiles(),
 			})
 		}
@@ -115,7 +152,7 @@ func (r run) quota(ctx context.Context, limit *fspb.Quota) error {
 		rows := [][]string{{"KIND", "NAME", "SPACE", "MOST", "FILES", "MOST"}}
 		for _, q := range all.GetQuotas() {
 			rows = append(rows, []string{
-				q.GetKind(), q.GetName(),
+				q.GetKind(), printable(q.GetName()),
 				kit.Size(int64(q.GetBytes())), kit.Either(q.GetMaxBytes() > 0, kit.Size(int64(q.GetMaxBytes())), ""),
 				fmt.Sprint(q.GetFiles()), kit.Either(q.GetMaxFiles() > 0, fmt.Sprint(q.GetMaxFiles()), ""),
 			})

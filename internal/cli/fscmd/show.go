@@ -156,10 +156,15 @@ func writeDetails(w io.Writer, d *v1.ClusterFSDetails) {
 	}
 }
 
-// fileOf names a lock's file. A name may have any bytes, and must not act on the terminal.
+// fileOf names a lock's file.
 func fileOf(l *v1.FSLock) string {
-	quoted := strconv.Quote(l.GetPath())
-	return cmp.Or(quoted[1:len(quoted)-1], fmt.Sprint("inode ", l.GetInode()))
+	return cmp.Or(printable(l.GetPath()), fmt.Sprint("inode ", l.GetInode()))
+}
+
+// printable keeps a name, which may have any bytes, from acting on the terminal.
+func printable(name string) string {
+	quoted := strconv.Quote(name)
+	return quoted[1 : len(quoted)-1]
 }
 
 func kindOf(l *v1.FSLock) string {

@@ -132,8 +132,9 @@ func (LockKind) EnumDescriptor() ([]byte, []int) {
 type Quota_Kind int32
 
 const (
-	Quota_KIND_USER  Quota_Kind = 0
-	Quota_KIND_GROUP Quota_Kind = 1
+	Quota_KIND_USER    Quota_Kind = 0
+	Quota_KIND_GROUP   Quota_Kind = 1
+	Quota_KIND_PROJECT Quota_Kind = 2
 )
 
 // Enum value maps for Quota_Kind.
@@ -141,10 +142,12 @@ var (
 	Quota_Kind_name = map[int32]string{
 		0: "KIND_USER",
 		1: "KIND_GROUP",
+		2: "KIND_PROJECT",
 	}
 	Quota_Kind_value = map[string]int32{
-		"KIND_USER":  0,
-		"KIND_GROUP": 1,
+		"KIND_USER":    0,
+		"KIND_GROUP":   1,
+		"KIND_PROJECT": 2,
 	}
 )
 
@@ -403,6 +406,7 @@ type Request struct {
 	//	*Request_Grow
 	//	*Request_Quota
 	//	*Request_Spares
+	//	*Request_Project
 	Op            isRequest_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -669,6 +673,15 @@ func (x *Request) GetSpares() *Spares {
 	return nil
 }
 
+func (x *Request) GetProject() *Project {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Project); ok {
+			return x.Project
+		}
+	}
+	return nil
+}
+
 type isRequest_Op interface {
 	isRequest_Op()
 }
@@ -760,6 +773,10 @@ type Request_Spares struct {
 	Spares *Spares `protobuf:"bytes,30,opt,name=spares,proto3,oneof"`
 }
 
+type Request_Project struct {
+	Project *Project `protobuf:"bytes,40,opt,name=project,proto3,oneof"`
+}
+
 func (*Request_Hello) isRequest_Op() {}
 
 func (*Request_Recovered) isRequest_Op() {}
@@ -801,6 +818,8 @@ func (*Request_Grow) isRequest_Op() {}
 func (*Request_Quota) isRequest_Op() {}
 
 func (*Request_Spares) isRequest_Op() {}
+
+func (*Request_Project) isRequest_Op() {}
 
 type Empty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1229,6 +1248,7 @@ type Change struct {
 	//	*Change_Link
 	//	*Change_Remove
 	//	*Change_Rename
+	//	*Change_JoinProject
 	Kind          isChange_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1380,6 +1400,15 @@ func (x *Change) GetRename() *Rename {
 	return nil
 }
 
+func (x *Change) GetJoinProject() uint64 {
+	if x != nil {
+		if x, ok := x.Kind.(*Change_JoinProject); ok {
+			return x.JoinProject
+		}
+	}
+	return 0
+}
+
 type isChange_Kind interface {
 	isChange_Kind()
 }
@@ -1422,6 +1451,11 @@ type Change_Rename struct {
 	Rename *Rename `protobuf:"bytes,18,opt,name=rename,proto3,oneof"`
 }
 
+type Change_JoinProject struct {
+	// The directory that the file is in. The file gets its project, unless it is the top of one itself.
+	JoinProject uint64 `protobuf:"fixed64,30,opt,name=join_project,json=joinProject,proto3,oneof"`
+}
+
 func (*Change_Write) isChange_Kind() {}
 
 func (*Change_SetAttr) isChange_Kind() {}
@@ -1439,6 +1473,8 @@ func (*Change_Link) isChange_Kind() {}
 func (*Change_Remove) isChange_Kind() {}
 
 func (*Change_Rename) isChange_Kind() {}
+
+func (*Change_JoinProject) isChange_Kind() {}
 
 type SetAttr struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2123,8 +2159,10 @@ type Quota struct {
 	MaxBytes *uint64 `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"`
 	MaxFiles *uint64 `protobuf:"varint,4,opt,name=max_files,json=maxFiles,proto3,oneof" json:"max_files,omitempty"`
 	// In replies.
-	Bytes         uint64 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Files         uint64 `protobuf:"varint,6,opt,name=files,proto3" json:"files,omitempty"`
+	Bytes uint64 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Files uint64 `protobuf:"varint,6,opt,name=files,proto3" json:"files,omitempty"`
+	// Of a project's directory, from the top; empty: it has none.
+	Path          []byte `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2201,6 +2239,68 @@ func (x *Quota) GetFiles() uint64 {
 	return 0
 }
 
+func (x *Quota) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+// Project makes a directory the top of a tree with a quota of its own. The reply's count is the project's number.
+type Project struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// From the top, without a first slash. A command gives it to a client, which names the directory to the server.
+	Path []byte `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// End the project instead.
+	End           bool `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Project) Reset() {
+	*x = Project{}
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Project) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Project) ProtoMessage() {}
+
+func (x *Project) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Project.ProtoReflect.Descriptor instead.
+func (*Project) Descriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Project) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *Project) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
 // Reply goes from the server to a client.
 type Reply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2237,7 +2337,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2349,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2362,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{21}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Reply) GetId() uint64 {
@@ -2405,7 +2505,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2417,7 +2517,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2430,7 +2530,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Grant) GetFile() uint64 {
@@ -2472,7 +2572,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2484,7 +2584,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2497,7 +2597,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Recall) GetFile() uint64 {
@@ -2528,7 +2628,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2640,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2653,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{24}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Entry) GetName() []byte {
@@ -2599,7 +2699,7 @@ type Space struct {
 
 func (x *Space) Reset() {
 	*x = Space{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2611,7 +2711,7 @@ func (x *Space) String() string {
 func (*Space) ProtoMessage() {}
 
 func (x *Space) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2724,7 @@ func (x *Space) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Space.ProtoReflect.Descriptor instead.
 func (*Space) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Space) GetBlockSize() uint32 {
@@ -2681,7 +2781,7 @@ type Inspection struct {
 
 func (x *Inspection) Reset() {
 	*x = Inspection{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +2793,7 @@ func (x *Inspection) String() string {
 func (*Inspection) ProtoMessage() {}
 
 func (x *Inspection) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +2806,7 @@ func (x *Inspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
 func (*Inspection) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Inspection) GetLocks() []*Inspection_Item {
@@ -2740,7 +2840,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2852,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2865,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Record) GetKind() isRecord_Kind {
@@ -2867,7 +2967,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +2979,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +2992,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{28}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Pending) GetRequest() uint64 {
@@ -2923,7 +3023,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2935,7 +3035,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2948,7 +3048,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{29}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Outcome) GetRequest() uint64 {
@@ -2989,7 +3089,7 @@ type Opened struct {
 
 func (x *Opened) Reset() {
 	*x = Opened{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3001,7 +3101,7 @@ func (x *Opened) String() string {
 func (*Opened) ProtoMessage() {}
 
 func (x *Opened) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3014,7 +3114,7 @@ func (x *Opened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Opened.ProtoReflect.Descriptor instead.
 func (*Opened) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Opened) GetFile() uint64 {
@@ -3045,7 +3145,7 @@ type Inspection_Item struct {
 
 func (x *Inspection_Item) Reset() {
 	*x = Inspection_Item{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3057,7 +3157,7 @@ func (x *Inspection_Item) String() string {
 func (*Inspection_Item) ProtoMessage() {}
 
 func (x *Inspection_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3070,7 +3170,7 @@ func (x *Inspection_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection_Item.ProtoReflect.Descriptor instead.
 func (*Inspection_Item) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26, 0}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *Inspection_Item) GetFile() uint64 {
@@ -3124,7 +3224,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x05ctime\x18\v \x01(\v2\x14.holdfast.fs.v1.TimeR\x05ctime\x12\x1d\n" +
 	"\n" +
 	"has_xattrs\x18\f \x01(\bR\thasXattrs\x12\x1c\n" +
-	"\tbequeaths\x18\r \x01(\bR\tbequeaths\"\xde\b\n" +
+	"\tbequeaths\x18\r \x01(\bR\tbequeaths\"\x93\t\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\x06R\x04file\x12#\n" +
@@ -3154,7 +3254,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\ainspect\x18\x1b \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\ainspect\x12+\n" +
 	"\x04grow\x18\x1c \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\x04grow\x12-\n" +
 	"\x05quota\x18\x1d \x01(\v2\x15.holdfast.fs.v1.QuotaH\x00R\x05quota\x120\n" +
-	"\x06spares\x18\x1e \x01(\v2\x16.holdfast.fs.v1.SparesH\x00R\x06sparesB\x04\n" +
+	"\x06spares\x18\x1e \x01(\v2\x16.holdfast.fs.v1.SparesH\x00R\x06spares\x123\n" +
+	"\aproject\x18( \x01(\v2\x17.holdfast.fs.v1.ProjectH\x00R\aprojectB\x04\n" +
 	"\x02op\"\a\n" +
 	"\x05Empty\"B\n" +
 	"\x06Spares\x12\x14\n" +
@@ -3180,7 +3281,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04hole\x18\x02 \x01(\bR\x04hole\":\n" +
 	"\x05Flush\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x1b\n" +
-	"\tdata_only\x18\x02 \x01(\bR\bdataOnly\"\xff\x03\n" +
+	"\tdata_only\x18\x02 \x01(\bR\bdataOnly\"\xa4\x04\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x14\n" +
 	"\x05flush\x18\x02 \x01(\bR\x05flush\x12\x1a\n" +
@@ -3195,7 +3296,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x06create\x18\x0f \x01(\v2\x16.holdfast.fs.v1.CreateH\x00R\x06create\x12*\n" +
 	"\x04link\x18\x10 \x01(\v2\x14.holdfast.fs.v1.LinkH\x00R\x04link\x120\n" +
 	"\x06remove\x18\x11 \x01(\v2\x16.holdfast.fs.v1.RemoveH\x00R\x06remove\x120\n" +
-	"\x06rename\x18\x12 \x01(\v2\x16.holdfast.fs.v1.RenameH\x00R\x06renameB\x06\n" +
+	"\x06rename\x18\x12 \x01(\v2\x16.holdfast.fs.v1.RenameH\x00R\x06rename\x12#\n" +
+	"\fjoin_project\x18\x1e \x01(\x06H\x00R\vjoinProjectB\x06\n" +
 	"\x04kind\"\xe3\x01\n" +
 	"\aSetAttr\x12\x17\n" +
 	"\x04size\x18\x01 \x01(\x04H\x00R\x04size\x88\x01\x01\x12\x17\n" +
@@ -3254,22 +3356,27 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x05locks\x18\x02 \x03(\v2\x14.holdfast.fs.v1.LockR\x05locks\x12\x1e\n" +
 	"\n" +
 	"descriptor\x18\x03 \x01(\x04R\n" +
-	"descriptor\"\xfa\x01\n" +
+	"descriptor\"\xa0\x02\n" +
 	"\x05Quota\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.fs.v1.Quota.KindR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12 \n" +
 	"\tmax_bytes\x18\x03 \x01(\x04H\x00R\bmaxBytes\x88\x01\x01\x12 \n" +
 	"\tmax_files\x18\x04 \x01(\x04H\x01R\bmaxFiles\x88\x01\x01\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05files\x18\x06 \x01(\x04R\x05files\"%\n" +
+	"\x05files\x18\x06 \x01(\x04R\x05files\x12\x12\n" +
+	"\x04path\x18\a \x01(\fR\x04path\"7\n" +
 	"\x04Kind\x12\r\n" +
 	"\tKIND_USER\x10\x00\x12\x0e\n" +
 	"\n" +
-	"KIND_GROUP\x10\x01B\f\n" +
+	"KIND_GROUP\x10\x01\x12\x10\n" +
+	"\fKIND_PROJECT\x10\x02B\f\n" +
 	"\n" +
 	"_max_bytesB\f\n" +
 	"\n" +
-	"_max_files\"\xff\x04\n" +
+	"_max_files\"/\n" +
+	"\aProject\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\fR\x04path\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"\xff\x04\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05errno\x18\x02 \x01(\rR\x05errno\x12\x1a\n" +
@@ -3371,7 +3478,7 @@ func file_internal_clusterfs_fspb_fs_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_clusterfs_fspb_fs_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_internal_clusterfs_fspb_fs_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_internal_clusterfs_fspb_fs_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_internal_clusterfs_fspb_fs_proto_goTypes = []any{
 	(Token)(0),              // 0: holdfast.fs.v1.Token
 	(LockKind)(0),           // 1: holdfast.fs.v1.LockKind
@@ -3397,17 +3504,18 @@ var file_internal_clusterfs_fspb_fs_proto_goTypes = []any{
 	(*SetLock)(nil),         // 21: holdfast.fs.v1.SetLock
 	(*OwnerLocks)(nil),      // 22: holdfast.fs.v1.OwnerLocks
 	(*Quota)(nil),           // 23: holdfast.fs.v1.Quota
-	(*Reply)(nil),           // 24: holdfast.fs.v1.Reply
-	(*Grant)(nil),           // 25: holdfast.fs.v1.Grant
-	(*Recall)(nil),          // 26: holdfast.fs.v1.Recall
-	(*Entry)(nil),           // 27: holdfast.fs.v1.Entry
-	(*Space)(nil),           // 28: holdfast.fs.v1.Space
-	(*Inspection)(nil),      // 29: holdfast.fs.v1.Inspection
-	(*Record)(nil),          // 30: holdfast.fs.v1.Record
-	(*Pending)(nil),         // 31: holdfast.fs.v1.Pending
-	(*Outcome)(nil),         // 32: holdfast.fs.v1.Outcome
-	(*Opened)(nil),          // 33: holdfast.fs.v1.Opened
-	(*Inspection_Item)(nil), // 34: holdfast.fs.v1.Inspection.Item
+	(*Project)(nil),         // 24: holdfast.fs.v1.Project
+	(*Reply)(nil),           // 25: holdfast.fs.v1.Reply
+	(*Grant)(nil),           // 26: holdfast.fs.v1.Grant
+	(*Recall)(nil),          // 27: holdfast.fs.v1.Recall
+	(*Entry)(nil),           // 28: holdfast.fs.v1.Entry
+	(*Space)(nil),           // 29: holdfast.fs.v1.Space
+	(*Inspection)(nil),      // 30: holdfast.fs.v1.Inspection
+	(*Record)(nil),          // 31: holdfast.fs.v1.Record
+	(*Pending)(nil),         // 32: holdfast.fs.v1.Pending
+	(*Outcome)(nil),         // 33: holdfast.fs.v1.Outcome
+	(*Opened)(nil),          // 34: holdfast.fs.v1.Opened
+	(*Inspection_Item)(nil), // 35: holdfast.fs.v1.Inspection.Item
 }
 var file_internal_clusterfs_fspb_fs_proto_depIdxs = []int32{
 	3,  // 0: holdfast.fs.v1.Attr.atime:type_name -> holdfast.fs.v1.Time
@@ -3431,45 +3539,46 @@ var file_internal_clusterfs_fspb_fs_proto_depIdxs = []int32{
 	6,  // 18: holdfast.fs.v1.Request.grow:type_name -> holdfast.fs.v1.Empty
 	23, // 19: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
 	7,  // 20: holdfast.fs.v1.Request.spares:type_name -> holdfast.fs.v1.Spares
-	22, // 21: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	0,  // 22: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
-	14, // 23: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
-	15, // 24: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
-	16, // 25: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
-	17, // 26: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
-	18, // 27: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
-	19, // 28: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
-	3,  // 29: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
-	3,  // 30: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
-	1,  // 31: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
-	20, // 32: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
-	20, // 33: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
-	2,  // 34: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
-	26, // 35: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
-	25, // 36: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
-	4,  // 37: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
-	27, // 38: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
-	28, // 39: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
-	20, // 40: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
-	29, // 41: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
-	23, // 42: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
-	25, // 43: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
-	0,  // 44: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
-	4,  // 45: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
-	0,  // 46: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
-	34, // 47: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
-	31, // 48: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
-	32, // 49: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
-	33, // 50: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
-	22, // 51: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	13, // 52: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
-	20, // 53: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
-	20, // 54: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	24, // 21: holdfast.fs.v1.Request.project:type_name -> holdfast.fs.v1.Project
+	22, // 22: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	0,  // 23: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
+	14, // 24: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
+	15, // 25: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
+	16, // 26: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
+	17, // 27: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
+	18, // 28: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
+	19, // 29: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
+	3,  // 30: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
+	3,  // 31: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
+	1,  // 32: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
+	20, // 33: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
+	20, // 34: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
+	2,  // 35: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
+	27, // 36: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
+	26, // 37: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
+	4,  // 38: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
+	28, // 39: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
+	29, // 40: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
+	20, // 41: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
+	30, // 42: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
+	23, // 43: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
+	26, // 44: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
+	0,  // 45: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
+	4,  // 46: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
+	0,  // 47: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
+	35, // 48: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
+	32, // 49: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
+	33, // 50: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
+	34, // 51: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
+	22, // 52: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	13, // 53: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
+	20, // 54: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
+	20, // 55: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_internal_clusterfs_fspb_fs_proto_init() }
@@ -3499,6 +3608,7 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		(*Request_Grow)(nil),
 		(*Request_Quota)(nil),
 		(*Request_Spares)(nil),
+		(*Request_Project)(nil),
 	}
 	file_internal_clusterfs_fspb_fs_proto_msgTypes[10].OneofWrappers = []any{
 		(*Change_Write)(nil),
@@ -3510,10 +3620,11 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		(*Change_Link)(nil),
 		(*Change_Remove)(nil),
 		(*Change_Rename)(nil),
+		(*Change_JoinProject)(nil),
 	}
 	file_internal_clusterfs_fspb_fs_proto_msgTypes[11].OneofWrappers = []any{}
 	file_internal_clusterfs_fspb_fs_proto_msgTypes[20].OneofWrappers = []any{}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[27].OneofWrappers = []any{
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[28].OneofWrappers = []any{
 		(*Record_Change)(nil),
 		(*Record_Outcome)(nil),
 		(*Record_Opened)(nil),
@@ -3526,7 +3637,7 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_clusterfs_fspb_fs_proto_rawDesc), len(file_internal_clusterfs_fspb_fs_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

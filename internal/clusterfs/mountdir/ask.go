@@ -12,7 +12,7 @@ import (
 // maxReply has room for the longest list of locks or quotas.
 const maxReply = 16 << 20
 
-// Ask has a mount's client pass a request on to the server: for the space, locks or quotas, to grow, or to flush.
+// Ask has a mount's client pass a request on to the server: about space, locks, quotas or a project, or to flush.
 func Ask(ctx context.Context, d Dir, q *fspb.Request) (*fspb.Reply, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", d.Socket(Client))
 	if err != nil {

@@ -60,6 +60,8 @@ func (s *Server) carryOut(c *Conn, q *fspb.Request) {
 		s.reply(c, q, &fspb.Reply{Errno: s.flush(op.Flush.GetFiles(), op.Flush.GetDataOnly())})
 	case *fspb.Request_Spares:
 		s.reply(c, q, s.makeSpares(c.session, op.Spares))
+	case *fspb.Request_Quota:
+		s.reply(c, q, s.quota(q))
 	case *fspb.Request_Inspect:
 		s.reply(c, q, &fspb.Reply{Inspection: s.inspect()})
 	default:

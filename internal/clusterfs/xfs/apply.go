@@ -28,6 +28,9 @@ func (d *Disk) Apply(c *fspb.Change, data []byte) (written uint64, _ fs.Errno) {
 			if fs.ChangesNames(c) {
 				return d.changeNames(f, c)
 			}
+			if dir := c.GetJoinProject(); dir != 0 {
+				return d.joinProject(f, c.GetFile(), dir)
+			}
 			return changeFile(f, c, data, &written)
 		}
 		if c.GetRepeated() {

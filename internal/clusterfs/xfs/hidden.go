@@ -55,7 +55,7 @@ func (d *Disk) openHidden() (err error) {
 	}
 	d.reserveSpent = true
 	d.fillReserve()
-	return nil
+	return d.readProjects(entries)
 }
 
 // Hidden returns the files that have a hidden link.

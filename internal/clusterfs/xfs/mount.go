@@ -46,6 +46,8 @@ type Disk struct {
 	changes uint64
 	// reserveSpent: the reserve has to be filled again.
 	reserveSpent bool
+
+	projects projects
 }
 
 // Mount the XFS on a block device. The process's umask must be 0.
@@ -115,7 +117,10 @@ func ReplayLog(device string) error {
 
 // mountWithQuotas keeps them counting: after a mount without them, the next one would count all files again.
 func mountWithQuotas(device string) (int, error) {
-	top, err := mount(device, "nouuid", "uquota", "gquota")
+	top, err := mount(device, "nouuid", "uquota", "gquota", "pquota")
+	if errors.Is(err, unix.EINVAL) { // XFS's old format counts either groups or projects
+		top, err = mount(device, "nouuid", "uquota", "gquota")
+	}
 	if errors.Is(err, unix.EINVAL) { // a kernel without quotas
 		return mount(device, "nouuid")
 	}

@@ -91,6 +91,9 @@ func (d *Disk) Query(q *fspb.Request) *fspb.Reply {
 		r.Count, err = d.grow()
 	case *fspb.Request_Quota:
 		r.Quotas, err = d.quota(op.Quota)
+		d.nameProjects(r.Quotas)
+	case *fspb.Request_Project:
+		r.Count, err = d.project(q.GetFile(), op.Project)
 	default:
 		err = d.use(q.GetFile(), func(f *openFile) error { return d.queryFile(f, q, r) })
 	}

@@ -58,7 +58,7 @@ type quotaBlock struct {
 	valid, id                                                                      uint32
 }
 
-// maxQuotas is how many users or groups one reply lists.
+// maxQuotas is how many users, groups or projects one reply lists.
 const maxQuotas = 100_000
 
 // quota sets the limits that a request has, and lists all of its kind.

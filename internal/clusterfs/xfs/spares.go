@@ -85,12 +85,9 @@ func (d *Disk) nameSpare(dir *openFile, c *fspb.Create) error {
 
 // bequeaths says whether a directory may give new files more than its group: an ACL, a label, a project or a hint.
 func bequeaths(dir int) bool {
-	const getAttributes, hasAttributes = 0x801C581F, 1 << 31 // FS_IOC_FSGETXATTR
-	var a struct {
-		flags, extentSize, extents, project, cowExtentSize uint32
-		_                                                  [8]byte
-	}
-	if ioctl(dir, getAttributes, unsafe.Pointer(&a)) != nil || a.flags&^hasAttributes != 0 {
+	const hasAttributes = 1 << 31
+	var a extended
+	if ioctl(dir, getExtended, unsafe.Pointer(&a)) != nil || a.flags&^hasAttributes != 0 {
 		return true
 	}
 	for _, name := range []string{"system.posix_acl_default", "security.selinux"} {

@@ -235,7 +235,7 @@ func nodeTLS(id *identity.Identity, node string) *tls.Config {
 func (c *clientDaemon) answerQuestion(conn *net.UnixConn) {
 	defer conn.Close()
 	q, r := &fspb.Request{}, &fspb.Reply{Errno: fs.EINVAL}
-	if wire.ReadFrame(bufio.NewReader(conn), q, 4096) != nil {
+	if wire.ReadFrame(bufio.NewReader(conn), q, 2*unix.PathMax) != nil {
 		return
 	}
 	c.rt.Do(func() {
@@ -244,6 +244,8 @@ func (c *clientDaemon) answerQuestion(conn *net.UnixConn) {
 			r.Errno = c.core.Sync()
 		case *fspb.Request_Space, *fspb.Request_Inspect, *fspb.Request_Grow, *fspb.Request_Quota:
 			r = c.core.Ask(q)
+		case *fspb.Request_Project:
+			r = c.core.Project(q.GetProject())
 		}
 	})
 	_ = wire.WriteFrame(conn, r) // the asker may have gone
