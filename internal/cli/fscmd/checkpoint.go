@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
 )
@@ -114,7 +115,7 @@ func (k checkpoints) take(ctx context.Context, name string, noFreeze bool) error
 		NoFreeze: noFreeze,
 	})
 	if err != nil {
-		return err
+		return k.explainLoss(err)
 	}
 	return k.show(ctx, m.GetSnapshots())
 }
@@ -125,9 +126,24 @@ func (k checkpoints) schedule(ctx context.Context, name string, every time.Durat
 		Every: durationpb.New(every), Keep: keep,
 	})
 	if err != nil {
-		return err
+		return k.explainLoss(err)
 	}
 	return k.show(ctx, m.GetSnapshots())
+}
+
+// explainLoss says what to do if a daemon has gone while it took a checkpoint.
+func (k checkpoints) explainLoss(err error) error {
+	failure := kit.FailureOf(err)
+	switch failure.Code {
+	case errcode.Unreachable:
+		failure.Code = errcode.Unknown
+		failure.Message = "this node's vold has stopped answering, so the command may or may not have taken effect"
+	case errcode.Unknown:
+	default:
+		return err
+	}
+	return failure.Then("a checkpoint is whole or missing: repeat the command if holdfast fs checkpoint list " +
+		k.fs.GetVolume() + " lacks it")
 }
 
 func (k checkpoints) list(ctx context.Context) ([]*v1.SnapshotInfo, error) {

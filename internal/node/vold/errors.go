@@ -5,6 +5,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -32,12 +33,28 @@ func answered(err error) error {
 	switch {
 	case errors.Is(err, live.ErrClosed):
 		return connect.NewError(connect.CodeUnavailable, err)
+	case ok && e.Unanswered:
+		return unanswered(e)
 	case ok && e.Cause != nil: // as another node has answered
 		return e.Cause
 	case ok && codes[e.Kind] != "":
 		err = &api.Refusal{Code: codes[e.Kind], Message: e.Message}
 	}
 	return api.Answered(err)
+}
+
+// unanswered gives people the manager's words. A failed connection keeps its code, since agents repeat those calls.
+func unanswered(e *manager.Error) error {
+	code := connect.CodeDeadlineExceeded
+	if connect.CodeOf(e.Cause) == connect.CodeUnavailable {
+		code = connect.CodeUnavailable
+	}
+	failure := connect.NewError(code, e)
+	const next = "wait until holdfast volume cluster show names a master that runs; then look, and repeat if need be"
+	if detail, err := connect.NewErrorDetail(&v1.ErrorDetail{Code: errcode.Unknown, NextStep: next}); err == nil {
+		failure.AddDetail(detail)
+	}
+	return failure
 }
 
 // forManager turns the error of a call into one of the manager.

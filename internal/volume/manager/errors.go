@@ -19,6 +19,8 @@ type Error struct {
 	Plex *iodpb.PlexFailed
 	// Unknown: the service is of an older release, which does not have the request.
 	Unknown bool
+	// Unanswered: the master has gone during a command, which it may have carried out.
+	Unanswered bool
 	// Cause is the driver's own form of the error.
 	Cause error
 }

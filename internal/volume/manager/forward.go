@@ -2,6 +2,8 @@ package manager
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -46,7 +48,18 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.
 	if err != nil {
 		return nil, err
 	}
-	return m.cluster.forward(ctx, to, q, limit)
+	answer, err := m.cluster.forward(ctx, to, q, limit)
+	if e, ok := errors.AsType[*Error](err); ok && e.Kind == Unavailable && ctx.Err() == nil {
+		return nil, unanswered(e, to.Node, g.Config.Name)
+	}
+	return answer, err
+}
+
+// unanswered explains a failed call of a group's master. Its own words would blame this node's vold.
+func unanswered(failure *Error, master, group string) error {
+	text := fmt.Sprintf("node %s, the master of disk group %s, has stopped answering, so the command may or may not "+
+		"have taken effect", master, group)
+	return &Error{Kind: Unavailable, Message: text, Unanswered: true, Cause: failure.Cause}
 }
 
 // aboutDevices reports whether q is a request of a group's master to a node that has block devices of its volumes.
