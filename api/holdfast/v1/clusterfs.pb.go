@@ -264,20 +264,23 @@ func (x *ClusterFS) GetType() string {
 }
 
 type ClusterFSMount struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Node       string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	MountPoint string                 `protobuf:"bytes,2,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"`
-	Options    string                 `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	Group      string                 `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
-	Resource   string                 `protobuf:"bytes,5,opt,name=resource,proto3" json:"resource,omitempty"`
-	Mounted    bool                   `protobuf:"varint,6,opt,name=mounted,proto3" json:"mounted,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// A mount keeps the place and the options with which it was made.
+	MountPoint string `protobuf:"bytes,2,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"`
+	Options    string `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
+	Group      string `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
+	Resource   string `protobuf:"bytes,5,opt,name=resource,proto3" json:"resource,omitempty"`
+	Mounted    bool   `protobuf:"varint,6,opt,name=mounted,proto3" json:"mounted,omitempty"`
 	// The resource's state, such as "online", or "away"; and its message.
 	State   string `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
 	Message string `protobuf:"bytes,8,opt,name=message,proto3" json:"message,omitempty"`
 	// 0: the node has none.
-	Session       uint64 `protobuf:"varint,9,opt,name=session,proto3" json:"session,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Session uint64 `protobuf:"varint,9,opt,name=session,proto3" json:"session,omitempty"`
+	// The configured place, if that is another one by now.
+	NextMountPoint string `protobuf:"bytes,10,opt,name=next_mount_point,json=nextMountPoint,proto3" json:"next_mount_point,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ClusterFSMount) Reset() {
@@ -371,6 +374,13 @@ func (x *ClusterFSMount) GetSession() uint64 {
 		return x.Session
 	}
 	return 0
+}
+
+func (x *ClusterFSMount) GetNextMountPoint() string {
+	if x != nil {
+		return x.NextMountPoint
+	}
+	return ""
 }
 
 // MountedFS is the cluster's record of a file system that some node mounts.
@@ -1123,7 +1133,7 @@ const file_api_holdfast_v1_clusterfs_proto_rawDesc = "" +
 	"\x06mounts\x18\x02 \x03(\v2\x1b.holdfast.v1.ClusterFSMountR\x06mounts\x12\x16\n" +
 	"\x06server\x18\x03 \x01(\tR\x06server\x12\x18\n" +
 	"\atrouble\x18\x04 \x01(\tR\atrouble\x12\x12\n" +
-	"\x04type\x18\x05 \x01(\tR\x04type\"\xf5\x01\n" +
+	"\x04type\x18\x05 \x01(\tR\x04type\"\x9f\x02\n" +
 	"\x0eClusterFSMount\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vmount_point\x18\x02 \x01(\tR\n" +
@@ -1134,7 +1144,9 @@ const file_api_holdfast_v1_clusterfs_proto_rawDesc = "" +
 	"\amounted\x18\x06 \x01(\bR\amounted\x12\x14\n" +
 	"\x05state\x18\a \x01(\tR\x05state\x12\x18\n" +
 	"\amessage\x18\b \x01(\tR\amessage\x12\x18\n" +
-	"\asession\x18\t \x01(\x04R\asession\"\xa3\x01\n" +
+	"\asession\x18\t \x01(\x04R\asession\x12(\n" +
+	"\x10next_mount_point\x18\n" +
+	" \x01(\tR\x0enextMountPoint\"\xa3\x01\n" +
 	"\tMountedFS\x122\n" +
 	"\bsessions\x18\x01 \x03(\v2\x16.holdfast.v1.FSSessionR\bsessions\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\x04R\x06server\x12\x16\n" +

@@ -293,7 +293,9 @@ type ClusterView struct {
 	// This node's lease is over, and what runs here is being stopped: others may have it already.
 	Stopping bool `protobuf:"varint,7,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	// Version of the protocol that all nodes speak.
-	Protocol      uint32 `protobuf:"varint,8,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Protocol uint32 `protobuf:"varint,8,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// GROUP/VOLUME of each cluster file system in the configuration, mounted or not; sorted.
+	FileSystems   []string `protobuf:"bytes,9,rep,name=file_systems,json=fileSystems,proto3" json:"file_systems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -382,6 +384,13 @@ func (x *ClusterView) GetProtocol() uint32 {
 		return x.Protocol
 	}
 	return 0
+}
+
+func (x *ClusterView) GetFileSystems() []string {
+	if x != nil {
+		return x.FileSystems
+	}
+	return nil
 }
 
 type ClusterMember struct {
@@ -704,7 +713,7 @@ const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\x0eanswers_within\x18\x01 \x01(\rR\ranswersWithin\")\n" +
 	"\x11AnswerViewRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\"\x14\n" +
-	"\x12AnswerViewResponse\"\xef\x01\n" +
+	"\x12AnswerViewResponse\"\x92\x02\n" +
 	"\vClusterView\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x12\n" +
@@ -713,7 +722,8 @@ const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\x05lease\x18\x05 \x01(\bR\x05lease\x12\x18\n" +
 	"\arecords\x18\x06 \x01(\x04R\arecords\x12\x1a\n" +
 	"\bstopping\x18\a \x01(\bR\bstopping\x12\x1a\n" +
-	"\bprotocol\x18\b \x01(\rR\bprotocol\"A\n" +
+	"\bprotocol\x18\b \x01(\rR\bprotocol\x12!\n" +
+	"\ffile_systems\x18\t \x03(\tR\vfileSystems\"A\n" +
 	"\rClusterMember\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x14\n" +

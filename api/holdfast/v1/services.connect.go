@@ -228,6 +228,9 @@ const (
 	OperationServiceGetProcedure = "/holdfast.v1.OperationService/Get"
 	// OperationServiceWatchProcedure is the fully-qualified name of the OperationService's Watch RPC.
 	OperationServiceWatchProcedure = "/holdfast.v1.OperationService/Watch"
+	// OperationServiceRehearseProcedure is the fully-qualified name of the OperationService's Rehearse
+	// RPC.
+	OperationServiceRehearseProcedure = "/holdfast.v1.OperationService/Rehearse"
 )
 
 // ClusterServiceClient is a client for the holdfast.v1.ClusterService service.
@@ -2916,6 +2919,8 @@ type OperationServiceClient interface {
 	Get(context.Context, *connect.Request[GetOperationRequest]) (*connect.Response[GetOperationResponse], error)
 	// Watch sends the operation whenever it or its progress changes; the last message has it done or failed.
 	Watch(context.Context, *connect.Request[WatchOperationRequest]) (*connect.ServerStreamForClient[WatchOperationResponse], error)
+	// Rehearse says which of some operations the cluster would refuse, one after the other. It changes nothing.
+	Rehearse(context.Context, *connect.Request[RehearseOperationsRequest]) (*connect.Response[RehearseOperationsResponse], error)
 }
 
 // NewOperationServiceClient constructs a client for the holdfast.v1.OperationService service. By
@@ -2949,14 +2954,22 @@ func NewOperationServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(operationServiceMethods.ByName("Watch")),
 			connect.WithClientOptions(opts...),
 		),
+		rehearse: connect.NewClient[RehearseOperationsRequest, RehearseOperationsResponse](
+			httpClient,
+			baseURL+OperationServiceRehearseProcedure,
+			connect.WithSchema(operationServiceMethods.ByName("Rehearse")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // operationServiceClient implements OperationServiceClient.
 type operationServiceClient struct {
-	list  *connect.Client[ListOperationsRequest, ListOperationsResponse]
-	get   *connect.Client[GetOperationRequest, GetOperationResponse]
-	watch *connect.Client[WatchOperationRequest, WatchOperationResponse]
+	list     *connect.Client[ListOperationsRequest, ListOperationsResponse]
+	get      *connect.Client[GetOperationRequest, GetOperationResponse]
+	watch    *connect.Client[WatchOperationRequest, WatchOperationResponse]
+	rehearse *connect.Client[RehearseOperationsRequest, RehearseOperationsResponse]
 }
 
 // List calls holdfast.v1.OperationService.List.
@@ -2974,12 +2987,19 @@ func (c *operationServiceClient) Watch(ctx context.Context, req *connect.Request
 	return c.watch.CallServerStream(ctx, req)
 }
 
+// Rehearse calls holdfast.v1.OperationService.Rehearse.
+func (c *operationServiceClient) Rehearse(ctx context.Context, req *connect.Request[RehearseOperationsRequest]) (*connect.Response[RehearseOperationsResponse], error) {
+	return c.rehearse.CallUnary(ctx, req)
+}
+
 // OperationServiceHandler is an implementation of the holdfast.v1.OperationService service.
 type OperationServiceHandler interface {
 	List(context.Context, *connect.Request[ListOperationsRequest]) (*connect.Response[ListOperationsResponse], error)
 	Get(context.Context, *connect.Request[GetOperationRequest]) (*connect.Response[GetOperationResponse], error)
 	// Watch sends the operation whenever it or its progress changes; the last message has it done or failed.
 	Watch(context.Context, *connect.Request[WatchOperationRequest], *connect.ServerStream[WatchOperationResponse]) error
+	// Rehearse says which of some operations the cluster would refuse, one after the other. It changes nothing.
+	Rehearse(context.Context, *connect.Request[RehearseOperationsRequest]) (*connect.Response[RehearseOperationsResponse], error)
 }
 
 // NewOperationServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -3009,6 +3029,13 @@ func NewOperationServiceHandler(svc OperationServiceHandler, opts ...connect.Han
 		connect.WithSchema(operationServiceMethods.ByName("Watch")),
 		connect.WithHandlerOptions(opts...),
 	)
+	operationServiceRehearseHandler := connect.NewUnaryHandler(
+		OperationServiceRehearseProcedure,
+		svc.Rehearse,
+		connect.WithSchema(operationServiceMethods.ByName("Rehearse")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.OperationService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case OperationServiceListProcedure:
@@ -3017,6 +3044,8 @@ func NewOperationServiceHandler(svc OperationServiceHandler, opts ...connect.Han
 			operationServiceGetHandler.ServeHTTP(w, r)
 		case OperationServiceWatchProcedure:
 			operationServiceWatchHandler.ServeHTTP(w, r)
+		case OperationServiceRehearseProcedure:
+			operationServiceRehearseHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -3036,4 +3065,8 @@ func (UnimplementedOperationServiceHandler) Get(context.Context, *connect.Reques
 
 func (UnimplementedOperationServiceHandler) Watch(context.Context, *connect.Request[WatchOperationRequest], *connect.ServerStream[WatchOperationResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.OperationService.Watch is not implemented"))
+}
+
+func (UnimplementedOperationServiceHandler) Rehearse(context.Context, *connect.Request[RehearseOperationsRequest]) (*connect.Response[RehearseOperationsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.OperationService.Rehearse is not implemented"))
 }

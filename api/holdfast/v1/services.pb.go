@@ -707,6 +707,96 @@ func (Rotatable) EnumDescriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{9}
 }
 
+type RehearseOperationsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each takes a group or a resource offline on one node.
+	Operations    []*Operation `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RehearseOperationsRequest) Reset() {
+	*x = RehearseOperationsRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RehearseOperationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RehearseOperationsRequest) ProtoMessage() {}
+
+func (x *RehearseOperationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RehearseOperationsRequest.ProtoReflect.Descriptor instead.
+func (*RehearseOperationsRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RehearseOperationsRequest) GetOperations() []*Operation {
+	if x != nil {
+		return x.Operations
+	}
+	return nil
+}
+
+type RehearseOperationsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each operation; empty: it would begin.
+	Refusals      []string `protobuf:"bytes,1,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RehearseOperationsResponse) Reset() {
+	*x = RehearseOperationsResponse{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RehearseOperationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RehearseOperationsResponse) ProtoMessage() {}
+
+func (x *RehearseOperationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RehearseOperationsResponse.ProtoReflect.Descriptor instead.
+func (*RehearseOperationsResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RehearseOperationsResponse) GetRefusals() []string {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
 // ErrorDetail goes with every refused call.
 type ErrorDetail struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -722,7 +812,7 @@ type ErrorDetail struct {
 
 func (x *ErrorDetail) Reset() {
 	*x = ErrorDetail{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +824,7 @@ func (x *ErrorDetail) String() string {
 func (*ErrorDetail) ProtoMessage() {}
 
 func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +837,7 @@ func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
 func (*ErrorDetail) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{0}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ErrorDetail) GetCode() string {
@@ -787,7 +877,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +889,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +902,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Fault) GetPath() string {
@@ -863,7 +953,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -875,7 +965,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -888,7 +978,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Source) GetNode() string {
@@ -957,7 +1047,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -969,7 +1059,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -982,7 +1072,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Hold) GetKind() HoldKind {
@@ -1071,7 +1161,7 @@ type LoadInfo struct {
 
 func (x *LoadInfo) Reset() {
 	*x = LoadInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1173,7 @@ func (x *LoadInfo) String() string {
 func (*LoadInfo) ProtoMessage() {}
 
 func (x *LoadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1186,7 @@ func (x *LoadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadInfo.ProtoReflect.Descriptor instead.
 func (*LoadInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LoadInfo) GetDimension() string {
@@ -1194,7 +1284,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1296,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1309,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeInfo) GetName() string {
@@ -1396,7 +1486,7 @@ type LinkInfo struct {
 
 func (x *LinkInfo) Reset() {
 	*x = LinkInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1498,7 @@ func (x *LinkInfo) String() string {
 func (*LinkInfo) ProtoMessage() {}
 
 func (x *LinkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1511,7 @@ func (x *LinkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkInfo.ProtoReflect.Descriptor instead.
 func (*LinkInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LinkInfo) GetNode() string {
@@ -1586,7 +1676,7 @@ type ResourceOnNode struct {
 
 func (x *ResourceOnNode) Reset() {
 	*x = ResourceOnNode{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1688,7 @@ func (x *ResourceOnNode) String() string {
 func (*ResourceOnNode) ProtoMessage() {}
 
 func (x *ResourceOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1701,7 @@ func (x *ResourceOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceOnNode.ProtoReflect.Descriptor instead.
 func (*ResourceOnNode) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ResourceOnNode) GetNode() string {
@@ -1655,7 +1745,7 @@ type ResourceInfo struct {
 
 func (x *ResourceInfo) Reset() {
 	*x = ResourceInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1757,7 @@ func (x *ResourceInfo) String() string {
 func (*ResourceInfo) ProtoMessage() {}
 
 func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1770,7 @@ func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceInfo.ProtoReflect.Descriptor instead.
 func (*ResourceInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ResourceInfo) GetGroup() string {
@@ -1739,7 +1829,7 @@ type GroupOnNodeInfo struct {
 
 func (x *GroupOnNodeInfo) Reset() {
 	*x = GroupOnNodeInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1841,7 @@ func (x *GroupOnNodeInfo) String() string {
 func (*GroupOnNodeInfo) ProtoMessage() {}
 
 func (x *GroupOnNodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1854,7 @@ func (x *GroupOnNodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNodeInfo.ProtoReflect.Descriptor instead.
 func (*GroupOnNodeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GroupOnNodeInfo) GetNode() string {
@@ -1888,7 +1978,7 @@ type InstanceInfo struct {
 
 func (x *InstanceInfo) Reset() {
 	*x = InstanceInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +1990,7 @@ func (x *InstanceInfo) String() string {
 func (*InstanceInfo) ProtoMessage() {}
 
 func (x *InstanceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2003,7 @@ func (x *InstanceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceInfo.ProtoReflect.Descriptor instead.
 func (*InstanceInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *InstanceInfo) GetInstance() string {
@@ -2033,7 +2123,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2135,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2148,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GroupInfo) GetName() string {
@@ -2200,7 +2290,7 @@ type Leadership struct {
 
 func (x *Leadership) Reset() {
 	*x = Leadership{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2302,7 @@ func (x *Leadership) String() string {
 func (*Leadership) ProtoMessage() {}
 
 func (x *Leadership) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2315,7 @@ func (x *Leadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leadership.ProtoReflect.Descriptor instead.
 func (*Leadership) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Leadership) GetReplication() Replication {
@@ -2312,7 +2402,7 @@ type FailedResource struct {
 
 func (x *FailedResource) Reset() {
 	*x = FailedResource{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2324,7 +2414,7 @@ func (x *FailedResource) String() string {
 func (*FailedResource) ProtoMessage() {}
 
 func (x *FailedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2337,7 +2427,7 @@ func (x *FailedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedResource.ProtoReflect.Descriptor instead.
 func (*FailedResource) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FailedResource) GetGroup() string {
@@ -2389,7 +2479,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +2491,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +2504,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Condition) GetCode() string {
@@ -2453,7 +2543,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2555,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2568,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{17}
 }
 
 type StatusResponse struct {
@@ -2501,7 +2591,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2513,7 +2603,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2526,7 +2616,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StatusResponse) GetSource() *Source {
@@ -2614,7 +2704,7 @@ type ShowClusterRequest struct {
 
 func (x *ShowClusterRequest) Reset() {
 	*x = ShowClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2626,7 +2716,7 @@ func (x *ShowClusterRequest) String() string {
 func (*ShowClusterRequest) ProtoMessage() {}
 
 func (x *ShowClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2639,7 +2729,7 @@ func (x *ShowClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowClusterRequest.ProtoReflect.Descriptor instead.
 func (*ShowClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{19}
 }
 
 type ShowClusterResponse struct {
@@ -2667,7 +2757,7 @@ type ShowClusterResponse struct {
 
 func (x *ShowClusterResponse) Reset() {
 	*x = ShowClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2679,7 +2769,7 @@ func (x *ShowClusterResponse) String() string {
 func (*ShowClusterResponse) ProtoMessage() {}
 
 func (x *ShowClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2692,7 +2782,7 @@ func (x *ShowClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowClusterResponse.ProtoReflect.Descriptor instead.
 func (*ShowClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShowClusterResponse) GetSource() *Source {
@@ -2798,7 +2888,7 @@ type PaceInfo struct {
 
 func (x *PaceInfo) Reset() {
 	*x = PaceInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +2900,7 @@ func (x *PaceInfo) String() string {
 func (*PaceInfo) ProtoMessage() {}
 
 func (x *PaceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +2913,7 @@ func (x *PaceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaceInfo.ProtoReflect.Descriptor instead.
 func (*PaceInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PaceInfo) GetNode() string {
@@ -2871,7 +2961,7 @@ type SetClusterRequest struct {
 
 func (x *SetClusterRequest) Reset() {
 	*x = SetClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2883,7 +2973,7 @@ func (x *SetClusterRequest) String() string {
 func (*SetClusterRequest) ProtoMessage() {}
 
 func (x *SetClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2896,7 +2986,7 @@ func (x *SetClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetClusterRequest) GetHeartbeat() *durationpb.Duration {
@@ -2980,7 +3070,7 @@ type SetClusterResponse struct {
 
 func (x *SetClusterResponse) Reset() {
 	*x = SetClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2992,7 +3082,7 @@ func (x *SetClusterResponse) String() string {
 func (*SetClusterResponse) ProtoMessage() {}
 
 func (x *SetClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3005,7 +3095,7 @@ func (x *SetClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterResponse.ProtoReflect.Descriptor instead.
 func (*SetClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetClusterResponse) GetConfigRevision() uint64 {
@@ -3037,7 +3127,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3049,7 +3139,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3062,7 +3152,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{24}
 }
 
 type ListNodesResponse struct {
@@ -3075,7 +3165,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3087,7 +3177,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3100,7 +3190,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListNodesResponse) GetSource() *Source {
@@ -3126,7 +3216,7 @@ type ShowNodeRequest struct {
 
 func (x *ShowNodeRequest) Reset() {
 	*x = ShowNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3228,7 @@ func (x *ShowNodeRequest) String() string {
 func (*ShowNodeRequest) ProtoMessage() {}
 
 func (x *ShowNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3241,7 @@ func (x *ShowNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowNodeRequest.ProtoReflect.Descriptor instead.
 func (*ShowNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{24}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ShowNodeRequest) GetNode() string {
@@ -3173,7 +3263,7 @@ type ShowNodeResponse struct {
 
 func (x *ShowNodeResponse) Reset() {
 	*x = ShowNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3185,7 +3275,7 @@ func (x *ShowNodeResponse) String() string {
 func (*ShowNodeResponse) ProtoMessage() {}
 
 func (x *ShowNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3198,7 +3288,7 @@ func (x *ShowNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowNodeResponse.ProtoReflect.Descriptor instead.
 func (*ShowNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{25}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ShowNodeResponse) GetSource() *Source {
@@ -3239,7 +3329,7 @@ type GroupOnNodeEntry struct {
 
 func (x *GroupOnNodeEntry) Reset() {
 	*x = GroupOnNodeEntry{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3341,7 @@ func (x *GroupOnNodeEntry) String() string {
 func (*GroupOnNodeEntry) ProtoMessage() {}
 
 func (x *GroupOnNodeEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3354,7 @@ func (x *GroupOnNodeEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNodeEntry.ProtoReflect.Descriptor instead.
 func (*GroupOnNodeEntry) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{26}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GroupOnNodeEntry) GetGroup() string {
@@ -3297,7 +3387,7 @@ type FreezeNodeRequest struct {
 
 func (x *FreezeNodeRequest) Reset() {
 	*x = FreezeNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3399,7 @@ func (x *FreezeNodeRequest) String() string {
 func (*FreezeNodeRequest) ProtoMessage() {}
 
 func (x *FreezeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3412,7 @@ func (x *FreezeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeNodeRequest.ProtoReflect.Descriptor instead.
 func (*FreezeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{27}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FreezeNodeRequest) GetNode() string {
@@ -3370,7 +3460,7 @@ type FreezeNodeResponse struct {
 
 func (x *FreezeNodeResponse) Reset() {
 	*x = FreezeNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +3472,7 @@ func (x *FreezeNodeResponse) String() string {
 func (*FreezeNodeResponse) ProtoMessage() {}
 
 func (x *FreezeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +3485,7 @@ func (x *FreezeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeNodeResponse.ProtoReflect.Descriptor instead.
 func (*FreezeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{28}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FreezeNodeResponse) GetOperation() *Operation {
@@ -3414,7 +3504,7 @@ type UnfreezeNodeRequest struct {
 
 func (x *UnfreezeNodeRequest) Reset() {
 	*x = UnfreezeNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3516,7 @@ func (x *UnfreezeNodeRequest) String() string {
 func (*UnfreezeNodeRequest) ProtoMessage() {}
 
 func (x *UnfreezeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3529,7 @@ func (x *UnfreezeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeNodeRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{29}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UnfreezeNodeRequest) GetNode() string {
@@ -3457,7 +3547,7 @@ type UnfreezeNodeResponse struct {
 
 func (x *UnfreezeNodeResponse) Reset() {
 	*x = UnfreezeNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3469,7 +3559,7 @@ func (x *UnfreezeNodeResponse) String() string {
 func (*UnfreezeNodeResponse) ProtoMessage() {}
 
 func (x *UnfreezeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3482,7 +3572,7 @@ func (x *UnfreezeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeNodeResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{30}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{32}
 }
 
 type StopNodeRequest struct {
@@ -3498,7 +3588,7 @@ type StopNodeRequest struct {
 
 func (x *StopNodeRequest) Reset() {
 	*x = StopNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3510,7 +3600,7 @@ func (x *StopNodeRequest) String() string {
 func (*StopNodeRequest) ProtoMessage() {}
 
 func (x *StopNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3523,7 +3613,7 @@ func (x *StopNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNodeRequest.ProtoReflect.Descriptor instead.
 func (*StopNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{31}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StopNodeRequest) GetNode() string {
@@ -3556,7 +3646,7 @@ type StopNodeResponse struct {
 
 func (x *StopNodeResponse) Reset() {
 	*x = StopNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3568,7 +3658,7 @@ func (x *StopNodeResponse) String() string {
 func (*StopNodeResponse) ProtoMessage() {}
 
 func (x *StopNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3581,7 +3671,7 @@ func (x *StopNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNodeResponse.ProtoReflect.Descriptor instead.
 func (*StopNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{32}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StopNodeResponse) GetOperation() *Operation {
@@ -3600,7 +3690,7 @@ type EvacuateNodeRequest struct {
 
 func (x *EvacuateNodeRequest) Reset() {
 	*x = EvacuateNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3612,7 +3702,7 @@ func (x *EvacuateNodeRequest) String() string {
 func (*EvacuateNodeRequest) ProtoMessage() {}
 
 func (x *EvacuateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3625,7 +3715,7 @@ func (x *EvacuateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuateNodeRequest.ProtoReflect.Descriptor instead.
 func (*EvacuateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{33}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *EvacuateNodeRequest) GetNode() string {
@@ -3644,7 +3734,7 @@ type EvacuateNodeResponse struct {
 
 func (x *EvacuateNodeResponse) Reset() {
 	*x = EvacuateNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3656,7 +3746,7 @@ func (x *EvacuateNodeResponse) String() string {
 func (*EvacuateNodeResponse) ProtoMessage() {}
 
 func (x *EvacuateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3669,7 +3759,7 @@ func (x *EvacuateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuateNodeResponse.ProtoReflect.Descriptor instead.
 func (*EvacuateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{34}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *EvacuateNodeResponse) GetOperation() *Operation {
@@ -3692,7 +3782,7 @@ type SetNodeLoadRequest struct {
 
 func (x *SetNodeLoadRequest) Reset() {
 	*x = SetNodeLoadRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3704,7 +3794,7 @@ func (x *SetNodeLoadRequest) String() string {
 func (*SetNodeLoadRequest) ProtoMessage() {}
 
 func (x *SetNodeLoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3717,7 +3807,7 @@ func (x *SetNodeLoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeLoadRequest.ProtoReflect.Descriptor instead.
 func (*SetNodeLoadRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{35}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetNodeLoadRequest) GetNode() string {
@@ -3749,7 +3839,7 @@ type SetNodeLoadResponse struct {
 
 func (x *SetNodeLoadResponse) Reset() {
 	*x = SetNodeLoadResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3851,7 @@ func (x *SetNodeLoadResponse) String() string {
 func (*SetNodeLoadResponse) ProtoMessage() {}
 
 func (x *SetNodeLoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3864,7 @@ func (x *SetNodeLoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeLoadResponse.ProtoReflect.Descriptor instead.
 func (*SetNodeLoadResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{36}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{38}
 }
 
 type SilenceNodeRequest struct {
@@ -3788,7 +3878,7 @@ type SilenceNodeRequest struct {
 
 func (x *SilenceNodeRequest) Reset() {
 	*x = SilenceNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3800,7 +3890,7 @@ func (x *SilenceNodeRequest) String() string {
 func (*SilenceNodeRequest) ProtoMessage() {}
 
 func (x *SilenceNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3813,7 +3903,7 @@ func (x *SilenceNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceNodeRequest.ProtoReflect.Descriptor instead.
 func (*SilenceNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{37}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SilenceNodeRequest) GetNode() string {
@@ -3838,7 +3928,7 @@ type SilenceNodeResponse struct {
 
 func (x *SilenceNodeResponse) Reset() {
 	*x = SilenceNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3850,7 +3940,7 @@ func (x *SilenceNodeResponse) String() string {
 func (*SilenceNodeResponse) ProtoMessage() {}
 
 func (x *SilenceNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3863,7 +3953,7 @@ func (x *SilenceNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceNodeResponse.ProtoReflect.Descriptor instead.
 func (*SilenceNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{38}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{40}
 }
 
 type ListLinksRequest struct {
@@ -3874,7 +3964,7 @@ type ListLinksRequest struct {
 
 func (x *ListLinksRequest) Reset() {
 	*x = ListLinksRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3886,7 +3976,7 @@ func (x *ListLinksRequest) String() string {
 func (*ListLinksRequest) ProtoMessage() {}
 
 func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3899,7 +3989,7 @@ func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksRequest.ProtoReflect.Descriptor instead.
 func (*ListLinksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{39}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{41}
 }
 
 type ListLinksResponse struct {
@@ -3916,7 +4006,7 @@ type ListLinksResponse struct {
 
 func (x *ListLinksResponse) Reset() {
 	*x = ListLinksResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3928,7 +4018,7 @@ func (x *ListLinksResponse) String() string {
 func (*ListLinksResponse) ProtoMessage() {}
 
 func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3941,7 +4031,7 @@ func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksResponse.ProtoReflect.Descriptor instead.
 func (*ListLinksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{40}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListLinksResponse) GetSource() *Source {
@@ -3983,7 +4073,7 @@ type LinkOutlook struct {
 
 func (x *LinkOutlook) Reset() {
 	*x = LinkOutlook{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3995,7 +4085,7 @@ func (x *LinkOutlook) String() string {
 func (*LinkOutlook) ProtoMessage() {}
 
 func (x *LinkOutlook) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4008,7 +4098,7 @@ func (x *LinkOutlook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkOutlook.ProtoReflect.Descriptor instead.
 func (*LinkOutlook) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{41}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *LinkOutlook) GetNode() string {
@@ -4057,7 +4147,7 @@ type PointInfo struct {
 
 func (x *PointInfo) Reset() {
 	*x = PointInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4159,7 @@ func (x *PointInfo) String() string {
 func (*PointInfo) ProtoMessage() {}
 
 func (x *PointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4172,7 @@ func (x *PointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointInfo.ProtoReflect.Descriptor instead.
 func (*PointInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{42}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PointInfo) GetPoint() *CoordinationPoint {
@@ -4156,7 +4246,7 @@ type ShowQuorumRequest struct {
 
 func (x *ShowQuorumRequest) Reset() {
 	*x = ShowQuorumRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4168,7 +4258,7 @@ func (x *ShowQuorumRequest) String() string {
 func (*ShowQuorumRequest) ProtoMessage() {}
 
 func (x *ShowQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4181,7 +4271,7 @@ func (x *ShowQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowQuorumRequest.ProtoReflect.Descriptor instead.
 func (*ShowQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{43}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{45}
 }
 
 type ShowQuorumResponse struct {
@@ -4213,7 +4303,7 @@ type ShowQuorumResponse struct {
 
 func (x *ShowQuorumResponse) Reset() {
 	*x = ShowQuorumResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4225,7 +4315,7 @@ func (x *ShowQuorumResponse) String() string {
 func (*ShowQuorumResponse) ProtoMessage() {}
 
 func (x *ShowQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4238,7 +4328,7 @@ func (x *ShowQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowQuorumResponse.ProtoReflect.Descriptor instead.
 func (*ShowQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{44}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ShowQuorumResponse) GetSource() *Source {
@@ -4354,7 +4444,7 @@ type PointSpec struct {
 
 func (x *PointSpec) Reset() {
 	*x = PointSpec{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4456,7 @@ func (x *PointSpec) String() string {
 func (*PointSpec) ProtoMessage() {}
 
 func (x *PointSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4469,7 @@ func (x *PointSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointSpec.ProtoReflect.Descriptor instead.
 func (*PointSpec) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{45}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PointSpec) GetName() string {
@@ -4444,7 +4534,7 @@ type LockDiskSpec struct {
 
 func (x *LockDiskSpec) Reset() {
 	*x = LockDiskSpec{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4456,7 +4546,7 @@ func (x *LockDiskSpec) String() string {
 func (*LockDiskSpec) ProtoMessage() {}
 
 func (x *LockDiskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4469,7 +4559,7 @@ func (x *LockDiskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDiskSpec.ProtoReflect.Descriptor instead.
 func (*LockDiskSpec) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{46}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LockDiskSpec) GetPath() string {
@@ -4498,7 +4588,7 @@ type ChangeQuorumRequest struct {
 
 func (x *ChangeQuorumRequest) Reset() {
 	*x = ChangeQuorumRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4510,7 +4600,7 @@ func (x *ChangeQuorumRequest) String() string {
 func (*ChangeQuorumRequest) ProtoMessage() {}
 
 func (x *ChangeQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4523,7 +4613,7 @@ func (x *ChangeQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuorumRequest.ProtoReflect.Descriptor instead.
 func (*ChangeQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{47}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ChangeQuorumRequest) GetAdd() []*PointSpec {
@@ -4563,7 +4653,7 @@ type ChangeQuorumResponse struct {
 
 func (x *ChangeQuorumResponse) Reset() {
 	*x = ChangeQuorumResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4575,7 +4665,7 @@ func (x *ChangeQuorumResponse) String() string {
 func (*ChangeQuorumResponse) ProtoMessage() {}
 
 func (x *ChangeQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4588,7 +4678,7 @@ func (x *ChangeQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuorumResponse.ProtoReflect.Descriptor instead.
 func (*ChangeQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{48}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ChangeQuorumResponse) GetPoints() []*CoordinationPoint {
@@ -4634,7 +4724,7 @@ type SetPointPathsRequest struct {
 
 func (x *SetPointPathsRequest) Reset() {
 	*x = SetPointPathsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4646,7 +4736,7 @@ func (x *SetPointPathsRequest) String() string {
 func (*SetPointPathsRequest) ProtoMessage() {}
 
 func (x *SetPointPathsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4659,7 +4749,7 @@ func (x *SetPointPathsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPathsRequest.ProtoReflect.Descriptor instead.
 func (*SetPointPathsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{49}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetPointPathsRequest) GetPoint() string {
@@ -4702,7 +4792,7 @@ type SetPointPathsResponse struct {
 
 func (x *SetPointPathsResponse) Reset() {
 	*x = SetPointPathsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4714,7 +4804,7 @@ func (x *SetPointPathsResponse) String() string {
 func (*SetPointPathsResponse) ProtoMessage() {}
 
 func (x *SetPointPathsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4727,7 +4817,7 @@ func (x *SetPointPathsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPathsResponse.ProtoReflect.Descriptor instead.
 func (*SetPointPathsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{50}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetPointPathsResponse) GetPoint() *CoordinationPoint {
@@ -4760,7 +4850,7 @@ type WatchQuorumRequest struct {
 
 func (x *WatchQuorumRequest) Reset() {
 	*x = WatchQuorumRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4772,7 +4862,7 @@ func (x *WatchQuorumRequest) String() string {
 func (*WatchQuorumRequest) ProtoMessage() {}
 
 func (x *WatchQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4785,7 +4875,7 @@ func (x *WatchQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQuorumRequest.ProtoReflect.Descriptor instead.
 func (*WatchQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{51}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WatchQuorumRequest) GetBaseRegister() uint64 {
@@ -4807,7 +4897,7 @@ type WatchQuorumResponse struct {
 
 func (x *WatchQuorumResponse) Reset() {
 	*x = WatchQuorumResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4819,7 +4909,7 @@ func (x *WatchQuorumResponse) String() string {
 func (*WatchQuorumResponse) ProtoMessage() {}
 
 func (x *WatchQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4832,7 +4922,7 @@ func (x *WatchQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQuorumResponse.ProtoReflect.Descriptor instead.
 func (*WatchQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{52}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *WatchQuorumResponse) GetProgress() string {
@@ -4880,7 +4970,7 @@ type TryPointRequest struct {
 
 func (x *TryPointRequest) Reset() {
 	*x = TryPointRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4892,7 +4982,7 @@ func (x *TryPointRequest) String() string {
 func (*TryPointRequest) ProtoMessage() {}
 
 func (x *TryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4905,7 +4995,7 @@ func (x *TryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPointRequest.ProtoReflect.Descriptor instead.
 func (*TryPointRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{53}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TryPointRequest) GetPoint() *CoordinationPoint {
@@ -4956,7 +5046,7 @@ type TryPointResponse struct {
 
 func (x *TryPointResponse) Reset() {
 	*x = TryPointResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4968,7 +5058,7 @@ func (x *TryPointResponse) String() string {
 func (*TryPointResponse) ProtoMessage() {}
 
 func (x *TryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4981,7 +5071,7 @@ func (x *TryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPointResponse.ProtoReflect.Descriptor instead.
 func (*TryPointResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{54}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TryPointResponse) GetProblem() string {
@@ -5013,7 +5103,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5115,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5128,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{55}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{57}
 }
 
 type ListGroupsResponse struct {
@@ -5051,7 +5141,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5063,7 +5153,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5076,7 +5166,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{56}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListGroupsResponse) GetSource() *Source {
@@ -5102,7 +5192,7 @@ type ShowGroupRequest struct {
 
 func (x *ShowGroupRequest) Reset() {
 	*x = ShowGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5114,7 +5204,7 @@ func (x *ShowGroupRequest) String() string {
 func (*ShowGroupRequest) ProtoMessage() {}
 
 func (x *ShowGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5127,7 +5217,7 @@ func (x *ShowGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowGroupRequest.ProtoReflect.Descriptor instead.
 func (*ShowGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ShowGroupRequest) GetGroup() string {
@@ -5149,7 +5239,7 @@ type ShowGroupResponse struct {
 
 func (x *ShowGroupResponse) Reset() {
 	*x = ShowGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5161,7 +5251,7 @@ func (x *ShowGroupResponse) String() string {
 func (*ShowGroupResponse) ProtoMessage() {}
 
 func (x *ShowGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5174,7 +5264,7 @@ func (x *ShowGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowGroupResponse.ProtoReflect.Descriptor instead.
 func (*ShowGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ShowGroupResponse) GetSource() *Source {
@@ -5220,7 +5310,7 @@ type OnlineGroupRequest struct {
 
 func (x *OnlineGroupRequest) Reset() {
 	*x = OnlineGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5232,7 +5322,7 @@ func (x *OnlineGroupRequest) String() string {
 func (*OnlineGroupRequest) ProtoMessage() {}
 
 func (x *OnlineGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5245,7 +5335,7 @@ func (x *OnlineGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineGroupRequest.ProtoReflect.Descriptor instead.
 func (*OnlineGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *OnlineGroupRequest) GetGroup() string {
@@ -5285,7 +5375,7 @@ type OnlineGroupResponse struct {
 
 func (x *OnlineGroupResponse) Reset() {
 	*x = OnlineGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5387,7 @@ func (x *OnlineGroupResponse) String() string {
 func (*OnlineGroupResponse) ProtoMessage() {}
 
 func (x *OnlineGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5400,7 @@ func (x *OnlineGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineGroupResponse.ProtoReflect.Descriptor instead.
 func (*OnlineGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *OnlineGroupResponse) GetOperation() *Operation {
@@ -5335,7 +5425,7 @@ type OfflineGroupRequest struct {
 
 func (x *OfflineGroupRequest) Reset() {
 	*x = OfflineGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5437,7 @@ func (x *OfflineGroupRequest) String() string {
 func (*OfflineGroupRequest) ProtoMessage() {}
 
 func (x *OfflineGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5360,7 +5450,7 @@ func (x *OfflineGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineGroupRequest.ProtoReflect.Descriptor instead.
 func (*OfflineGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OfflineGroupRequest) GetGroup() string {
@@ -5400,7 +5490,7 @@ type OfflineGroupResponse struct {
 
 func (x *OfflineGroupResponse) Reset() {
 	*x = OfflineGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5412,7 +5502,7 @@ func (x *OfflineGroupResponse) String() string {
 func (*OfflineGroupResponse) ProtoMessage() {}
 
 func (x *OfflineGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5425,7 +5515,7 @@ func (x *OfflineGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineGroupResponse.ProtoReflect.Descriptor instead.
 func (*OfflineGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OfflineGroupResponse) GetOperation() *Operation {
@@ -5448,7 +5538,7 @@ type SwitchGroupRequest struct {
 
 func (x *SwitchGroupRequest) Reset() {
 	*x = SwitchGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5460,7 +5550,7 @@ func (x *SwitchGroupRequest) String() string {
 func (*SwitchGroupRequest) ProtoMessage() {}
 
 func (x *SwitchGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5473,7 +5563,7 @@ func (x *SwitchGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchGroupRequest.ProtoReflect.Descriptor instead.
 func (*SwitchGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SwitchGroupRequest) GetGroup() string {
@@ -5506,7 +5596,7 @@ type SwitchGroupResponse struct {
 
 func (x *SwitchGroupResponse) Reset() {
 	*x = SwitchGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5518,7 +5608,7 @@ func (x *SwitchGroupResponse) String() string {
 func (*SwitchGroupResponse) ProtoMessage() {}
 
 func (x *SwitchGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5531,7 +5621,7 @@ func (x *SwitchGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchGroupResponse.ProtoReflect.Descriptor instead.
 func (*SwitchGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SwitchGroupResponse) GetOperation() *Operation {
@@ -5553,7 +5643,7 @@ type MigrateGroupRequest struct {
 
 func (x *MigrateGroupRequest) Reset() {
 	*x = MigrateGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5565,7 +5655,7 @@ func (x *MigrateGroupRequest) String() string {
 func (*MigrateGroupRequest) ProtoMessage() {}
 
 func (x *MigrateGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5578,7 +5668,7 @@ func (x *MigrateGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateGroupRequest.ProtoReflect.Descriptor instead.
 func (*MigrateGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *MigrateGroupRequest) GetGroup() string {
@@ -5611,7 +5701,7 @@ type MigrateGroupResponse struct {
 
 func (x *MigrateGroupResponse) Reset() {
 	*x = MigrateGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5623,7 +5713,7 @@ func (x *MigrateGroupResponse) String() string {
 func (*MigrateGroupResponse) ProtoMessage() {}
 
 func (x *MigrateGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5636,7 +5726,7 @@ func (x *MigrateGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateGroupResponse.ProtoReflect.Descriptor instead.
 func (*MigrateGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *MigrateGroupResponse) GetOperation() *Operation {
@@ -5655,7 +5745,7 @@ type CancelMigrationRequest struct {
 
 func (x *CancelMigrationRequest) Reset() {
 	*x = CancelMigrationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5667,7 +5757,7 @@ func (x *CancelMigrationRequest) String() string {
 func (*CancelMigrationRequest) ProtoMessage() {}
 
 func (x *CancelMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5680,7 +5770,7 @@ func (x *CancelMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelMigrationRequest.ProtoReflect.Descriptor instead.
 func (*CancelMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CancelMigrationRequest) GetGroup() string {
@@ -5702,7 +5792,7 @@ type CancelMigrationResponse struct {
 
 func (x *CancelMigrationResponse) Reset() {
 	*x = CancelMigrationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5714,7 +5804,7 @@ func (x *CancelMigrationResponse) String() string {
 func (*CancelMigrationResponse) ProtoMessage() {}
 
 func (x *CancelMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5727,7 +5817,7 @@ func (x *CancelMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelMigrationResponse.ProtoReflect.Descriptor instead.
 func (*CancelMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CancelMigrationResponse) GetNode() string {
@@ -5758,7 +5848,7 @@ type FreezeGroupRequest struct {
 
 func (x *FreezeGroupRequest) Reset() {
 	*x = FreezeGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5770,7 +5860,7 @@ func (x *FreezeGroupRequest) String() string {
 func (*FreezeGroupRequest) ProtoMessage() {}
 
 func (x *FreezeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5783,7 +5873,7 @@ func (x *FreezeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeGroupRequest.ProtoReflect.Descriptor instead.
 func (*FreezeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FreezeGroupRequest) GetGroup() string {
@@ -5822,7 +5912,7 @@ type FreezeGroupResponse struct {
 
 func (x *FreezeGroupResponse) Reset() {
 	*x = FreezeGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5834,7 +5924,7 @@ func (x *FreezeGroupResponse) String() string {
 func (*FreezeGroupResponse) ProtoMessage() {}
 
 func (x *FreezeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5847,7 +5937,7 @@ func (x *FreezeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeGroupResponse.ProtoReflect.Descriptor instead.
 func (*FreezeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{72}
 }
 
 type UnfreezeGroupRequest struct {
@@ -5859,7 +5949,7 @@ type UnfreezeGroupRequest struct {
 
 func (x *UnfreezeGroupRequest) Reset() {
 	*x = UnfreezeGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5871,7 +5961,7 @@ func (x *UnfreezeGroupRequest) String() string {
 func (*UnfreezeGroupRequest) ProtoMessage() {}
 
 func (x *UnfreezeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5884,7 +5974,7 @@ func (x *UnfreezeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeGroupRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *UnfreezeGroupRequest) GetGroup() string {
@@ -5902,7 +5992,7 @@ type UnfreezeGroupResponse struct {
 
 func (x *UnfreezeGroupResponse) Reset() {
 	*x = UnfreezeGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5914,7 +6004,7 @@ func (x *UnfreezeGroupResponse) String() string {
 func (*UnfreezeGroupResponse) ProtoMessage() {}
 
 func (x *UnfreezeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5927,7 +6017,7 @@ func (x *UnfreezeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeGroupResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{74}
 }
 
 type ClearGroupRequest struct {
@@ -5941,7 +6031,7 @@ type ClearGroupRequest struct {
 
 func (x *ClearGroupRequest) Reset() {
 	*x = ClearGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5953,7 +6043,7 @@ func (x *ClearGroupRequest) String() string {
 func (*ClearGroupRequest) ProtoMessage() {}
 
 func (x *ClearGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5966,7 +6056,7 @@ func (x *ClearGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearGroupRequest.ProtoReflect.Descriptor instead.
 func (*ClearGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ClearGroupRequest) GetGroup() string {
@@ -5991,7 +6081,7 @@ type ClearGroupResponse struct {
 
 func (x *ClearGroupResponse) Reset() {
 	*x = ClearGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6003,7 +6093,7 @@ func (x *ClearGroupResponse) String() string {
 func (*ClearGroupResponse) ProtoMessage() {}
 
 func (x *ClearGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6016,7 +6106,7 @@ func (x *ClearGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearGroupResponse.ProtoReflect.Descriptor instead.
 func (*ClearGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{76}
 }
 
 type FlushGroupRequest struct {
@@ -6032,7 +6122,7 @@ type FlushGroupRequest struct {
 
 func (x *FlushGroupRequest) Reset() {
 	*x = FlushGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6044,7 +6134,7 @@ func (x *FlushGroupRequest) String() string {
 func (*FlushGroupRequest) ProtoMessage() {}
 
 func (x *FlushGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6057,7 +6147,7 @@ func (x *FlushGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushGroupRequest.ProtoReflect.Descriptor instead.
 func (*FlushGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *FlushGroupRequest) GetGroup() string {
@@ -6089,7 +6179,7 @@ type FlushGroupResponse struct {
 
 func (x *FlushGroupResponse) Reset() {
 	*x = FlushGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6101,7 +6191,7 @@ func (x *FlushGroupResponse) String() string {
 func (*FlushGroupResponse) ProtoMessage() {}
 
 func (x *FlushGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6114,7 +6204,7 @@ func (x *FlushGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushGroupResponse.ProtoReflect.Descriptor instead.
 func (*FlushGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{78}
 }
 
 type EnableGroupRequest struct {
@@ -6128,7 +6218,7 @@ type EnableGroupRequest struct {
 
 func (x *EnableGroupRequest) Reset() {
 	*x = EnableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6140,7 +6230,7 @@ func (x *EnableGroupRequest) String() string {
 func (*EnableGroupRequest) ProtoMessage() {}
 
 func (x *EnableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6153,7 +6243,7 @@ func (x *EnableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableGroupRequest.ProtoReflect.Descriptor instead.
 func (*EnableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *EnableGroupRequest) GetGroup() string {
@@ -6178,7 +6268,7 @@ type EnableGroupResponse struct {
 
 func (x *EnableGroupResponse) Reset() {
 	*x = EnableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6190,7 +6280,7 @@ func (x *EnableGroupResponse) String() string {
 func (*EnableGroupResponse) ProtoMessage() {}
 
 func (x *EnableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6203,7 +6293,7 @@ func (x *EnableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableGroupResponse.ProtoReflect.Descriptor instead.
 func (*EnableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{80}
 }
 
 type DisableGroupRequest struct {
@@ -6218,7 +6308,7 @@ type DisableGroupRequest struct {
 
 func (x *DisableGroupRequest) Reset() {
 	*x = DisableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6230,7 +6320,7 @@ func (x *DisableGroupRequest) String() string {
 func (*DisableGroupRequest) ProtoMessage() {}
 
 func (x *DisableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6243,7 +6333,7 @@ func (x *DisableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableGroupRequest.ProtoReflect.Descriptor instead.
 func (*DisableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DisableGroupRequest) GetGroup() string {
@@ -6275,7 +6365,7 @@ type DisableGroupResponse struct {
 
 func (x *DisableGroupResponse) Reset() {
 	*x = DisableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6287,7 +6377,7 @@ func (x *DisableGroupResponse) String() string {
 func (*DisableGroupResponse) ProtoMessage() {}
 
 func (x *DisableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6300,7 +6390,7 @@ func (x *DisableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableGroupResponse.ProtoReflect.Descriptor instead.
 func (*DisableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{82}
 }
 
 type AutoEnableGroupRequest struct {
@@ -6313,7 +6403,7 @@ type AutoEnableGroupRequest struct {
 
 func (x *AutoEnableGroupRequest) Reset() {
 	*x = AutoEnableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6325,7 +6415,7 @@ func (x *AutoEnableGroupRequest) String() string {
 func (*AutoEnableGroupRequest) ProtoMessage() {}
 
 func (x *AutoEnableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6338,7 +6428,7 @@ func (x *AutoEnableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoEnableGroupRequest.ProtoReflect.Descriptor instead.
 func (*AutoEnableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *AutoEnableGroupRequest) GetGroup() string {
@@ -6363,7 +6453,7 @@ type AutoEnableGroupResponse struct {
 
 func (x *AutoEnableGroupResponse) Reset() {
 	*x = AutoEnableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6375,7 +6465,7 @@ func (x *AutoEnableGroupResponse) String() string {
 func (*AutoEnableGroupResponse) ProtoMessage() {}
 
 func (x *AutoEnableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6388,7 +6478,7 @@ func (x *AutoEnableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoEnableGroupResponse.ProtoReflect.Descriptor instead.
 func (*AutoEnableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{84}
 }
 
 type SetGroupSwitchingRequest struct {
@@ -6403,7 +6493,7 @@ type SetGroupSwitchingRequest struct {
 
 func (x *SetGroupSwitchingRequest) Reset() {
 	*x = SetGroupSwitchingRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6415,7 +6505,7 @@ func (x *SetGroupSwitchingRequest) String() string {
 func (*SetGroupSwitchingRequest) ProtoMessage() {}
 
 func (x *SetGroupSwitchingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6428,7 +6518,7 @@ func (x *SetGroupSwitchingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupSwitchingRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupSwitchingRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SetGroupSwitchingRequest) GetGroup() string {
@@ -6460,7 +6550,7 @@ type SetGroupSwitchingResponse struct {
 
 func (x *SetGroupSwitchingResponse) Reset() {
 	*x = SetGroupSwitchingResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6472,7 +6562,7 @@ func (x *SetGroupSwitchingResponse) String() string {
 func (*SetGroupSwitchingResponse) ProtoMessage() {}
 
 func (x *SetGroupSwitchingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6485,7 +6575,7 @@ func (x *SetGroupSwitchingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupSwitchingResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupSwitchingResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{86}
 }
 
 type SetGroupMaintenanceRequest struct {
@@ -6500,7 +6590,7 @@ type SetGroupMaintenanceRequest struct {
 
 func (x *SetGroupMaintenanceRequest) Reset() {
 	*x = SetGroupMaintenanceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6512,7 +6602,7 @@ func (x *SetGroupMaintenanceRequest) String() string {
 func (*SetGroupMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetGroupMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6525,7 +6615,7 @@ func (x *SetGroupMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetGroupMaintenanceRequest) GetGroup() string {
@@ -6557,7 +6647,7 @@ type SetGroupMaintenanceResponse struct {
 
 func (x *SetGroupMaintenanceResponse) Reset() {
 	*x = SetGroupMaintenanceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6569,7 +6659,7 @@ func (x *SetGroupMaintenanceResponse) String() string {
 func (*SetGroupMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetGroupMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6582,7 +6672,7 @@ func (x *SetGroupMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{88}
 }
 
 type ForecastGroupRequest struct {
@@ -6594,7 +6684,7 @@ type ForecastGroupRequest struct {
 
 func (x *ForecastGroupRequest) Reset() {
 	*x = ForecastGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6606,7 +6696,7 @@ func (x *ForecastGroupRequest) String() string {
 func (*ForecastGroupRequest) ProtoMessage() {}
 
 func (x *ForecastGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6619,7 +6709,7 @@ func (x *ForecastGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForecastGroupRequest.ProtoReflect.Descriptor instead.
 func (*ForecastGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ForecastGroupRequest) GetGroup() string {
@@ -6643,7 +6733,7 @@ type ForecastGroupResponse struct {
 
 func (x *ForecastGroupResponse) Reset() {
 	*x = ForecastGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6655,7 +6745,7 @@ func (x *ForecastGroupResponse) String() string {
 func (*ForecastGroupResponse) ProtoMessage() {}
 
 func (x *ForecastGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6668,7 +6758,7 @@ func (x *ForecastGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForecastGroupResponse.ProtoReflect.Descriptor instead.
 func (*ForecastGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ForecastGroupResponse) GetSource() *Source {
@@ -6723,7 +6813,7 @@ type RankedNode struct {
 
 func (x *RankedNode) Reset() {
 	*x = RankedNode{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6735,7 +6825,7 @@ func (x *RankedNode) String() string {
 func (*RankedNode) ProtoMessage() {}
 
 func (x *RankedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6748,7 +6838,7 @@ func (x *RankedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RankedNode.ProtoReflect.Descriptor instead.
 func (*RankedNode) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RankedNode) GetNode() string {
@@ -6824,7 +6914,7 @@ type GroupDependenciesRequest struct {
 
 func (x *GroupDependenciesRequest) Reset() {
 	*x = GroupDependenciesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6836,7 +6926,7 @@ func (x *GroupDependenciesRequest) String() string {
 func (*GroupDependenciesRequest) ProtoMessage() {}
 
 func (x *GroupDependenciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6849,7 +6939,7 @@ func (x *GroupDependenciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDependenciesRequest.ProtoReflect.Descriptor instead.
 func (*GroupDependenciesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *GroupDependenciesRequest) GetGroup() string {
@@ -6871,7 +6961,7 @@ type GroupDependenciesResponse struct {
 
 func (x *GroupDependenciesResponse) Reset() {
 	*x = GroupDependenciesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6883,7 +6973,7 @@ func (x *GroupDependenciesResponse) String() string {
 func (*GroupDependenciesResponse) ProtoMessage() {}
 
 func (x *GroupDependenciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6896,7 +6986,7 @@ func (x *GroupDependenciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDependenciesResponse.ProtoReflect.Descriptor instead.
 func (*GroupDependenciesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *GroupDependenciesResponse) GetSource() *Source {
@@ -6936,7 +7026,7 @@ type DependencyInfo struct {
 
 func (x *DependencyInfo) Reset() {
 	*x = DependencyInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6948,7 +7038,7 @@ func (x *DependencyInfo) String() string {
 func (*DependencyInfo) ProtoMessage() {}
 
 func (x *DependencyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6961,7 +7051,7 @@ func (x *DependencyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyInfo.ProtoReflect.Descriptor instead.
 func (*DependencyInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DependencyInfo) GetParent() string {
@@ -7004,7 +7094,7 @@ type DrillGroupRequest struct {
 
 func (x *DrillGroupRequest) Reset() {
 	*x = DrillGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7016,7 +7106,7 @@ func (x *DrillGroupRequest) String() string {
 func (*DrillGroupRequest) ProtoMessage() {}
 
 func (x *DrillGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7029,7 +7119,7 @@ func (x *DrillGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillGroupRequest.ProtoReflect.Descriptor instead.
 func (*DrillGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DrillGroupRequest) GetGroup() string {
@@ -7069,7 +7159,7 @@ type DrillGroupResponse struct {
 
 func (x *DrillGroupResponse) Reset() {
 	*x = DrillGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7081,7 +7171,7 @@ func (x *DrillGroupResponse) String() string {
 func (*DrillGroupResponse) ProtoMessage() {}
 
 func (x *DrillGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7094,7 +7184,7 @@ func (x *DrillGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillGroupResponse.ProtoReflect.Descriptor instead.
 func (*DrillGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DrillGroupResponse) GetSource() *Source {
@@ -7156,7 +7246,7 @@ type DrillCheck struct {
 
 func (x *DrillCheck) Reset() {
 	*x = DrillCheck{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7168,7 +7258,7 @@ func (x *DrillCheck) String() string {
 func (*DrillCheck) ProtoMessage() {}
 
 func (x *DrillCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7181,7 +7271,7 @@ func (x *DrillCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillCheck.ProtoReflect.Descriptor instead.
 func (*DrillCheck) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DrillCheck) GetResource() string {
@@ -7229,7 +7319,7 @@ type ListResourcesRequest struct {
 
 func (x *ListResourcesRequest) Reset() {
 	*x = ListResourcesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7241,7 +7331,7 @@ func (x *ListResourcesRequest) String() string {
 func (*ListResourcesRequest) ProtoMessage() {}
 
 func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7254,7 +7344,7 @@ func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesRequest.ProtoReflect.Descriptor instead.
 func (*ListResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListResourcesRequest) GetGroup() string {
@@ -7274,7 +7364,7 @@ type ListResourcesResponse struct {
 
 func (x *ListResourcesResponse) Reset() {
 	*x = ListResourcesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7286,7 +7376,7 @@ func (x *ListResourcesResponse) String() string {
 func (*ListResourcesResponse) ProtoMessage() {}
 
 func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7299,7 +7389,7 @@ func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesResponse.ProtoReflect.Descriptor instead.
 func (*ListResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListResourcesResponse) GetSource() *Source {
@@ -7327,7 +7417,7 @@ type ShowResourceRequest struct {
 
 func (x *ShowResourceRequest) Reset() {
 	*x = ShowResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7339,7 +7429,7 @@ func (x *ShowResourceRequest) String() string {
 func (*ShowResourceRequest) ProtoMessage() {}
 
 func (x *ShowResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7352,7 +7442,7 @@ func (x *ShowResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResourceRequest.ProtoReflect.Descriptor instead.
 func (*ShowResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ShowResourceRequest) GetGroup() string {
@@ -7381,7 +7471,7 @@ type ShowResourceResponse struct {
 
 func (x *ShowResourceResponse) Reset() {
 	*x = ShowResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7393,7 +7483,7 @@ func (x *ShowResourceResponse) String() string {
 func (*ShowResourceResponse) ProtoMessage() {}
 
 func (x *ShowResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7406,7 +7496,7 @@ func (x *ShowResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResourceResponse.ProtoReflect.Descriptor instead.
 func (*ShowResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ShowResourceResponse) GetSource() *Source {
@@ -7441,7 +7531,7 @@ type OnlineResourceRequest struct {
 
 func (x *OnlineResourceRequest) Reset() {
 	*x = OnlineResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7453,7 +7543,7 @@ func (x *OnlineResourceRequest) String() string {
 func (*OnlineResourceRequest) ProtoMessage() {}
 
 func (x *OnlineResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7466,7 +7556,7 @@ func (x *OnlineResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineResourceRequest.ProtoReflect.Descriptor instead.
 func (*OnlineResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *OnlineResourceRequest) GetGroup() string {
@@ -7499,7 +7589,7 @@ type OnlineResourceResponse struct {
 
 func (x *OnlineResourceResponse) Reset() {
 	*x = OnlineResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7511,7 +7601,7 @@ func (x *OnlineResourceResponse) String() string {
 func (*OnlineResourceResponse) ProtoMessage() {}
 
 func (x *OnlineResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7524,7 +7614,7 @@ func (x *OnlineResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineResourceResponse.ProtoReflect.Descriptor instead.
 func (*OnlineResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *OnlineResourceResponse) GetOperation() *Operation {
@@ -7545,7 +7635,7 @@ type OfflineResourceRequest struct {
 
 func (x *OfflineResourceRequest) Reset() {
 	*x = OfflineResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7557,7 +7647,7 @@ func (x *OfflineResourceRequest) String() string {
 func (*OfflineResourceRequest) ProtoMessage() {}
 
 func (x *OfflineResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7570,7 +7660,7 @@ func (x *OfflineResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineResourceRequest.ProtoReflect.Descriptor instead.
 func (*OfflineResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{102}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *OfflineResourceRequest) GetGroup() string {
@@ -7603,7 +7693,7 @@ type OfflineResourceResponse struct {
 
 func (x *OfflineResourceResponse) Reset() {
 	*x = OfflineResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7615,7 +7705,7 @@ func (x *OfflineResourceResponse) String() string {
 func (*OfflineResourceResponse) ProtoMessage() {}
 
 func (x *OfflineResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7628,7 +7718,7 @@ func (x *OfflineResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineResourceResponse.ProtoReflect.Descriptor instead.
 func (*OfflineResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{103}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *OfflineResourceResponse) GetOperation() *Operation {
@@ -7649,7 +7739,7 @@ type ProbeResourceRequest struct {
 
 func (x *ProbeResourceRequest) Reset() {
 	*x = ProbeResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7661,7 +7751,7 @@ func (x *ProbeResourceRequest) String() string {
 func (*ProbeResourceRequest) ProtoMessage() {}
 
 func (x *ProbeResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7674,7 +7764,7 @@ func (x *ProbeResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResourceRequest.ProtoReflect.Descriptor instead.
 func (*ProbeResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{104}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ProbeResourceRequest) GetGroup() string {
@@ -7706,7 +7796,7 @@ type ProbeResourceResponse struct {
 
 func (x *ProbeResourceResponse) Reset() {
 	*x = ProbeResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7718,7 +7808,7 @@ func (x *ProbeResourceResponse) String() string {
 func (*ProbeResourceResponse) ProtoMessage() {}
 
 func (x *ProbeResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7731,7 +7821,7 @@ func (x *ProbeResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResourceResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{105}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{107}
 }
 
 type ClearResourceRequest struct {
@@ -7745,7 +7835,7 @@ type ClearResourceRequest struct {
 
 func (x *ClearResourceRequest) Reset() {
 	*x = ClearResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7757,7 +7847,7 @@ func (x *ClearResourceRequest) String() string {
 func (*ClearResourceRequest) ProtoMessage() {}
 
 func (x *ClearResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7770,7 +7860,7 @@ func (x *ClearResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResourceRequest.ProtoReflect.Descriptor instead.
 func (*ClearResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{106}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ClearResourceRequest) GetGroup() string {
@@ -7802,7 +7892,7 @@ type ClearResourceResponse struct {
 
 func (x *ClearResourceResponse) Reset() {
 	*x = ClearResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7814,7 +7904,7 @@ func (x *ClearResourceResponse) String() string {
 func (*ClearResourceResponse) ProtoMessage() {}
 
 func (x *ClearResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7827,7 +7917,7 @@ func (x *ClearResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResourceResponse.ProtoReflect.Descriptor instead.
 func (*ClearResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{107}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{109}
 }
 
 type ResourceActionRequest struct {
@@ -7844,7 +7934,7 @@ type ResourceActionRequest struct {
 
 func (x *ResourceActionRequest) Reset() {
 	*x = ResourceActionRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7856,7 +7946,7 @@ func (x *ResourceActionRequest) String() string {
 func (*ResourceActionRequest) ProtoMessage() {}
 
 func (x *ResourceActionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7869,7 +7959,7 @@ func (x *ResourceActionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceActionRequest.ProtoReflect.Descriptor instead.
 func (*ResourceActionRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{108}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ResourceActionRequest) GetGroup() string {
@@ -7916,7 +8006,7 @@ type ResourceActionResponse struct {
 
 func (x *ResourceActionResponse) Reset() {
 	*x = ResourceActionResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7928,7 +8018,7 @@ func (x *ResourceActionResponse) String() string {
 func (*ResourceActionResponse) ProtoMessage() {}
 
 func (x *ResourceActionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7941,7 +8031,7 @@ func (x *ResourceActionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceActionResponse.ProtoReflect.Descriptor instead.
 func (*ResourceActionResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{109}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ResourceActionResponse) GetOperation() *Operation {
@@ -7966,7 +8056,7 @@ type ClearAdminWaitRequest struct {
 
 func (x *ClearAdminWaitRequest) Reset() {
 	*x = ClearAdminWaitRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7978,7 +8068,7 @@ func (x *ClearAdminWaitRequest) String() string {
 func (*ClearAdminWaitRequest) ProtoMessage() {}
 
 func (x *ClearAdminWaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7991,7 +8081,7 @@ func (x *ClearAdminWaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWaitRequest.ProtoReflect.Descriptor instead.
 func (*ClearAdminWaitRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{110}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ClearAdminWaitRequest) GetGroup() string {
@@ -8030,7 +8120,7 @@ type ClearAdminWaitResponse struct {
 
 func (x *ClearAdminWaitResponse) Reset() {
 	*x = ClearAdminWaitResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8042,7 +8132,7 @@ func (x *ClearAdminWaitResponse) String() string {
 func (*ClearAdminWaitResponse) ProtoMessage() {}
 
 func (x *ClearAdminWaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8055,7 +8145,7 @@ func (x *ClearAdminWaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWaitResponse.ProtoReflect.Descriptor instead.
 func (*ClearAdminWaitResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{111}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{113}
 }
 
 type ListSignalsRequest struct {
@@ -8066,7 +8156,7 @@ type ListSignalsRequest struct {
 
 func (x *ListSignalsRequest) Reset() {
 	*x = ListSignalsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8078,7 +8168,7 @@ func (x *ListSignalsRequest) String() string {
 func (*ListSignalsRequest) ProtoMessage() {}
 
 func (x *ListSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8091,7 +8181,7 @@ func (x *ListSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{112}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{114}
 }
 
 type ListSignalsResponse struct {
@@ -8104,7 +8194,7 @@ type ListSignalsResponse struct {
 
 func (x *ListSignalsResponse) Reset() {
 	*x = ListSignalsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8116,7 +8206,7 @@ func (x *ListSignalsResponse) String() string {
 func (*ListSignalsResponse) ProtoMessage() {}
 
 func (x *ListSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8129,7 +8219,7 @@ func (x *ListSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{113}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListSignalsResponse) GetSource() *Source {
@@ -8159,7 +8249,7 @@ type SignalInfo struct {
 
 func (x *SignalInfo) Reset() {
 	*x = SignalInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8171,7 +8261,7 @@ func (x *SignalInfo) String() string {
 func (*SignalInfo) ProtoMessage() {}
 
 func (x *SignalInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8184,7 +8274,7 @@ func (x *SignalInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalInfo.ProtoReflect.Descriptor instead.
 func (*SignalInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{114}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SignalInfo) GetName() string {
@@ -8229,7 +8319,7 @@ type SignalOnNode struct {
 
 func (x *SignalOnNode) Reset() {
 	*x = SignalOnNode{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8241,7 +8331,7 @@ func (x *SignalOnNode) String() string {
 func (*SignalOnNode) ProtoMessage() {}
 
 func (x *SignalOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8254,7 +8344,7 @@ func (x *SignalOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalOnNode.ProtoReflect.Descriptor instead.
 func (*SignalOnNode) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{115}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SignalOnNode) GetNode() string {
@@ -8322,7 +8412,7 @@ type SetSignalRequest struct {
 
 func (x *SetSignalRequest) Reset() {
 	*x = SetSignalRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8334,7 +8424,7 @@ func (x *SetSignalRequest) String() string {
 func (*SetSignalRequest) ProtoMessage() {}
 
 func (x *SetSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8347,7 +8437,7 @@ func (x *SetSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignalRequest.ProtoReflect.Descriptor instead.
 func (*SetSignalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{116}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SetSignalRequest) GetName() string {
@@ -8394,7 +8484,7 @@ type SetSignalResponse struct {
 
 func (x *SetSignalResponse) Reset() {
 	*x = SetSignalResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8406,7 +8496,7 @@ func (x *SetSignalResponse) String() string {
 func (*SetSignalResponse) ProtoMessage() {}
 
 func (x *SetSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8419,7 +8509,7 @@ func (x *SetSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignalResponse.ProtoReflect.Descriptor instead.
 func (*SetSignalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{117}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SetSignalResponse) GetNode() string {
@@ -8440,7 +8530,7 @@ type ClearSignalRequest struct {
 
 func (x *ClearSignalRequest) Reset() {
 	*x = ClearSignalRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8452,7 +8542,7 @@ func (x *ClearSignalRequest) String() string {
 func (*ClearSignalRequest) ProtoMessage() {}
 
 func (x *ClearSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8465,7 +8555,7 @@ func (x *ClearSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearSignalRequest.ProtoReflect.Descriptor instead.
 func (*ClearSignalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{118}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ClearSignalRequest) GetName() string {
@@ -8490,7 +8580,7 @@ type ClearSignalResponse struct {
 
 func (x *ClearSignalResponse) Reset() {
 	*x = ClearSignalResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8502,7 +8592,7 @@ func (x *ClearSignalResponse) String() string {
 func (*ClearSignalResponse) ProtoMessage() {}
 
 func (x *ClearSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8515,7 +8605,7 @@ func (x *ClearSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearSignalResponse.ProtoReflect.Descriptor instead.
 func (*ClearSignalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{119}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{121}
 }
 
 type ListTypesRequest struct {
@@ -8526,7 +8616,7 @@ type ListTypesRequest struct {
 
 func (x *ListTypesRequest) Reset() {
 	*x = ListTypesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8538,7 +8628,7 @@ func (x *ListTypesRequest) String() string {
 func (*ListTypesRequest) ProtoMessage() {}
 
 func (x *ListTypesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8551,7 +8641,7 @@ func (x *ListTypesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTypesRequest.ProtoReflect.Descriptor instead.
 func (*ListTypesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{120}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{122}
 }
 
 type ListTypesResponse struct {
@@ -8564,7 +8654,7 @@ type ListTypesResponse struct {
 
 func (x *ListTypesResponse) Reset() {
 	*x = ListTypesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8576,7 +8666,7 @@ func (x *ListTypesResponse) String() string {
 func (*ListTypesResponse) ProtoMessage() {}
 
 func (x *ListTypesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8589,7 +8679,7 @@ func (x *ListTypesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTypesResponse.ProtoReflect.Descriptor instead.
 func (*ListTypesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{121}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListTypesResponse) GetSource() *Source {
@@ -8615,7 +8705,7 @@ type ShowTypeRequest struct {
 
 func (x *ShowTypeRequest) Reset() {
 	*x = ShowTypeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8627,7 +8717,7 @@ func (x *ShowTypeRequest) String() string {
 func (*ShowTypeRequest) ProtoMessage() {}
 
 func (x *ShowTypeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8640,7 +8730,7 @@ func (x *ShowTypeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTypeRequest.ProtoReflect.Descriptor instead.
 func (*ShowTypeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{122}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ShowTypeRequest) GetType() string {
@@ -8662,7 +8752,7 @@ type ShowTypeResponse struct {
 
 func (x *ShowTypeResponse) Reset() {
 	*x = ShowTypeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8674,7 +8764,7 @@ func (x *ShowTypeResponse) String() string {
 func (*ShowTypeResponse) ProtoMessage() {}
 
 func (x *ShowTypeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8687,7 +8777,7 @@ func (x *ShowTypeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTypeResponse.ProtoReflect.Descriptor instead.
 func (*ShowTypeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{123}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ShowTypeResponse) GetSource() *Source {
@@ -8725,7 +8815,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8737,7 +8827,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8750,7 +8840,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{124}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Change) GetKind() ChangeKind {
@@ -8797,7 +8887,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8809,7 +8899,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8822,7 +8912,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{125}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ApplyRequest) GetDocuments() *Configuration {
@@ -8865,7 +8955,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8877,7 +8967,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8890,7 +8980,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{126}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ApplyResponse) GetChanges() []*Change {
@@ -8924,7 +9014,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8936,7 +9026,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8949,7 +9039,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{127}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ExportRequest) GetHideSecrets() bool {
@@ -8969,7 +9059,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8981,7 +9071,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8994,7 +9084,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{128}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ExportResponse) GetSource() *Source {
@@ -9021,7 +9111,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9033,7 +9123,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9046,7 +9136,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{129}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DiffRequest) GetDocuments() *Configuration {
@@ -9075,7 +9165,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9087,7 +9177,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9100,7 +9190,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{130}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DiffResponse) GetSource() *Source {
@@ -9156,7 +9246,7 @@ type ListEventsRequest struct {
 
 func (x *ListEventsRequest) Reset() {
 	*x = ListEventsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9168,7 +9258,7 @@ func (x *ListEventsRequest) String() string {
 func (*ListEventsRequest) ProtoMessage() {}
 
 func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9181,7 +9271,7 @@ func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListEventsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{131}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListEventsRequest) GetAfter() uint64 {
@@ -9269,7 +9359,7 @@ type ListEventsResponse struct {
 
 func (x *ListEventsResponse) Reset() {
 	*x = ListEventsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9281,7 +9371,7 @@ func (x *ListEventsResponse) String() string {
 func (*ListEventsResponse) ProtoMessage() {}
 
 func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9294,7 +9384,7 @@ func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListEventsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{132}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListEventsResponse) GetSource() *Source {
@@ -9337,7 +9427,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9349,7 +9439,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9362,7 +9452,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{133}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *EventGap) GetFirst() uint64 {
@@ -9388,7 +9478,7 @@ type FollowEventsRequest struct {
 
 func (x *FollowEventsRequest) Reset() {
 	*x = FollowEventsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9400,7 +9490,7 @@ func (x *FollowEventsRequest) String() string {
 func (*FollowEventsRequest) ProtoMessage() {}
 
 func (x *FollowEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9413,7 +9503,7 @@ func (x *FollowEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowEventsRequest.ProtoReflect.Descriptor instead.
 func (*FollowEventsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{134}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *FollowEventsRequest) GetFilter() *ListEventsRequest {
@@ -9436,7 +9526,7 @@ type FollowEventsResponse struct {
 
 func (x *FollowEventsResponse) Reset() {
 	*x = FollowEventsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9448,7 +9538,7 @@ func (x *FollowEventsResponse) String() string {
 func (*FollowEventsResponse) ProtoMessage() {}
 
 func (x *FollowEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9461,7 +9551,7 @@ func (x *FollowEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowEventsResponse.ProtoReflect.Descriptor instead.
 func (*FollowEventsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{135}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *FollowEventsResponse) GetEvents() []*Event {
@@ -9494,7 +9584,7 @@ type ExplainGroupRequest struct {
 
 func (x *ExplainGroupRequest) Reset() {
 	*x = ExplainGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9506,7 +9596,7 @@ func (x *ExplainGroupRequest) String() string {
 func (*ExplainGroupRequest) ProtoMessage() {}
 
 func (x *ExplainGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9519,7 +9609,7 @@ func (x *ExplainGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainGroupRequest.ProtoReflect.Descriptor instead.
 func (*ExplainGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{136}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ExplainGroupRequest) GetGroup() string {
@@ -9551,7 +9641,7 @@ type ExplainGroupResponse struct {
 
 func (x *ExplainGroupResponse) Reset() {
 	*x = ExplainGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9563,7 +9653,7 @@ func (x *ExplainGroupResponse) String() string {
 func (*ExplainGroupResponse) ProtoMessage() {}
 
 func (x *ExplainGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9576,7 +9666,7 @@ func (x *ExplainGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainGroupResponse.ProtoReflect.Descriptor instead.
 func (*ExplainGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{137}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ExplainGroupResponse) GetSource() *Source {
@@ -9647,7 +9737,7 @@ type ExplainResourceRequest struct {
 
 func (x *ExplainResourceRequest) Reset() {
 	*x = ExplainResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9659,7 +9749,7 @@ func (x *ExplainResourceRequest) String() string {
 func (*ExplainResourceRequest) ProtoMessage() {}
 
 func (x *ExplainResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9672,7 +9762,7 @@ func (x *ExplainResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResourceRequest.ProtoReflect.Descriptor instead.
 func (*ExplainResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{138}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ExplainResourceRequest) GetGroup() string {
@@ -9712,7 +9802,7 @@ type ExplainResourceResponse struct {
 
 func (x *ExplainResourceResponse) Reset() {
 	*x = ExplainResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9724,7 +9814,7 @@ func (x *ExplainResourceResponse) String() string {
 func (*ExplainResourceResponse) ProtoMessage() {}
 
 func (x *ExplainResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9737,7 +9827,7 @@ func (x *ExplainResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResourceResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{139}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ExplainResourceResponse) GetSource() *Source {
@@ -9806,7 +9896,7 @@ type ExplainedResource struct {
 
 func (x *ExplainedResource) Reset() {
 	*x = ExplainedResource{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9818,7 +9908,7 @@ func (x *ExplainedResource) String() string {
 func (*ExplainedResource) ProtoMessage() {}
 
 func (x *ExplainedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9831,7 +9921,7 @@ func (x *ExplainedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedResource.ProtoReflect.Descriptor instead.
 func (*ExplainedResource) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{140}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ExplainedResource) GetNode() string {
@@ -9885,7 +9975,7 @@ type ExplainNodeRequest struct {
 
 func (x *ExplainNodeRequest) Reset() {
 	*x = ExplainNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9897,7 +9987,7 @@ func (x *ExplainNodeRequest) String() string {
 func (*ExplainNodeRequest) ProtoMessage() {}
 
 func (x *ExplainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9910,7 +10000,7 @@ func (x *ExplainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNodeRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{141}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ExplainNodeRequest) GetNode() string {
@@ -9943,7 +10033,7 @@ type ExplainNodeResponse struct {
 
 func (x *ExplainNodeResponse) Reset() {
 	*x = ExplainNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9955,7 +10045,7 @@ func (x *ExplainNodeResponse) String() string {
 func (*ExplainNodeResponse) ProtoMessage() {}
 
 func (x *ExplainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9968,7 +10058,7 @@ func (x *ExplainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNodeResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{142}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ExplainNodeResponse) GetSource() *Source {
@@ -10059,7 +10149,7 @@ type GroupReason struct {
 
 func (x *GroupReason) Reset() {
 	*x = GroupReason{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10071,7 +10161,7 @@ func (x *GroupReason) String() string {
 func (*GroupReason) ProtoMessage() {}
 
 func (x *GroupReason) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10084,7 +10174,7 @@ func (x *GroupReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReason.ProtoReflect.Descriptor instead.
 func (*GroupReason) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{143}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *GroupReason) GetGroup() string {
@@ -10110,7 +10200,7 @@ type ExplainEventRequest struct {
 
 func (x *ExplainEventRequest) Reset() {
 	*x = ExplainEventRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10122,7 +10212,7 @@ func (x *ExplainEventRequest) String() string {
 func (*ExplainEventRequest) ProtoMessage() {}
 
 func (x *ExplainEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10135,7 +10225,7 @@ func (x *ExplainEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainEventRequest.ProtoReflect.Descriptor instead.
 func (*ExplainEventRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{144}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ExplainEventRequest) GetNumber() uint64 {
@@ -10167,7 +10257,7 @@ type ExplainEventResponse struct {
 
 func (x *ExplainEventResponse) Reset() {
 	*x = ExplainEventResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10179,7 +10269,7 @@ func (x *ExplainEventResponse) String() string {
 func (*ExplainEventResponse) ProtoMessage() {}
 
 func (x *ExplainEventResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10192,7 +10282,7 @@ func (x *ExplainEventResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainEventResponse.ProtoReflect.Descriptor instead.
 func (*ExplainEventResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{145}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ExplainEventResponse) GetSource() *Source {
@@ -10261,7 +10351,7 @@ type SimulateRequest struct {
 
 func (x *SimulateRequest) Reset() {
 	*x = SimulateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10273,7 +10363,7 @@ func (x *SimulateRequest) String() string {
 func (*SimulateRequest) ProtoMessage() {}
 
 func (x *SimulateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10286,7 +10376,7 @@ func (x *SimulateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateRequest.ProtoReflect.Descriptor instead.
 func (*SimulateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{146}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SimulateRequest) GetSteps() []*SimulateStep {
@@ -10324,7 +10414,7 @@ type SimulateStep struct {
 
 func (x *SimulateStep) Reset() {
 	*x = SimulateStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10336,7 +10426,7 @@ func (x *SimulateStep) String() string {
 func (*SimulateStep) ProtoMessage() {}
 
 func (x *SimulateStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10349,7 +10439,7 @@ func (x *SimulateStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateStep.ProtoReflect.Descriptor instead.
 func (*SimulateStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{147}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SimulateStep) GetStep() isSimulateStep_Step {
@@ -10634,7 +10724,7 @@ type EnableName struct {
 
 func (x *EnableName) Reset() {
 	*x = EnableName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10646,7 +10736,7 @@ func (x *EnableName) String() string {
 func (*EnableName) ProtoMessage() {}
 
 func (x *EnableName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10659,7 +10749,7 @@ func (x *EnableName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableName.ProtoReflect.Descriptor instead.
 func (*EnableName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{148}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *EnableName) GetGroup() string {
@@ -10693,7 +10783,7 @@ type SwitchingName struct {
 
 func (x *SwitchingName) Reset() {
 	*x = SwitchingName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10705,7 +10795,7 @@ func (x *SwitchingName) String() string {
 func (*SwitchingName) ProtoMessage() {}
 
 func (x *SwitchingName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10718,7 +10808,7 @@ func (x *SwitchingName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchingName.ProtoReflect.Descriptor instead.
 func (*SwitchingName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{149}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SwitchingName) GetGroup() string {
@@ -10744,7 +10834,7 @@ type GroupName struct {
 
 func (x *GroupName) Reset() {
 	*x = GroupName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10756,7 +10846,7 @@ func (x *GroupName) String() string {
 func (*GroupName) ProtoMessage() {}
 
 func (x *GroupName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10769,7 +10859,7 @@ func (x *GroupName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupName.ProtoReflect.Descriptor instead.
 func (*GroupName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{150}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *GroupName) GetGroup() string {
@@ -10789,7 +10879,7 @@ type StopNodeName struct {
 
 func (x *StopNodeName) Reset() {
 	*x = StopNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10801,7 +10891,7 @@ func (x *StopNodeName) String() string {
 func (*StopNodeName) ProtoMessage() {}
 
 func (x *StopNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10814,7 +10904,7 @@ func (x *StopNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNodeName.ProtoReflect.Descriptor instead.
 func (*StopNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{151}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *StopNodeName) GetNode() string {
@@ -10843,7 +10933,7 @@ type FreezeName struct {
 
 func (x *FreezeName) Reset() {
 	*x = FreezeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10855,7 +10945,7 @@ func (x *FreezeName) String() string {
 func (*FreezeName) ProtoMessage() {}
 
 func (x *FreezeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10868,7 +10958,7 @@ func (x *FreezeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeName.ProtoReflect.Descriptor instead.
 func (*FreezeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{152}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *FreezeName) GetGroup() string {
@@ -10901,7 +10991,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10913,7 +11003,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10926,7 +11016,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{153}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *NodeNames) GetNodes() []string {
@@ -10950,7 +11040,7 @@ type GroupOnNodeName struct {
 
 func (x *GroupOnNodeName) Reset() {
 	*x = GroupOnNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10962,7 +11052,7 @@ func (x *GroupOnNodeName) String() string {
 func (*GroupOnNodeName) ProtoMessage() {}
 
 func (x *GroupOnNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10975,7 +11065,7 @@ func (x *GroupOnNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNodeName.ProtoReflect.Descriptor instead.
 func (*GroupOnNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{154}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *GroupOnNodeName) GetGroup() string {
@@ -11017,7 +11107,7 @@ type ResourceOnNodeName struct {
 
 func (x *ResourceOnNodeName) Reset() {
 	*x = ResourceOnNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11029,7 +11119,7 @@ func (x *ResourceOnNodeName) String() string {
 func (*ResourceOnNodeName) ProtoMessage() {}
 
 func (x *ResourceOnNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11042,7 +11132,7 @@ func (x *ResourceOnNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceOnNodeName.ProtoReflect.Descriptor instead.
 func (*ResourceOnNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{155}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ResourceOnNodeName) GetGroup() string {
@@ -11080,7 +11170,7 @@ type SimulateResponse struct {
 
 func (x *SimulateResponse) Reset() {
 	*x = SimulateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11092,7 +11182,7 @@ func (x *SimulateResponse) String() string {
 func (*SimulateResponse) ProtoMessage() {}
 
 func (x *SimulateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11105,7 +11195,7 @@ func (x *SimulateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateResponse.ProtoReflect.Descriptor instead.
 func (*SimulateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{156}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *SimulateResponse) GetSource() *Source {
@@ -11151,7 +11241,7 @@ type SimulatedStep struct {
 
 func (x *SimulatedStep) Reset() {
 	*x = SimulatedStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11163,7 +11253,7 @@ func (x *SimulatedStep) String() string {
 func (*SimulatedStep) ProtoMessage() {}
 
 func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11176,7 +11266,7 @@ func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedStep.ProtoReflect.Descriptor instead.
 func (*SimulatedStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{157}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *SimulatedStep) GetStep() string {
@@ -11223,7 +11313,7 @@ type SimulatedGroup struct {
 
 func (x *SimulatedGroup) Reset() {
 	*x = SimulatedGroup{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11235,7 +11325,7 @@ func (x *SimulatedGroup) String() string {
 func (*SimulatedGroup) ProtoMessage() {}
 
 func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11248,7 +11338,7 @@ func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedGroup.ProtoReflect.Descriptor instead.
 func (*SimulatedGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{158}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SimulatedGroup) GetGroup() string {
@@ -11296,7 +11386,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11308,7 +11398,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11321,7 +11411,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ListOperationsRequest) GetAll() bool {
@@ -11342,7 +11432,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11354,7 +11444,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11367,7 +11457,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListOperationsResponse) GetSource() *Source {
@@ -11393,7 +11483,7 @@ type GetOperationRequest struct {
 
 func (x *GetOperationRequest) Reset() {
 	*x = GetOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11405,7 +11495,7 @@ func (x *GetOperationRequest) String() string {
 func (*GetOperationRequest) ProtoMessage() {}
 
 func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11418,7 +11508,7 @@ func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationRequest.ProtoReflect.Descriptor instead.
 func (*GetOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *GetOperationRequest) GetId() uint64 {
@@ -11440,7 +11530,7 @@ type GetOperationResponse struct {
 
 func (x *GetOperationResponse) Reset() {
 	*x = GetOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11452,7 +11542,7 @@ func (x *GetOperationResponse) String() string {
 func (*GetOperationResponse) ProtoMessage() {}
 
 func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11465,7 +11555,7 @@ func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationResponse.ProtoReflect.Descriptor instead.
 func (*GetOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *GetOperationResponse) GetSource() *Source {
@@ -11498,7 +11588,7 @@ type WatchOperationRequest struct {
 
 func (x *WatchOperationRequest) Reset() {
 	*x = WatchOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11510,7 +11600,7 @@ func (x *WatchOperationRequest) String() string {
 func (*WatchOperationRequest) ProtoMessage() {}
 
 func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11523,7 +11613,7 @@ func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *WatchOperationRequest) GetId() uint64 {
@@ -11543,7 +11633,7 @@ type WatchOperationResponse struct {
 
 func (x *WatchOperationResponse) Reset() {
 	*x = WatchOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11555,7 +11645,7 @@ func (x *WatchOperationResponse) String() string {
 func (*WatchOperationResponse) ProtoMessage() {}
 
 func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11568,7 +11658,7 @@ func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationResponse.ProtoReflect.Descriptor instead.
 func (*WatchOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *WatchOperationResponse) GetOperation() *Operation {
@@ -11594,7 +11684,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11606,7 +11696,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11619,7 +11709,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *AddNodeRequest) GetNode() *Node {
@@ -11638,7 +11728,7 @@ type AddNodeResponse struct {
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11650,7 +11740,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11663,7 +11753,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AddNodeResponse) GetConfigRevision() uint64 {
@@ -11685,7 +11775,7 @@ type InviteNodeRequest struct {
 
 func (x *InviteNodeRequest) Reset() {
 	*x = InviteNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11697,7 +11787,7 @@ func (x *InviteNodeRequest) String() string {
 func (*InviteNodeRequest) ProtoMessage() {}
 
 func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11710,7 +11800,7 @@ func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeRequest.ProtoReflect.Descriptor instead.
 func (*InviteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *InviteNodeRequest) GetNode() *Node {
@@ -11739,7 +11829,7 @@ type InviteNodeResponse struct {
 
 func (x *InviteNodeResponse) Reset() {
 	*x = InviteNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11751,7 +11841,7 @@ func (x *InviteNodeResponse) String() string {
 func (*InviteNodeResponse) ProtoMessage() {}
 
 func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11764,7 +11854,7 @@ func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeResponse.ProtoReflect.Descriptor instead.
 func (*InviteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *InviteNodeResponse) GetToken() string {
@@ -11796,7 +11886,7 @@ type ListInvitationsRequest struct {
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11808,7 +11898,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11821,7 +11911,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
 }
 
 type ListInvitationsResponse struct {
@@ -11834,7 +11924,7 @@ type ListInvitationsResponse struct {
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11846,7 +11936,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11859,7 +11949,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ListInvitationsResponse) GetSource() *Source {
@@ -11888,7 +11978,7 @@ type InvitationInfo struct {
 
 func (x *InvitationInfo) Reset() {
 	*x = InvitationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11900,7 +11990,7 @@ func (x *InvitationInfo) String() string {
 func (*InvitationInfo) ProtoMessage() {}
 
 func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11913,7 +12003,7 @@ func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitationInfo.ProtoReflect.Descriptor instead.
 func (*InvitationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *InvitationInfo) GetId() string {
@@ -11953,7 +12043,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11965,7 +12055,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11978,7 +12068,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *WithdrawInvitationRequest) GetId() string {
@@ -11996,7 +12086,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12008,7 +12098,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12021,7 +12111,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
 }
 
 type RemoveNodeRequest struct {
@@ -12035,7 +12125,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12047,7 +12137,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12060,7 +12150,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RemoveNodeRequest) GetNode() string {
@@ -12085,7 +12175,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12097,7 +12187,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12110,7 +12200,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
 }
 
 type SecurityRequest struct {
@@ -12121,7 +12211,7 @@ type SecurityRequest struct {
 
 func (x *SecurityRequest) Reset() {
 	*x = SecurityRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12133,7 +12223,7 @@ func (x *SecurityRequest) String() string {
 func (*SecurityRequest) ProtoMessage() {}
 
 func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12146,7 +12236,7 @@ func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityRequest.ProtoReflect.Descriptor instead.
 func (*SecurityRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
 }
 
 type SecurityResponse struct {
@@ -12167,7 +12257,7 @@ type SecurityResponse struct {
 
 func (x *SecurityResponse) Reset() {
 	*x = SecurityResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12179,7 +12269,7 @@ func (x *SecurityResponse) String() string {
 func (*SecurityResponse) ProtoMessage() {}
 
 func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12192,7 +12282,7 @@ func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityResponse.ProtoReflect.Descriptor instead.
 func (*SecurityResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SecurityResponse) GetSource() *Source {
@@ -12262,7 +12352,7 @@ type RotationInfo struct {
 
 func (x *RotationInfo) Reset() {
 	*x = RotationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12274,7 +12364,7 @@ func (x *RotationInfo) String() string {
 func (*RotationInfo) ProtoMessage() {}
 
 func (x *RotationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12287,7 +12377,7 @@ func (x *RotationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationInfo.ProtoReflect.Descriptor instead.
 func (*RotationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RotationInfo) GetGeneration() uint64 {
@@ -12319,7 +12409,7 @@ type NodeSecurity struct {
 
 func (x *NodeSecurity) Reset() {
 	*x = NodeSecurity{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12331,7 +12421,7 @@ func (x *NodeSecurity) String() string {
 func (*NodeSecurity) ProtoMessage() {}
 
 func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12344,7 +12434,7 @@ func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSecurity.ProtoReflect.Descriptor instead.
 func (*NodeSecurity) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *NodeSecurity) GetNode() string {
@@ -12405,7 +12495,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12417,7 +12507,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12430,7 +12520,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RotateRequest) GetWhat() Rotatable {
@@ -12448,7 +12538,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12460,7 +12550,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12473,7 +12563,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
 }
 
 type DestroyClusterRequest struct {
@@ -12486,7 +12576,7 @@ type DestroyClusterRequest struct {
 
 func (x *DestroyClusterRequest) Reset() {
 	*x = DestroyClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12498,7 +12588,7 @@ func (x *DestroyClusterRequest) String() string {
 func (*DestroyClusterRequest) ProtoMessage() {}
 
 func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12511,7 +12601,7 @@ func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterRequest.ProtoReflect.Descriptor instead.
 func (*DestroyClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *DestroyClusterRequest) GetName() string {
@@ -12529,7 +12619,7 @@ type DestroyClusterResponse struct {
 
 func (x *DestroyClusterResponse) Reset() {
 	*x = DestroyClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12541,7 +12631,7 @@ func (x *DestroyClusterResponse) String() string {
 func (*DestroyClusterResponse) ProtoMessage() {}
 
 func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12554,7 +12644,7 @@ func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterResponse.ProtoReflect.Descriptor instead.
 func (*DestroyClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
 }
 
 type SeedClusterRequest struct {
@@ -12565,7 +12655,7 @@ type SeedClusterRequest struct {
 
 func (x *SeedClusterRequest) Reset() {
 	*x = SeedClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12577,7 +12667,7 @@ func (x *SeedClusterRequest) String() string {
 func (*SeedClusterRequest) ProtoMessage() {}
 
 func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12590,7 +12680,7 @@ func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterRequest.ProtoReflect.Descriptor instead.
 func (*SeedClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
 }
 
 type SeedClusterResponse struct {
@@ -12601,7 +12691,7 @@ type SeedClusterResponse struct {
 
 func (x *SeedClusterResponse) Reset() {
 	*x = SeedClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12613,7 +12703,7 @@ func (x *SeedClusterResponse) String() string {
 func (*SeedClusterResponse) ProtoMessage() {}
 
 func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12626,7 +12716,7 @@ func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterResponse.ProtoReflect.Descriptor instead.
 func (*SeedClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
 }
 
 type BackupRequest struct {
@@ -12639,7 +12729,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12651,7 +12741,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12664,7 +12754,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *BackupRequest) GetAuthority() *Sealing {
@@ -12688,7 +12778,7 @@ type Sealing struct {
 
 func (x *Sealing) Reset() {
 	*x = Sealing{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12700,7 +12790,7 @@ func (x *Sealing) String() string {
 func (*Sealing) ProtoMessage() {}
 
 func (x *Sealing) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12713,7 +12803,7 @@ func (x *Sealing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealing.ProtoReflect.Descriptor instead.
 func (*Sealing) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *Sealing) GetKey() []byte {
@@ -12748,7 +12838,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12760,7 +12850,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12773,7 +12863,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *BackupResponse) GetSource() *Source {
@@ -12798,7 +12888,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12810,7 +12900,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12823,7 +12913,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
 }
 
 type SnapshotResponse struct {
@@ -12837,7 +12927,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12849,7 +12939,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12862,7 +12952,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *SnapshotResponse) GetSource() *Source {
@@ -12887,7 +12977,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12899,7 +12989,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12912,7 +13002,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
 }
 
 type ListUsersResponse struct {
@@ -12925,7 +13015,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12937,7 +13027,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12950,7 +13040,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ListUsersResponse) GetSource() *Source {
@@ -12978,7 +13068,7 @@ type SetUserRequest struct {
 
 func (x *SetUserRequest) Reset() {
 	*x = SetUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12990,7 +13080,7 @@ func (x *SetUserRequest) String() string {
 func (*SetUserRequest) ProtoMessage() {}
 
 func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13003,7 +13093,7 @@ func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserRequest.ProtoReflect.Descriptor instead.
 func (*SetUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *SetUserRequest) GetUser() *User {
@@ -13031,7 +13121,7 @@ type SetUserResponse struct {
 
 func (x *SetUserResponse) Reset() {
 	*x = SetUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13043,7 +13133,7 @@ func (x *SetUserResponse) String() string {
 func (*SetUserResponse) ProtoMessage() {}
 
 func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13056,7 +13146,7 @@ func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserResponse.ProtoReflect.Descriptor instead.
 func (*SetUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *SetUserResponse) GetUser() *User {
@@ -13082,7 +13172,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13094,7 +13184,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13107,7 +13197,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -13125,7 +13215,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13137,7 +13227,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13150,7 +13240,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
 }
 
 type UserCertificateRequest struct {
@@ -13164,7 +13254,7 @@ type UserCertificateRequest struct {
 
 func (x *UserCertificateRequest) Reset() {
 	*x = UserCertificateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13176,7 +13266,7 @@ func (x *UserCertificateRequest) String() string {
 func (*UserCertificateRequest) ProtoMessage() {}
 
 func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13189,7 +13279,7 @@ func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateRequest.ProtoReflect.Descriptor instead.
 func (*UserCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *UserCertificateRequest) GetName() string {
@@ -13217,7 +13307,7 @@ type UserCertificateResponse struct {
 
 func (x *UserCertificateResponse) Reset() {
 	*x = UserCertificateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13229,7 +13319,7 @@ func (x *UserCertificateResponse) String() string {
 func (*UserCertificateResponse) ProtoMessage() {}
 
 func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13242,7 +13332,7 @@ func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateResponse.ProtoReflect.Descriptor instead.
 func (*UserCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *UserCertificateResponse) GetCertificate() []byte {
@@ -13267,7 +13357,7 @@ type WhoamiRequest struct {
 
 func (x *WhoamiRequest) Reset() {
 	*x = WhoamiRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13279,7 +13369,7 @@ func (x *WhoamiRequest) String() string {
 func (*WhoamiRequest) ProtoMessage() {}
 
 func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13292,7 +13382,7 @@ func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiRequest.ProtoReflect.Descriptor instead.
 func (*WhoamiRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
 }
 
 type WhoamiResponse struct {
@@ -13307,7 +13397,7 @@ type WhoamiResponse struct {
 
 func (x *WhoamiResponse) Reset() {
 	*x = WhoamiResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13319,7 +13409,7 @@ func (x *WhoamiResponse) String() string {
 func (*WhoamiResponse) ProtoMessage() {}
 
 func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13332,7 +13422,7 @@ func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiResponse.ProtoReflect.Descriptor instead.
 func (*WhoamiResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *WhoamiResponse) GetSource() *Source {
@@ -13360,7 +13450,13 @@ var File_api_holdfast_v1_services_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapi/holdfast/v1/services.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"j\n" +
+	"\x1eapi/holdfast/v1/services.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"S\n" +
+	"\x19RehearseOperationsRequest\x126\n" +
+	"\n" +
+	"operations\x18\x01 \x03(\v2\x16.holdfast.v1.OperationR\n" +
+	"operations\"8\n" +
+	"\x1aRehearseOperationsResponse\x12\x1a\n" +
+	"\brefusals\x18\x01 \x03(\tR\brefusals\"j\n" +
 	"\vErrorDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1b\n" +
 	"\tnext_step\x18\x02 \x01(\tR\bnextStep\x12*\n" +
@@ -14440,11 +14536,12 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04Node\x12\x1f.holdfast.v1.ExplainNodeRequest\x1a .holdfast.v1.ExplainNodeResponse\"\x03\x90\x02\x01\x12Q\n" +
 	"\x05Event\x12 .holdfast.v1.ExplainEventRequest\x1a!.holdfast.v1.ExplainEventResponse\"\x03\x90\x02\x012_\n" +
 	"\x0fSimulateService\x12L\n" +
-	"\bSimulate\x12\x1c.holdfast.v1.SimulateRequest\x1a\x1d.holdfast.v1.SimulateResponse\"\x03\x90\x02\x012\x8d\x02\n" +
+	"\bSimulate\x12\x1c.holdfast.v1.SimulateRequest\x1a\x1d.holdfast.v1.SimulateResponse\"\x03\x90\x02\x012\xef\x02\n" +
 	"\x10OperationService\x12T\n" +
 	"\x04List\x12\".holdfast.v1.ListOperationsRequest\x1a#.holdfast.v1.ListOperationsResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\x03Get\x12 .holdfast.v1.GetOperationRequest\x1a!.holdfast.v1.GetOperationResponse\"\x03\x90\x02\x01\x12R\n" +
-	"\x05Watch\x12\".holdfast.v1.WatchOperationRequest\x1a#.holdfast.v1.WatchOperationResponse0\x01B<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
+	"\x05Watch\x12\".holdfast.v1.WatchOperationRequest\x1a#.holdfast.v1.WatchOperationResponse0\x01\x12`\n" +
+	"\bRehearse\x12&.holdfast.v1.RehearseOperationsRequest\x1a'.holdfast.v1.RehearseOperationsResponse\"\x03\x90\x02\x01B<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_api_holdfast_v1_services_proto_rawDescOnce sync.Once
@@ -14459,7 +14556,7 @@ func file_api_holdfast_v1_services_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_services_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
+var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 207)
 var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Health)(0),                         // 0: holdfast.v1.Health
 	(NodePhase)(0),                      // 1: holdfast.v1.NodePhase
@@ -14471,622 +14568,627 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(DrillResult)(0),                    // 7: holdfast.v1.DrillResult
 	(ChangeKind)(0),                     // 8: holdfast.v1.ChangeKind
 	(Rotatable)(0),                      // 9: holdfast.v1.Rotatable
-	(*ErrorDetail)(nil),                 // 10: holdfast.v1.ErrorDetail
-	(*Fault)(nil),                       // 11: holdfast.v1.Fault
-	(*Source)(nil),                      // 12: holdfast.v1.Source
-	(*Hold)(nil),                        // 13: holdfast.v1.Hold
-	(*LoadInfo)(nil),                    // 14: holdfast.v1.LoadInfo
-	(*NodeInfo)(nil),                    // 15: holdfast.v1.NodeInfo
-	(*LinkInfo)(nil),                    // 16: holdfast.v1.LinkInfo
-	(*ResourceOnNode)(nil),              // 17: holdfast.v1.ResourceOnNode
-	(*ResourceInfo)(nil),                // 18: holdfast.v1.ResourceInfo
-	(*GroupOnNodeInfo)(nil),             // 19: holdfast.v1.GroupOnNodeInfo
-	(*InstanceInfo)(nil),                // 20: holdfast.v1.InstanceInfo
-	(*GroupInfo)(nil),                   // 21: holdfast.v1.GroupInfo
-	(*Leadership)(nil),                  // 22: holdfast.v1.Leadership
-	(*FailedResource)(nil),              // 23: holdfast.v1.FailedResource
-	(*Condition)(nil),                   // 24: holdfast.v1.Condition
-	(*StatusRequest)(nil),               // 25: holdfast.v1.StatusRequest
-	(*StatusResponse)(nil),              // 26: holdfast.v1.StatusResponse
-	(*ShowClusterRequest)(nil),          // 27: holdfast.v1.ShowClusterRequest
-	(*ShowClusterResponse)(nil),         // 28: holdfast.v1.ShowClusterResponse
-	(*PaceInfo)(nil),                    // 29: holdfast.v1.PaceInfo
-	(*SetClusterRequest)(nil),           // 30: holdfast.v1.SetClusterRequest
-	(*SetClusterResponse)(nil),          // 31: holdfast.v1.SetClusterResponse
-	(*ListNodesRequest)(nil),            // 32: holdfast.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),           // 33: holdfast.v1.ListNodesResponse
-	(*ShowNodeRequest)(nil),             // 34: holdfast.v1.ShowNodeRequest
-	(*ShowNodeResponse)(nil),            // 35: holdfast.v1.ShowNodeResponse
-	(*GroupOnNodeEntry)(nil),            // 36: holdfast.v1.GroupOnNodeEntry
-	(*FreezeNodeRequest)(nil),           // 37: holdfast.v1.FreezeNodeRequest
-	(*FreezeNodeResponse)(nil),          // 38: holdfast.v1.FreezeNodeResponse
-	(*UnfreezeNodeRequest)(nil),         // 39: holdfast.v1.UnfreezeNodeRequest
-	(*UnfreezeNodeResponse)(nil),        // 40: holdfast.v1.UnfreezeNodeResponse
-	(*StopNodeRequest)(nil),             // 41: holdfast.v1.StopNodeRequest
-	(*StopNodeResponse)(nil),            // 42: holdfast.v1.StopNodeResponse
-	(*EvacuateNodeRequest)(nil),         // 43: holdfast.v1.EvacuateNodeRequest
-	(*EvacuateNodeResponse)(nil),        // 44: holdfast.v1.EvacuateNodeResponse
-	(*SetNodeLoadRequest)(nil),          // 45: holdfast.v1.SetNodeLoadRequest
-	(*SetNodeLoadResponse)(nil),         // 46: holdfast.v1.SetNodeLoadResponse
-	(*SilenceNodeRequest)(nil),          // 47: holdfast.v1.SilenceNodeRequest
-	(*SilenceNodeResponse)(nil),         // 48: holdfast.v1.SilenceNodeResponse
-	(*ListLinksRequest)(nil),            // 49: holdfast.v1.ListLinksRequest
-	(*ListLinksResponse)(nil),           // 50: holdfast.v1.ListLinksResponse
-	(*LinkOutlook)(nil),                 // 51: holdfast.v1.LinkOutlook
-	(*PointInfo)(nil),                   // 52: holdfast.v1.PointInfo
-	(*ShowQuorumRequest)(nil),           // 53: holdfast.v1.ShowQuorumRequest
-	(*ShowQuorumResponse)(nil),          // 54: holdfast.v1.ShowQuorumResponse
-	(*PointSpec)(nil),                   // 55: holdfast.v1.PointSpec
-	(*LockDiskSpec)(nil),                // 56: holdfast.v1.LockDiskSpec
-	(*ChangeQuorumRequest)(nil),         // 57: holdfast.v1.ChangeQuorumRequest
-	(*ChangeQuorumResponse)(nil),        // 58: holdfast.v1.ChangeQuorumResponse
-	(*SetPointPathsRequest)(nil),        // 59: holdfast.v1.SetPointPathsRequest
-	(*SetPointPathsResponse)(nil),       // 60: holdfast.v1.SetPointPathsResponse
-	(*WatchQuorumRequest)(nil),          // 61: holdfast.v1.WatchQuorumRequest
-	(*WatchQuorumResponse)(nil),         // 62: holdfast.v1.WatchQuorumResponse
-	(*TryPointRequest)(nil),             // 63: holdfast.v1.TryPointRequest
-	(*TryPointResponse)(nil),            // 64: holdfast.v1.TryPointResponse
-	(*ListGroupsRequest)(nil),           // 65: holdfast.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),          // 66: holdfast.v1.ListGroupsResponse
-	(*ShowGroupRequest)(nil),            // 67: holdfast.v1.ShowGroupRequest
-	(*ShowGroupResponse)(nil),           // 68: holdfast.v1.ShowGroupResponse
-	(*OnlineGroupRequest)(nil),          // 69: holdfast.v1.OnlineGroupRequest
-	(*OnlineGroupResponse)(nil),         // 70: holdfast.v1.OnlineGroupResponse
-	(*OfflineGroupRequest)(nil),         // 71: holdfast.v1.OfflineGroupRequest
-	(*OfflineGroupResponse)(nil),        // 72: holdfast.v1.OfflineGroupResponse
-	(*SwitchGroupRequest)(nil),          // 73: holdfast.v1.SwitchGroupRequest
-	(*SwitchGroupResponse)(nil),         // 74: holdfast.v1.SwitchGroupResponse
-	(*MigrateGroupRequest)(nil),         // 75: holdfast.v1.MigrateGroupRequest
-	(*MigrateGroupResponse)(nil),        // 76: holdfast.v1.MigrateGroupResponse
-	(*CancelMigrationRequest)(nil),      // 77: holdfast.v1.CancelMigrationRequest
-	(*CancelMigrationResponse)(nil),     // 78: holdfast.v1.CancelMigrationResponse
-	(*FreezeGroupRequest)(nil),          // 79: holdfast.v1.FreezeGroupRequest
-	(*FreezeGroupResponse)(nil),         // 80: holdfast.v1.FreezeGroupResponse
-	(*UnfreezeGroupRequest)(nil),        // 81: holdfast.v1.UnfreezeGroupRequest
-	(*UnfreezeGroupResponse)(nil),       // 82: holdfast.v1.UnfreezeGroupResponse
-	(*ClearGroupRequest)(nil),           // 83: holdfast.v1.ClearGroupRequest
-	(*ClearGroupResponse)(nil),          // 84: holdfast.v1.ClearGroupResponse
-	(*FlushGroupRequest)(nil),           // 85: holdfast.v1.FlushGroupRequest
-	(*FlushGroupResponse)(nil),          // 86: holdfast.v1.FlushGroupResponse
-	(*EnableGroupRequest)(nil),          // 87: holdfast.v1.EnableGroupRequest
-	(*EnableGroupResponse)(nil),         // 88: holdfast.v1.EnableGroupResponse
-	(*DisableGroupRequest)(nil),         // 89: holdfast.v1.DisableGroupRequest
-	(*DisableGroupResponse)(nil),        // 90: holdfast.v1.DisableGroupResponse
-	(*AutoEnableGroupRequest)(nil),      // 91: holdfast.v1.AutoEnableGroupRequest
-	(*AutoEnableGroupResponse)(nil),     // 92: holdfast.v1.AutoEnableGroupResponse
-	(*SetGroupSwitchingRequest)(nil),    // 93: holdfast.v1.SetGroupSwitchingRequest
-	(*SetGroupSwitchingResponse)(nil),   // 94: holdfast.v1.SetGroupSwitchingResponse
-	(*SetGroupMaintenanceRequest)(nil),  // 95: holdfast.v1.SetGroupMaintenanceRequest
-	(*SetGroupMaintenanceResponse)(nil), // 96: holdfast.v1.SetGroupMaintenanceResponse
-	(*ForecastGroupRequest)(nil),        // 97: holdfast.v1.ForecastGroupRequest
-	(*ForecastGroupResponse)(nil),       // 98: holdfast.v1.ForecastGroupResponse
-	(*RankedNode)(nil),                  // 99: holdfast.v1.RankedNode
-	(*GroupDependenciesRequest)(nil),    // 100: holdfast.v1.GroupDependenciesRequest
-	(*GroupDependenciesResponse)(nil),   // 101: holdfast.v1.GroupDependenciesResponse
-	(*DependencyInfo)(nil),              // 102: holdfast.v1.DependencyInfo
-	(*DrillGroupRequest)(nil),           // 103: holdfast.v1.DrillGroupRequest
-	(*DrillGroupResponse)(nil),          // 104: holdfast.v1.DrillGroupResponse
-	(*DrillCheck)(nil),                  // 105: holdfast.v1.DrillCheck
-	(*ListResourcesRequest)(nil),        // 106: holdfast.v1.ListResourcesRequest
-	(*ListResourcesResponse)(nil),       // 107: holdfast.v1.ListResourcesResponse
-	(*ShowResourceRequest)(nil),         // 108: holdfast.v1.ShowResourceRequest
-	(*ShowResourceResponse)(nil),        // 109: holdfast.v1.ShowResourceResponse
-	(*OnlineResourceRequest)(nil),       // 110: holdfast.v1.OnlineResourceRequest
-	(*OnlineResourceResponse)(nil),      // 111: holdfast.v1.OnlineResourceResponse
-	(*OfflineResourceRequest)(nil),      // 112: holdfast.v1.OfflineResourceRequest
-	(*OfflineResourceResponse)(nil),     // 113: holdfast.v1.OfflineResourceResponse
-	(*ProbeResourceRequest)(nil),        // 114: holdfast.v1.ProbeResourceRequest
-	(*ProbeResourceResponse)(nil),       // 115: holdfast.v1.ProbeResourceResponse
-	(*ClearResourceRequest)(nil),        // 116: holdfast.v1.ClearResourceRequest
-	(*ClearResourceResponse)(nil),       // 117: holdfast.v1.ClearResourceResponse
-	(*ResourceActionRequest)(nil),       // 118: holdfast.v1.ResourceActionRequest
-	(*ResourceActionResponse)(nil),      // 119: holdfast.v1.ResourceActionResponse
-	(*ClearAdminWaitRequest)(nil),       // 120: holdfast.v1.ClearAdminWaitRequest
-	(*ClearAdminWaitResponse)(nil),      // 121: holdfast.v1.ClearAdminWaitResponse
-	(*ListSignalsRequest)(nil),          // 122: holdfast.v1.ListSignalsRequest
-	(*ListSignalsResponse)(nil),         // 123: holdfast.v1.ListSignalsResponse
-	(*SignalInfo)(nil),                  // 124: holdfast.v1.SignalInfo
-	(*SignalOnNode)(nil),                // 125: holdfast.v1.SignalOnNode
-	(*SetSignalRequest)(nil),            // 126: holdfast.v1.SetSignalRequest
-	(*SetSignalResponse)(nil),           // 127: holdfast.v1.SetSignalResponse
-	(*ClearSignalRequest)(nil),          // 128: holdfast.v1.ClearSignalRequest
-	(*ClearSignalResponse)(nil),         // 129: holdfast.v1.ClearSignalResponse
-	(*ListTypesRequest)(nil),            // 130: holdfast.v1.ListTypesRequest
-	(*ListTypesResponse)(nil),           // 131: holdfast.v1.ListTypesResponse
-	(*ShowTypeRequest)(nil),             // 132: holdfast.v1.ShowTypeRequest
-	(*ShowTypeResponse)(nil),            // 133: holdfast.v1.ShowTypeResponse
-	(*Change)(nil),                      // 134: holdfast.v1.Change
-	(*ApplyRequest)(nil),                // 135: holdfast.v1.ApplyRequest
-	(*ApplyResponse)(nil),               // 136: holdfast.v1.ApplyResponse
-	(*ExportRequest)(nil),               // 137: holdfast.v1.ExportRequest
-	(*ExportResponse)(nil),              // 138: holdfast.v1.ExportResponse
-	(*DiffRequest)(nil),                 // 139: holdfast.v1.DiffRequest
-	(*DiffResponse)(nil),                // 140: holdfast.v1.DiffResponse
-	(*ListEventsRequest)(nil),           // 141: holdfast.v1.ListEventsRequest
-	(*ListEventsResponse)(nil),          // 142: holdfast.v1.ListEventsResponse
-	(*EventGap)(nil),                    // 143: holdfast.v1.EventGap
-	(*FollowEventsRequest)(nil),         // 144: holdfast.v1.FollowEventsRequest
-	(*FollowEventsResponse)(nil),        // 145: holdfast.v1.FollowEventsResponse
-	(*ExplainGroupRequest)(nil),         // 146: holdfast.v1.ExplainGroupRequest
-	(*ExplainGroupResponse)(nil),        // 147: holdfast.v1.ExplainGroupResponse
-	(*ExplainResourceRequest)(nil),      // 148: holdfast.v1.ExplainResourceRequest
-	(*ExplainResourceResponse)(nil),     // 149: holdfast.v1.ExplainResourceResponse
-	(*ExplainedResource)(nil),           // 150: holdfast.v1.ExplainedResource
-	(*ExplainNodeRequest)(nil),          // 151: holdfast.v1.ExplainNodeRequest
-	(*ExplainNodeResponse)(nil),         // 152: holdfast.v1.ExplainNodeResponse
-	(*GroupReason)(nil),                 // 153: holdfast.v1.GroupReason
-	(*ExplainEventRequest)(nil),         // 154: holdfast.v1.ExplainEventRequest
-	(*ExplainEventResponse)(nil),        // 155: holdfast.v1.ExplainEventResponse
-	(*SimulateRequest)(nil),             // 156: holdfast.v1.SimulateRequest
-	(*SimulateStep)(nil),                // 157: holdfast.v1.SimulateStep
-	(*EnableName)(nil),                  // 158: holdfast.v1.EnableName
-	(*SwitchingName)(nil),               // 159: holdfast.v1.SwitchingName
-	(*GroupName)(nil),                   // 160: holdfast.v1.GroupName
-	(*StopNodeName)(nil),                // 161: holdfast.v1.StopNodeName
-	(*FreezeName)(nil),                  // 162: holdfast.v1.FreezeName
-	(*NodeNames)(nil),                   // 163: holdfast.v1.NodeNames
-	(*GroupOnNodeName)(nil),             // 164: holdfast.v1.GroupOnNodeName
-	(*ResourceOnNodeName)(nil),          // 165: holdfast.v1.ResourceOnNodeName
-	(*SimulateResponse)(nil),            // 166: holdfast.v1.SimulateResponse
-	(*SimulatedStep)(nil),               // 167: holdfast.v1.SimulatedStep
-	(*SimulatedGroup)(nil),              // 168: holdfast.v1.SimulatedGroup
-	(*ListOperationsRequest)(nil),       // 169: holdfast.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),      // 170: holdfast.v1.ListOperationsResponse
-	(*GetOperationRequest)(nil),         // 171: holdfast.v1.GetOperationRequest
-	(*GetOperationResponse)(nil),        // 172: holdfast.v1.GetOperationResponse
-	(*WatchOperationRequest)(nil),       // 173: holdfast.v1.WatchOperationRequest
-	(*WatchOperationResponse)(nil),      // 174: holdfast.v1.WatchOperationResponse
-	(*AddNodeRequest)(nil),              // 175: holdfast.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),             // 176: holdfast.v1.AddNodeResponse
-	(*InviteNodeRequest)(nil),           // 177: holdfast.v1.InviteNodeRequest
-	(*InviteNodeResponse)(nil),          // 178: holdfast.v1.InviteNodeResponse
-	(*ListInvitationsRequest)(nil),      // 179: holdfast.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),     // 180: holdfast.v1.ListInvitationsResponse
-	(*InvitationInfo)(nil),              // 181: holdfast.v1.InvitationInfo
-	(*WithdrawInvitationRequest)(nil),   // 182: holdfast.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),  // 183: holdfast.v1.WithdrawInvitationResponse
-	(*RemoveNodeRequest)(nil),           // 184: holdfast.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),          // 185: holdfast.v1.RemoveNodeResponse
-	(*SecurityRequest)(nil),             // 186: holdfast.v1.SecurityRequest
-	(*SecurityResponse)(nil),            // 187: holdfast.v1.SecurityResponse
-	(*RotationInfo)(nil),                // 188: holdfast.v1.RotationInfo
-	(*NodeSecurity)(nil),                // 189: holdfast.v1.NodeSecurity
-	(*RotateRequest)(nil),               // 190: holdfast.v1.RotateRequest
-	(*RotateResponse)(nil),              // 191: holdfast.v1.RotateResponse
-	(*DestroyClusterRequest)(nil),       // 192: holdfast.v1.DestroyClusterRequest
-	(*DestroyClusterResponse)(nil),      // 193: holdfast.v1.DestroyClusterResponse
-	(*SeedClusterRequest)(nil),          // 194: holdfast.v1.SeedClusterRequest
-	(*SeedClusterResponse)(nil),         // 195: holdfast.v1.SeedClusterResponse
-	(*BackupRequest)(nil),               // 196: holdfast.v1.BackupRequest
-	(*Sealing)(nil),                     // 197: holdfast.v1.Sealing
-	(*BackupResponse)(nil),              // 198: holdfast.v1.BackupResponse
-	(*SnapshotRequest)(nil),             // 199: holdfast.v1.SnapshotRequest
-	(*SnapshotResponse)(nil),            // 200: holdfast.v1.SnapshotResponse
-	(*ListUsersRequest)(nil),            // 201: holdfast.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),           // 202: holdfast.v1.ListUsersResponse
-	(*SetUserRequest)(nil),              // 203: holdfast.v1.SetUserRequest
-	(*SetUserResponse)(nil),             // 204: holdfast.v1.SetUserResponse
-	(*DeleteUserRequest)(nil),           // 205: holdfast.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),          // 206: holdfast.v1.DeleteUserResponse
-	(*UserCertificateRequest)(nil),      // 207: holdfast.v1.UserCertificateRequest
-	(*UserCertificateResponse)(nil),     // 208: holdfast.v1.UserCertificateResponse
-	(*WhoamiRequest)(nil),               // 209: holdfast.v1.WhoamiRequest
-	(*WhoamiResponse)(nil),              // 210: holdfast.v1.WhoamiResponse
-	nil,                                 // 211: holdfast.v1.SetNodeLoadRequest.LoadEntry
-	nil,                                 // 212: holdfast.v1.PointInfo.ElsewhereEntry
-	nil,                                 // 213: holdfast.v1.LockDiskSpec.PathsEntry
-	nil,                                 // 214: holdfast.v1.SetPointPathsRequest.PathsEntry
-	(*Link)(nil),                        // 215: holdfast.v1.Link
-	(*durationpb.Duration)(nil),         // 216: google.protobuf.Duration
-	(*ResourceStatus)(nil),              // 217: holdfast.v1.ResourceStatus
-	(Want)(0),                           // 218: holdfast.v1.Want
-	(*Resource)(nil),                    // 219: holdfast.v1.Resource
-	(Operations)(0),                     // 220: holdfast.v1.Operations
-	(Replication)(0),                    // 221: holdfast.v1.Replication
-	(*Follower)(nil),                    // 222: holdfast.v1.Follower
-	(Severity)(0),                       // 223: holdfast.v1.Severity
-	(*Operation)(nil),                   // 224: holdfast.v1.Operation
-	(*Cluster)(nil),                     // 225: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 226: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 227: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 228: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 229: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 230: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 231: holdfast.v1.Limits
-	(SignalState)(0),                    // 232: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 233: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 234: holdfast.v1.Configuration
-	(*Event)(nil),                       // 235: holdfast.v1.Event
-	(*Rejection)(nil),                   // 236: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 237: holdfast.v1.Decision
-	(*Node)(nil),                        // 238: holdfast.v1.Node
-	(*User)(nil),                        // 239: holdfast.v1.User
+	(*RehearseOperationsRequest)(nil),   // 10: holdfast.v1.RehearseOperationsRequest
+	(*RehearseOperationsResponse)(nil),  // 11: holdfast.v1.RehearseOperationsResponse
+	(*ErrorDetail)(nil),                 // 12: holdfast.v1.ErrorDetail
+	(*Fault)(nil),                       // 13: holdfast.v1.Fault
+	(*Source)(nil),                      // 14: holdfast.v1.Source
+	(*Hold)(nil),                        // 15: holdfast.v1.Hold
+	(*LoadInfo)(nil),                    // 16: holdfast.v1.LoadInfo
+	(*NodeInfo)(nil),                    // 17: holdfast.v1.NodeInfo
+	(*LinkInfo)(nil),                    // 18: holdfast.v1.LinkInfo
+	(*ResourceOnNode)(nil),              // 19: holdfast.v1.ResourceOnNode
+	(*ResourceInfo)(nil),                // 20: holdfast.v1.ResourceInfo
+	(*GroupOnNodeInfo)(nil),             // 21: holdfast.v1.GroupOnNodeInfo
+	(*InstanceInfo)(nil),                // 22: holdfast.v1.InstanceInfo
+	(*GroupInfo)(nil),                   // 23: holdfast.v1.GroupInfo
+	(*Leadership)(nil),                  // 24: holdfast.v1.Leadership
+	(*FailedResource)(nil),              // 25: holdfast.v1.FailedResource
+	(*Condition)(nil),                   // 26: holdfast.v1.Condition
+	(*StatusRequest)(nil),               // 27: holdfast.v1.StatusRequest
+	(*StatusResponse)(nil),              // 28: holdfast.v1.StatusResponse
+	(*ShowClusterRequest)(nil),          // 29: holdfast.v1.ShowClusterRequest
+	(*ShowClusterResponse)(nil),         // 30: holdfast.v1.ShowClusterResponse
+	(*PaceInfo)(nil),                    // 31: holdfast.v1.PaceInfo
+	(*SetClusterRequest)(nil),           // 32: holdfast.v1.SetClusterRequest
+	(*SetClusterResponse)(nil),          // 33: holdfast.v1.SetClusterResponse
+	(*ListNodesRequest)(nil),            // 34: holdfast.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),           // 35: holdfast.v1.ListNodesResponse
+	(*ShowNodeRequest)(nil),             // 36: holdfast.v1.ShowNodeRequest
+	(*ShowNodeResponse)(nil),            // 37: holdfast.v1.ShowNodeResponse
+	(*GroupOnNodeEntry)(nil),            // 38: holdfast.v1.GroupOnNodeEntry
+	(*FreezeNodeRequest)(nil),           // 39: holdfast.v1.FreezeNodeRequest
+	(*FreezeNodeResponse)(nil),          // 40: holdfast.v1.FreezeNodeResponse
+	(*UnfreezeNodeRequest)(nil),         // 41: holdfast.v1.UnfreezeNodeRequest
+	(*UnfreezeNodeResponse)(nil),        // 42: holdfast.v1.UnfreezeNodeResponse
+	(*StopNodeRequest)(nil),             // 43: holdfast.v1.StopNodeRequest
+	(*StopNodeResponse)(nil),            // 44: holdfast.v1.StopNodeResponse
+	(*EvacuateNodeRequest)(nil),         // 45: holdfast.v1.EvacuateNodeRequest
+	(*EvacuateNodeResponse)(nil),        // 46: holdfast.v1.EvacuateNodeResponse
+	(*SetNodeLoadRequest)(nil),          // 47: holdfast.v1.SetNodeLoadRequest
+	(*SetNodeLoadResponse)(nil),         // 48: holdfast.v1.SetNodeLoadResponse
+	(*SilenceNodeRequest)(nil),          // 49: holdfast.v1.SilenceNodeRequest
+	(*SilenceNodeResponse)(nil),         // 50: holdfast.v1.SilenceNodeResponse
+	(*ListLinksRequest)(nil),            // 51: holdfast.v1.ListLinksRequest
+	(*ListLinksResponse)(nil),           // 52: holdfast.v1.ListLinksResponse
+	(*LinkOutlook)(nil),                 // 53: holdfast.v1.LinkOutlook
+	(*PointInfo)(nil),                   // 54: holdfast.v1.PointInfo
+	(*ShowQuorumRequest)(nil),           // 55: holdfast.v1.ShowQuorumRequest
+	(*ShowQuorumResponse)(nil),          // 56: holdfast.v1.ShowQuorumResponse
+	(*PointSpec)(nil),                   // 57: holdfast.v1.PointSpec
+	(*LockDiskSpec)(nil),                // 58: holdfast.v1.LockDiskSpec
+	(*ChangeQuorumRequest)(nil),         // 59: holdfast.v1.ChangeQuorumRequest
+	(*ChangeQuorumResponse)(nil),        // 60: holdfast.v1.ChangeQuorumResponse
+	(*SetPointPathsRequest)(nil),        // 61: holdfast.v1.SetPointPathsRequest
+	(*SetPointPathsResponse)(nil),       // 62: holdfast.v1.SetPointPathsResponse
+	(*WatchQuorumRequest)(nil),          // 63: holdfast.v1.WatchQuorumRequest
+	(*WatchQuorumResponse)(nil),         // 64: holdfast.v1.WatchQuorumResponse
+	(*TryPointRequest)(nil),             // 65: holdfast.v1.TryPointRequest
+	(*TryPointResponse)(nil),            // 66: holdfast.v1.TryPointResponse
+	(*ListGroupsRequest)(nil),           // 67: holdfast.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),          // 68: holdfast.v1.ListGroupsResponse
+	(*ShowGroupRequest)(nil),            // 69: holdfast.v1.ShowGroupRequest
+	(*ShowGroupResponse)(nil),           // 70: holdfast.v1.ShowGroupResponse
+	(*OnlineGroupRequest)(nil),          // 71: holdfast.v1.OnlineGroupRequest
+	(*OnlineGroupResponse)(nil),         // 72: holdfast.v1.OnlineGroupResponse
+	(*OfflineGroupRequest)(nil),         // 73: holdfast.v1.OfflineGroupRequest
+	(*OfflineGroupResponse)(nil),        // 74: holdfast.v1.OfflineGroupResponse
+	(*SwitchGroupRequest)(nil),          // 75: holdfast.v1.SwitchGroupRequest
+	(*SwitchGroupResponse)(nil),         // 76: holdfast.v1.SwitchGroupResponse
+	(*MigrateGroupRequest)(nil),         // 77: holdfast.v1.MigrateGroupRequest
+	(*MigrateGroupResponse)(nil),        // 78: holdfast.v1.MigrateGroupResponse
+	(*CancelMigrationRequest)(nil),      // 79: holdfast.v1.CancelMigrationRequest
+	(*CancelMigrationResponse)(nil),     // 80: holdfast.v1.CancelMigrationResponse
+	(*FreezeGroupRequest)(nil),          // 81: holdfast.v1.FreezeGroupRequest
+	(*FreezeGroupResponse)(nil),         // 82: holdfast.v1.FreezeGroupResponse
+	(*UnfreezeGroupRequest)(nil),        // 83: holdfast.v1.UnfreezeGroupRequest
+	(*UnfreezeGroupResponse)(nil),       // 84: holdfast.v1.UnfreezeGroupResponse
+	(*ClearGroupRequest)(nil),           // 85: holdfast.v1.ClearGroupRequest
+	(*ClearGroupResponse)(nil),          // 86: holdfast.v1.ClearGroupResponse
+	(*FlushGroupRequest)(nil),           // 87: holdfast.v1.FlushGroupRequest
+	(*FlushGroupResponse)(nil),          // 88: holdfast.v1.FlushGroupResponse
+	(*EnableGroupRequest)(nil),          // 89: holdfast.v1.EnableGroupRequest
+	(*EnableGroupResponse)(nil),         // 90: holdfast.v1.EnableGroupResponse
+	(*DisableGroupRequest)(nil),         // 91: holdfast.v1.DisableGroupRequest
+	(*DisableGroupResponse)(nil),        // 92: holdfast.v1.DisableGroupResponse
+	(*AutoEnableGroupRequest)(nil),      // 93: holdfast.v1.AutoEnableGroupRequest
+	(*AutoEnableGroupResponse)(nil),     // 94: holdfast.v1.AutoEnableGroupResponse
+	(*SetGroupSwitchingRequest)(nil),    // 95: holdfast.v1.SetGroupSwitchingRequest
+	(*SetGroupSwitchingResponse)(nil),   // 96: holdfast.v1.SetGroupSwitchingResponse
+	(*SetGroupMaintenanceRequest)(nil),  // 97: holdfast.v1.SetGroupMaintenanceRequest
+	(*SetGroupMaintenanceResponse)(nil), // 98: holdfast.v1.SetGroupMaintenanceResponse
+	(*ForecastGroupRequest)(nil),        // 99: holdfast.v1.ForecastGroupRequest
+	(*ForecastGroupResponse)(nil),       // 100: holdfast.v1.ForecastGroupResponse
+	(*RankedNode)(nil),                  // 101: holdfast.v1.RankedNode
+	(*GroupDependenciesRequest)(nil),    // 102: holdfast.v1.GroupDependenciesRequest
+	(*GroupDependenciesResponse)(nil),   // 103: holdfast.v1.GroupDependenciesResponse
+	(*DependencyInfo)(nil),              // 104: holdfast.v1.DependencyInfo
+	(*DrillGroupRequest)(nil),           // 105: holdfast.v1.DrillGroupRequest
+	(*DrillGroupResponse)(nil),          // 106: holdfast.v1.DrillGroupResponse
+	(*DrillCheck)(nil),                  // 107: holdfast.v1.DrillCheck
+	(*ListResourcesRequest)(nil),        // 108: holdfast.v1.ListResourcesRequest
+	(*ListResourcesResponse)(nil),       // 109: holdfast.v1.ListResourcesResponse
+	(*ShowResourceRequest)(nil),         // 110: holdfast.v1.ShowResourceRequest
+	(*ShowResourceResponse)(nil),        // 111: holdfast.v1.ShowResourceResponse
+	(*OnlineResourceRequest)(nil),       // 112: holdfast.v1.OnlineResourceRequest
+	(*OnlineResourceResponse)(nil),      // 113: holdfast.v1.OnlineResourceResponse
+	(*OfflineResourceRequest)(nil),      // 114: holdfast.v1.OfflineResourceRequest
+	(*OfflineResourceResponse)(nil),     // 115: holdfast.v1.OfflineResourceResponse
+	(*ProbeResourceRequest)(nil),        // 116: holdfast.v1.ProbeResourceRequest
+	(*ProbeResourceResponse)(nil),       // 117: holdfast.v1.ProbeResourceResponse
+	(*ClearResourceRequest)(nil),        // 118: holdfast.v1.ClearResourceRequest
+	(*ClearResourceResponse)(nil),       // 119: holdfast.v1.ClearResourceResponse
+	(*ResourceActionRequest)(nil),       // 120: holdfast.v1.ResourceActionRequest
+	(*ResourceActionResponse)(nil),      // 121: holdfast.v1.ResourceActionResponse
+	(*ClearAdminWaitRequest)(nil),       // 122: holdfast.v1.ClearAdminWaitRequest
+	(*ClearAdminWaitResponse)(nil),      // 123: holdfast.v1.ClearAdminWaitResponse
+	(*ListSignalsRequest)(nil),          // 124: holdfast.v1.ListSignalsRequest
+	(*ListSignalsResponse)(nil),         // 125: holdfast.v1.ListSignalsResponse
+	(*SignalInfo)(nil),                  // 126: holdfast.v1.SignalInfo
+	(*SignalOnNode)(nil),                // 127: holdfast.v1.SignalOnNode
+	(*SetSignalRequest)(nil),            // 128: holdfast.v1.SetSignalRequest
+	(*SetSignalResponse)(nil),           // 129: holdfast.v1.SetSignalResponse
+	(*ClearSignalRequest)(nil),          // 130: holdfast.v1.ClearSignalRequest
+	(*ClearSignalResponse)(nil),         // 131: holdfast.v1.ClearSignalResponse
+	(*ListTypesRequest)(nil),            // 132: holdfast.v1.ListTypesRequest
+	(*ListTypesResponse)(nil),           // 133: holdfast.v1.ListTypesResponse
+	(*ShowTypeRequest)(nil),             // 134: holdfast.v1.ShowTypeRequest
+	(*ShowTypeResponse)(nil),            // 135: holdfast.v1.ShowTypeResponse
+	(*Change)(nil),                      // 136: holdfast.v1.Change
+	(*ApplyRequest)(nil),                // 137: holdfast.v1.ApplyRequest
+	(*ApplyResponse)(nil),               // 138: holdfast.v1.ApplyResponse
+	(*ExportRequest)(nil),               // 139: holdfast.v1.ExportRequest
+	(*ExportResponse)(nil),              // 140: holdfast.v1.ExportResponse
+	(*DiffRequest)(nil),                 // 141: holdfast.v1.DiffRequest
+	(*DiffResponse)(nil),                // 142: holdfast.v1.DiffResponse
+	(*ListEventsRequest)(nil),           // 143: holdfast.v1.ListEventsRequest
+	(*ListEventsResponse)(nil),          // 144: holdfast.v1.ListEventsResponse
+	(*EventGap)(nil),                    // 145: holdfast.v1.EventGap
+	(*FollowEventsRequest)(nil),         // 146: holdfast.v1.FollowEventsRequest
+	(*FollowEventsResponse)(nil),        // 147: holdfast.v1.FollowEventsResponse
+	(*ExplainGroupRequest)(nil),         // 148: holdfast.v1.ExplainGroupRequest
+	(*ExplainGroupResponse)(nil),        // 149: holdfast.v1.ExplainGroupResponse
+	(*ExplainResourceRequest)(nil),      // 150: holdfast.v1.ExplainResourceRequest
+	(*ExplainResourceResponse)(nil),     // 151: holdfast.v1.ExplainResourceResponse
+	(*ExplainedResource)(nil),           // 152: holdfast.v1.ExplainedResource
+	(*ExplainNodeRequest)(nil),          // 153: holdfast.v1.ExplainNodeRequest
+	(*ExplainNodeResponse)(nil),         // 154: holdfast.v1.ExplainNodeResponse
+	(*GroupReason)(nil),                 // 155: holdfast.v1.GroupReason
+	(*ExplainEventRequest)(nil),         // 156: holdfast.v1.ExplainEventRequest
+	(*ExplainEventResponse)(nil),        // 157: holdfast.v1.ExplainEventResponse
+	(*SimulateRequest)(nil),             // 158: holdfast.v1.SimulateRequest
+	(*SimulateStep)(nil),                // 159: holdfast.v1.SimulateStep
+	(*EnableName)(nil),                  // 160: holdfast.v1.EnableName
+	(*SwitchingName)(nil),               // 161: holdfast.v1.SwitchingName
+	(*GroupName)(nil),                   // 162: holdfast.v1.GroupName
+	(*StopNodeName)(nil),                // 163: holdfast.v1.StopNodeName
+	(*FreezeName)(nil),                  // 164: holdfast.v1.FreezeName
+	(*NodeNames)(nil),                   // 165: holdfast.v1.NodeNames
+	(*GroupOnNodeName)(nil),             // 166: holdfast.v1.GroupOnNodeName
+	(*ResourceOnNodeName)(nil),          // 167: holdfast.v1.ResourceOnNodeName
+	(*SimulateResponse)(nil),            // 168: holdfast.v1.SimulateResponse
+	(*SimulatedStep)(nil),               // 169: holdfast.v1.SimulatedStep
+	(*SimulatedGroup)(nil),              // 170: holdfast.v1.SimulatedGroup
+	(*ListOperationsRequest)(nil),       // 171: holdfast.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),      // 172: holdfast.v1.ListOperationsResponse
+	(*GetOperationRequest)(nil),         // 173: holdfast.v1.GetOperationRequest
+	(*GetOperationResponse)(nil),        // 174: holdfast.v1.GetOperationResponse
+	(*WatchOperationRequest)(nil),       // 175: holdfast.v1.WatchOperationRequest
+	(*WatchOperationResponse)(nil),      // 176: holdfast.v1.WatchOperationResponse
+	(*AddNodeRequest)(nil),              // 177: holdfast.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),             // 178: holdfast.v1.AddNodeResponse
+	(*InviteNodeRequest)(nil),           // 179: holdfast.v1.InviteNodeRequest
+	(*InviteNodeResponse)(nil),          // 180: holdfast.v1.InviteNodeResponse
+	(*ListInvitationsRequest)(nil),      // 181: holdfast.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),     // 182: holdfast.v1.ListInvitationsResponse
+	(*InvitationInfo)(nil),              // 183: holdfast.v1.InvitationInfo
+	(*WithdrawInvitationRequest)(nil),   // 184: holdfast.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),  // 185: holdfast.v1.WithdrawInvitationResponse
+	(*RemoveNodeRequest)(nil),           // 186: holdfast.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),          // 187: holdfast.v1.RemoveNodeResponse
+	(*SecurityRequest)(nil),             // 188: holdfast.v1.SecurityRequest
+	(*SecurityResponse)(nil),            // 189: holdfast.v1.SecurityResponse
+	(*RotationInfo)(nil),                // 190: holdfast.v1.RotationInfo
+	(*NodeSecurity)(nil),                // 191: holdfast.v1.NodeSecurity
+	(*RotateRequest)(nil),               // 192: holdfast.v1.RotateRequest
+	(*RotateResponse)(nil),              // 193: holdfast.v1.RotateResponse
+	(*DestroyClusterRequest)(nil),       // 194: holdfast.v1.DestroyClusterRequest
+	(*DestroyClusterResponse)(nil),      // 195: holdfast.v1.DestroyClusterResponse
+	(*SeedClusterRequest)(nil),          // 196: holdfast.v1.SeedClusterRequest
+	(*SeedClusterResponse)(nil),         // 197: holdfast.v1.SeedClusterResponse
+	(*BackupRequest)(nil),               // 198: holdfast.v1.BackupRequest
+	(*Sealing)(nil),                     // 199: holdfast.v1.Sealing
+	(*BackupResponse)(nil),              // 200: holdfast.v1.BackupResponse
+	(*SnapshotRequest)(nil),             // 201: holdfast.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),            // 202: holdfast.v1.SnapshotResponse
+	(*ListUsersRequest)(nil),            // 203: holdfast.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),           // 204: holdfast.v1.ListUsersResponse
+	(*SetUserRequest)(nil),              // 205: holdfast.v1.SetUserRequest
+	(*SetUserResponse)(nil),             // 206: holdfast.v1.SetUserResponse
+	(*DeleteUserRequest)(nil),           // 207: holdfast.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),          // 208: holdfast.v1.DeleteUserResponse
+	(*UserCertificateRequest)(nil),      // 209: holdfast.v1.UserCertificateRequest
+	(*UserCertificateResponse)(nil),     // 210: holdfast.v1.UserCertificateResponse
+	(*WhoamiRequest)(nil),               // 211: holdfast.v1.WhoamiRequest
+	(*WhoamiResponse)(nil),              // 212: holdfast.v1.WhoamiResponse
+	nil,                                 // 213: holdfast.v1.SetNodeLoadRequest.LoadEntry
+	nil,                                 // 214: holdfast.v1.PointInfo.ElsewhereEntry
+	nil,                                 // 215: holdfast.v1.LockDiskSpec.PathsEntry
+	nil,                                 // 216: holdfast.v1.SetPointPathsRequest.PathsEntry
+	(*Operation)(nil),                   // 217: holdfast.v1.Operation
+	(*Link)(nil),                        // 218: holdfast.v1.Link
+	(*durationpb.Duration)(nil),         // 219: google.protobuf.Duration
+	(*ResourceStatus)(nil),              // 220: holdfast.v1.ResourceStatus
+	(Want)(0),                           // 221: holdfast.v1.Want
+	(*Resource)(nil),                    // 222: holdfast.v1.Resource
+	(Operations)(0),                     // 223: holdfast.v1.Operations
+	(Replication)(0),                    // 224: holdfast.v1.Replication
+	(*Follower)(nil),                    // 225: holdfast.v1.Follower
+	(Severity)(0),                       // 226: holdfast.v1.Severity
+	(*Cluster)(nil),                     // 227: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 228: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 229: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 230: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 231: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 232: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 233: holdfast.v1.Limits
+	(SignalState)(0),                    // 234: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 235: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 236: holdfast.v1.Configuration
+	(*Event)(nil),                       // 237: holdfast.v1.Event
+	(*Rejection)(nil),                   // 238: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 239: holdfast.v1.Decision
+	(*Node)(nil),                        // 240: holdfast.v1.Node
+	(*User)(nil),                        // 241: holdfast.v1.User
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
-	11,  // 0: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
-	4,   // 1: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
-	1,   // 2: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
-	2,   // 3: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
-	215, // 4: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
-	2,   // 5: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
-	13,  // 6: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
-	14,  // 7: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
-	2,   // 8: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
-	216, // 9: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
-	216, // 10: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
-	216, // 11: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
-	216, // 12: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
-	216, // 13: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
-	217, // 14: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
-	218, // 15: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
-	219, // 16: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
-	220, // 17: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
-	17,  // 18: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
-	3,   // 19: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
-	218, // 20: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
-	13,  // 21: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
-	6,   // 22: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
-	3,   // 23: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
-	6,   // 24: holdfast.v1.InstanceInfo.package_state:type_name -> holdfast.v1.PackageState
-	3,   // 25: holdfast.v1.GroupInfo.state:type_name -> holdfast.v1.GroupState
-	19,  // 26: holdfast.v1.GroupInfo.nodes:type_name -> holdfast.v1.GroupOnNodeInfo
-	5,   // 27: holdfast.v1.GroupInfo.kind:type_name -> holdfast.v1.GroupKind
-	20,  // 28: holdfast.v1.GroupInfo.instances:type_name -> holdfast.v1.InstanceInfo
-	13,  // 29: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
-	6,   // 30: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
-	22,  // 31: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
-	221, // 32: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
-	222, // 33: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
-	217, // 34: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
-	223, // 35: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
-	12,  // 36: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
-	0,   // 37: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
-	15,  // 38: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
-	21,  // 39: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
-	23,  // 40: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
-	24,  // 41: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
-	224, // 42: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
-	12,  // 43: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	225, // 44: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	226, // 45: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	216, // 46: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	216, // 47: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	216, // 48: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	216, // 49: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
-	29,  // 50: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	216, // 51: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	216, // 52: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	216, // 53: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	216, // 54: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	216, // 55: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	227, // 56: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	216, // 57: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
-	134, // 58: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
-	11,  // 59: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
-	12,  // 60: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
-	15,  // 61: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
-	12,  // 62: holdfast.v1.ShowNodeResponse.source:type_name -> holdfast.v1.Source
-	15,  // 63: holdfast.v1.ShowNodeResponse.node:type_name -> holdfast.v1.NodeInfo
-	16,  // 64: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
-	36,  // 65: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
-	19,  // 66: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	216, // 67: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	224, // 68: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 69: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 70: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	211, // 71: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	216, // 72: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	216, // 73: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
-	12,  // 74: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
-	16,  // 75: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
-	51,  // 76: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
-	2,   // 77: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	228, // 78: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	216, // 79: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	216, // 80: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	212, // 81: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
-	12,  // 82: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
-	52,  // 83: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	228, // 84: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	227, // 85: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	24,  // 86: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
-	56,  // 87: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	213, // 88: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
-	55,  // 89: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	228, // 90: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	214, // 91: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	228, // 92: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	228, // 93: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	228, // 94: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	216, // 95: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
-	12,  // 96: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
-	21,  // 97: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
-	12,  // 98: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
-	21,  // 99: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	229, // 100: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
-	18,  // 101: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	224, // 102: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 103: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 104: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 105: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	216, // 106: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
-	12,  // 107: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
-	99,  // 108: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
-	14,  // 109: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
-	12,  // 110: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
-	102, // 111: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
-	21,  // 112: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	230, // 113: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	216, // 114: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
-	12,  // 115: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
-	105, // 116: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
-	7,   // 117: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
-	12,  // 118: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
-	18,  // 119: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	12,  // 120: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
-	18,  // 121: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	231, // 122: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	224, // 123: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 124: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 125: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
-	12,  // 126: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
-	124, // 127: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
-	125, // 128: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	232, // 129: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	216, // 130: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	232, // 131: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	216, // 132: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
-	12,  // 133: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	233, // 134: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
-	12,  // 135: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	233, // 136: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	231, // 137: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
-	8,   // 138: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	234, // 139: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
-	134, // 140: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
-	11,  // 141: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
-	12,  // 142: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	234, // 143: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
-	234, // 144: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
-	12,  // 145: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
-	134, // 146: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
-	11,  // 147: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	223, // 148: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
-	12,  // 149: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	235, // 150: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
-	143, // 151: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	141, // 152: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	235, // 153: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
-	143, // 154: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	12,  // 155: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	236, // 156: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	237, // 157: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
-	13,  // 158: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
-	12,  // 159: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
-	150, // 160: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	235, // 161: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	237, // 162: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	217, // 163: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	218, // 164: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
-	13,  // 165: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
-	12,  // 166: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
-	153, // 167: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
-	153, // 168: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
-	153, // 169: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
-	13,  // 170: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
-	14,  // 171: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	235, // 172: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
-	12,  // 173: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	235, // 174: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	237, // 175: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	235, // 176: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	235, // 177: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
-	157, // 178: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
-	163, // 179: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
-	164, // 180: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
-	164, // 181: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
-	164, // 182: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
-	165, // 183: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
-	161, // 184: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
-	162, // 185: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
-	164, // 186: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
-	135, // 187: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
-	158, // 188: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
-	159, // 189: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
-	164, // 190: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
-	160, // 191: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
-	45,  // 192: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
-	164, // 193: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
-	12,  // 194: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
-	167, // 195: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
-	168, // 196: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
-	237, // 197: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
-	168, // 198: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
-	12,  // 199: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	224, // 200: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
-	12,  // 201: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	224, // 202: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 203: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	238, // 204: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	238, // 205: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	216, // 206: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
-	12,  // 207: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
-	181, // 208: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
-	12,  // 209: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
-	188, // 210: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
-	188, // 211: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
-	189, // 212: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
-	9,   // 213: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	197, // 214: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
-	12,  // 215: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
-	12,  // 216: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
-	12,  // 217: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	239, // 218: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	239, // 219: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	239, // 220: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
-	12,  // 221: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	239, // 222: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
-	25,  // 223: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
-	27,  // 224: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
-	30,  // 225: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	186, // 226: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	190, // 227: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	194, // 228: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	192, // 229: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	196, // 230: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	199, // 231: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	201, // 232: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	203, // 233: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	205, // 234: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	207, // 235: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	209, // 236: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
-	32,  // 237: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
-	34,  // 238: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
-	37,  // 239: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
-	39,  // 240: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
-	41,  // 241: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
-	43,  // 242: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
-	45,  // 243: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
-	47,  // 244: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	175, // 245: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	177, // 246: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	179, // 247: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	182, // 248: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	184, // 249: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
-	49,  // 250: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
-	53,  // 251: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
-	57,  // 252: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
-	61,  // 253: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
-	59,  // 254: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
-	63,  // 255: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
-	65,  // 256: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
-	67,  // 257: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
-	69,  // 258: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
-	71,  // 259: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
-	73,  // 260: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
-	75,  // 261: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	77,  // 262: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
-	79,  // 263: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	81,  // 264: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	83,  // 265: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	85,  // 266: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	87,  // 267: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	89,  // 268: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	91,  // 269: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	93,  // 270: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	95,  // 271: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	97,  // 272: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	100, // 273: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	103, // 274: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	106, // 275: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	108, // 276: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	110, // 277: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	112, // 278: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	114, // 279: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	116, // 280: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	118, // 281: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	120, // 282: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	122, // 283: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	126, // 284: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	128, // 285: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	130, // 286: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	132, // 287: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	135, // 288: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	137, // 289: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	139, // 290: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	141, // 291: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	144, // 292: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	146, // 293: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	148, // 294: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	151, // 295: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	154, // 296: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	156, // 297: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	169, // 298: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	171, // 299: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	173, // 300: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	26,  // 301: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	28,  // 302: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	31,  // 303: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	187, // 304: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	191, // 305: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	195, // 306: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	193, // 307: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	198, // 308: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	200, // 309: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	202, // 310: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	204, // 311: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	206, // 312: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	208, // 313: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	210, // 314: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	33,  // 315: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	35,  // 316: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	38,  // 317: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	40,  // 318: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	42,  // 319: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	44,  // 320: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	46,  // 321: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	48,  // 322: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	176, // 323: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	178, // 324: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	180, // 325: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	183, // 326: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	185, // 327: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	50,  // 328: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	54,  // 329: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	58,  // 330: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	62,  // 331: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	60,  // 332: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	64,  // 333: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	66,  // 334: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	68,  // 335: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	70,  // 336: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	72,  // 337: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	74,  // 338: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	76,  // 339: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	78,  // 340: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
-	80,  // 341: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	82,  // 342: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	84,  // 343: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	86,  // 344: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	88,  // 345: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	90,  // 346: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	92,  // 347: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	94,  // 348: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	96,  // 349: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	98,  // 350: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	101, // 351: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	104, // 352: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	107, // 353: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	109, // 354: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	111, // 355: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	113, // 356: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	115, // 357: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	117, // 358: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	119, // 359: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	121, // 360: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	123, // 361: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	127, // 362: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	129, // 363: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	131, // 364: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	133, // 365: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	136, // 366: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	138, // 367: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	140, // 368: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	142, // 369: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	145, // 370: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	147, // 371: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	149, // 372: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	152, // 373: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	155, // 374: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	166, // 375: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	170, // 376: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	172, // 377: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	174, // 378: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	301, // [301:379] is the sub-list for method output_type
-	223, // [223:301] is the sub-list for method input_type
-	223, // [223:223] is the sub-list for extension type_name
-	223, // [223:223] is the sub-list for extension extendee
-	0,   // [0:223] is the sub-list for field type_name
+	217, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
+	13,  // 1: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
+	4,   // 2: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
+	1,   // 3: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
+	2,   // 4: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
+	218, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
+	2,   // 6: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
+	15,  // 7: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
+	16,  // 8: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
+	2,   // 9: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
+	219, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
+	219, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
+	219, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
+	219, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
+	219, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
+	220, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
+	221, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
+	222, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
+	223, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
+	19,  // 19: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
+	3,   // 20: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
+	221, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
+	15,  // 22: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
+	6,   // 23: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
+	3,   // 24: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
+	6,   // 25: holdfast.v1.InstanceInfo.package_state:type_name -> holdfast.v1.PackageState
+	3,   // 26: holdfast.v1.GroupInfo.state:type_name -> holdfast.v1.GroupState
+	21,  // 27: holdfast.v1.GroupInfo.nodes:type_name -> holdfast.v1.GroupOnNodeInfo
+	5,   // 28: holdfast.v1.GroupInfo.kind:type_name -> holdfast.v1.GroupKind
+	22,  // 29: holdfast.v1.GroupInfo.instances:type_name -> holdfast.v1.InstanceInfo
+	15,  // 30: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
+	6,   // 31: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
+	24,  // 32: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
+	224, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
+	225, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
+	220, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
+	226, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
+	14,  // 37: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
+	0,   // 38: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
+	17,  // 39: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
+	23,  // 40: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
+	25,  // 41: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
+	26,  // 42: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
+	217, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
+	14,  // 44: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
+	227, // 45: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	228, // 46: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	219, // 47: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	219, // 48: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	219, // 49: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	219, // 50: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	31,  // 51: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
+	219, // 52: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	219, // 53: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	219, // 54: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	219, // 55: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	219, // 56: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	229, // 57: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	219, // 58: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	136, // 59: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
+	13,  // 60: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
+	14,  // 61: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
+	17,  // 62: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
+	14,  // 63: holdfast.v1.ShowNodeResponse.source:type_name -> holdfast.v1.Source
+	17,  // 64: holdfast.v1.ShowNodeResponse.node:type_name -> holdfast.v1.NodeInfo
+	18,  // 65: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
+	38,  // 66: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
+	21,  // 67: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
+	219, // 68: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	217, // 69: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 70: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 71: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	213, // 72: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	219, // 73: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	219, // 74: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	14,  // 75: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
+	18,  // 76: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
+	53,  // 77: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
+	2,   // 78: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
+	230, // 79: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	219, // 80: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	219, // 81: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	214, // 82: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	14,  // 83: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
+	54,  // 84: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
+	230, // 85: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	229, // 86: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	26,  // 87: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
+	58,  // 88: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
+	215, // 89: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	57,  // 90: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
+	230, // 91: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	216, // 92: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	230, // 93: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	230, // 94: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	230, // 95: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	219, // 96: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	14,  // 97: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
+	23,  // 98: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
+	14,  // 99: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
+	23,  // 100: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
+	231, // 101: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	20,  // 102: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
+	217, // 103: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 104: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 105: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 106: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	219, // 107: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	14,  // 108: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
+	101, // 109: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
+	16,  // 110: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
+	14,  // 111: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
+	104, // 112: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
+	23,  // 113: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
+	232, // 114: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	219, // 115: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	14,  // 116: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
+	107, // 117: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
+	7,   // 118: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
+	14,  // 119: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
+	20,  // 120: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
+	14,  // 121: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
+	20,  // 122: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
+	233, // 123: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	217, // 124: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 125: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 126: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	14,  // 127: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
+	126, // 128: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
+	127, // 129: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
+	234, // 130: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	219, // 131: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	234, // 132: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	219, // 133: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	14,  // 134: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
+	235, // 135: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	14,  // 136: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
+	235, // 137: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	233, // 138: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	8,   // 139: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
+	236, // 140: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	136, // 141: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
+	13,  // 142: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
+	14,  // 143: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
+	236, // 144: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	236, // 145: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	14,  // 146: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
+	136, // 147: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
+	13,  // 148: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
+	226, // 149: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	14,  // 150: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
+	237, // 151: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	145, // 152: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	143, // 153: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
+	237, // 154: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	145, // 155: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	14,  // 156: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
+	238, // 157: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	239, // 158: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	15,  // 159: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
+	14,  // 160: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
+	152, // 161: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
+	237, // 162: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	239, // 163: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	220, // 164: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	221, // 165: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	15,  // 166: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
+	14,  // 167: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
+	155, // 168: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
+	155, // 169: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
+	155, // 170: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
+	15,  // 171: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
+	16,  // 172: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
+	237, // 173: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	14,  // 174: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
+	237, // 175: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	239, // 176: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	237, // 177: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	237, // 178: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	159, // 179: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
+	165, // 180: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
+	166, // 181: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
+	166, // 182: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
+	166, // 183: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
+	167, // 184: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
+	163, // 185: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
+	164, // 186: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
+	166, // 187: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
+	137, // 188: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
+	160, // 189: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
+	161, // 190: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
+	166, // 191: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
+	162, // 192: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
+	47,  // 193: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
+	166, // 194: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
+	14,  // 195: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
+	169, // 196: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
+	170, // 197: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
+	239, // 198: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	170, // 199: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
+	14,  // 200: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
+	217, // 201: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	14,  // 202: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
+	217, // 203: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 204: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	240, // 205: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	240, // 206: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	219, // 207: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	14,  // 208: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
+	183, // 209: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
+	14,  // 210: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
+	190, // 211: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
+	190, // 212: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
+	191, // 213: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
+	9,   // 214: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
+	199, // 215: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	14,  // 216: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
+	14,  // 217: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
+	14,  // 218: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
+	241, // 219: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	241, // 220: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	241, // 221: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	14,  // 222: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
+	241, // 223: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	27,  // 224: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
+	29,  // 225: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
+	32,  // 226: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
+	188, // 227: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	192, // 228: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	196, // 229: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	194, // 230: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	198, // 231: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	201, // 232: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	203, // 233: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	205, // 234: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	207, // 235: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	209, // 236: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	211, // 237: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	34,  // 238: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
+	36,  // 239: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
+	39,  // 240: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
+	41,  // 241: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
+	43,  // 242: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
+	45,  // 243: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
+	47,  // 244: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
+	49,  // 245: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
+	177, // 246: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	179, // 247: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	181, // 248: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	184, // 249: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	186, // 250: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	51,  // 251: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
+	55,  // 252: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
+	59,  // 253: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
+	63,  // 254: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
+	61,  // 255: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
+	65,  // 256: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
+	67,  // 257: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
+	69,  // 258: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
+	71,  // 259: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
+	73,  // 260: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
+	75,  // 261: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
+	77,  // 262: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
+	79,  // 263: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	81,  // 264: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	83,  // 265: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	85,  // 266: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	87,  // 267: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	89,  // 268: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	91,  // 269: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	93,  // 270: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	95,  // 271: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	97,  // 272: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	99,  // 273: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	102, // 274: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	105, // 275: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	108, // 276: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	110, // 277: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	112, // 278: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	114, // 279: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	116, // 280: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	118, // 281: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	120, // 282: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	122, // 283: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	124, // 284: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	128, // 285: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	130, // 286: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	132, // 287: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	134, // 288: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	137, // 289: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	139, // 290: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	141, // 291: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	143, // 292: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	146, // 293: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	148, // 294: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	150, // 295: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	153, // 296: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	156, // 297: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	158, // 298: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	171, // 299: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	173, // 300: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	175, // 301: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	10,  // 302: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
+	28,  // 303: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	30,  // 304: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	33,  // 305: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	189, // 306: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	193, // 307: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	197, // 308: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	195, // 309: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	200, // 310: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	202, // 311: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	204, // 312: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	206, // 313: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	208, // 314: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	210, // 315: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	212, // 316: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	35,  // 317: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	37,  // 318: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	40,  // 319: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	42,  // 320: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	44,  // 321: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	46,  // 322: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	48,  // 323: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	50,  // 324: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	178, // 325: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	180, // 326: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	182, // 327: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	185, // 328: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	187, // 329: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	52,  // 330: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	56,  // 331: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	60,  // 332: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	64,  // 333: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	62,  // 334: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	66,  // 335: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	68,  // 336: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	70,  // 337: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	72,  // 338: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	74,  // 339: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	76,  // 340: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	78,  // 341: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	80,  // 342: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	82,  // 343: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	84,  // 344: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	86,  // 345: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	88,  // 346: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	90,  // 347: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	92,  // 348: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	94,  // 349: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	96,  // 350: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	98,  // 351: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	100, // 352: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	103, // 353: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	106, // 354: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	109, // 355: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	111, // 356: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	113, // 357: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	115, // 358: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	117, // 359: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	119, // 360: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	121, // 361: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	123, // 362: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	125, // 363: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	129, // 364: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	131, // 365: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	133, // 366: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	135, // 367: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	138, // 368: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	140, // 369: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	142, // 370: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	144, // 371: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	147, // 372: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	149, // 373: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	151, // 374: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	154, // 375: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	157, // 376: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	168, // 377: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	172, // 378: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	174, // 379: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	176, // 380: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	11,  // 381: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
+	303, // [303:382] is the sub-list for method output_type
+	224, // [224:303] is the sub-list for method input_type
+	224, // [224:224] is the sub-list for extension type_name
+	224, // [224:224] is the sub-list for extension extendee
+	0,   // [0:224] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_services_proto_init() }
@@ -15096,14 +15198,14 @@ func file_api_holdfast_v1_services_proto_init() {
 	}
 	file_api_holdfast_v1_groups_proto_init()
 	file_api_holdfast_v1_objects_proto_init()
-	file_api_holdfast_v1_services_proto_msgTypes[7].OneofWrappers = []any{}
 	file_api_holdfast_v1_services_proto_msgTypes[9].OneofWrappers = []any{}
-	file_api_holdfast_v1_services_proto_msgTypes[20].OneofWrappers = []any{}
-	file_api_holdfast_v1_services_proto_msgTypes[45].OneofWrappers = []any{
+	file_api_holdfast_v1_services_proto_msgTypes[11].OneofWrappers = []any{}
+	file_api_holdfast_v1_services_proto_msgTypes[22].OneofWrappers = []any{}
+	file_api_holdfast_v1_services_proto_msgTypes[47].OneofWrappers = []any{
 		(*PointSpec_ArbiterToken)(nil),
 		(*PointSpec_LockDisk)(nil),
 	}
-	file_api_holdfast_v1_services_proto_msgTypes[147].OneofWrappers = []any{
+	file_api_holdfast_v1_services_proto_msgTypes[149].OneofWrappers = []any{
 		(*SimulateStep_FailNodes)(nil),
 		(*SimulateStep_Online)(nil),
 		(*SimulateStep_Offline)(nil),
@@ -15128,7 +15230,7 @@ func file_api_holdfast_v1_services_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_services_proto_rawDesc), len(file_api_holdfast_v1_services_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   205,
+			NumMessages:   207,
 			NumExtensions: 0,
 			NumServices:   14,
 		},

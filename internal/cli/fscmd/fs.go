@@ -56,7 +56,9 @@ func (r *run) find(ctx context.Context, name string) error {
 	var names []string
 	var found []*v1.ClusterFS
 	for _, fs := range all.GetFileSystems() {
-		at := func(m *v1.ClusterFSMount) bool { return m.GetMountPoint() == filepath.Clean(name) }
+		at := func(m *v1.ClusterFSMount) bool {
+			return slices.Contains([]string{m.GetMountPoint(), m.GetNextMountPoint()}, filepath.Clean(name))
+		}
 		if fs.GetVolume() == name || slices.ContainsFunc(fs.GetMounts(), at) {
 			found = append(found, fs)
 		}

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 func mount(a *kit.App) *cobra.Command {
@@ -75,14 +76,16 @@ func (r run) configure(ctx context.Context, only []string, options string, setsO
 			changed = append(changed, g)
 		}
 		addNodes(g, []string{m.GetNode()})
-		if !setsOptions || options == m.GetOptions() && m.GetState() != "" {
+		resource := kit.ByName(g.GetResources(), m.GetResource())
+		configured := state.Attributes(resource, nil, m.GetNode())["MountOpt"] // a mount keeps those of its start
+		if !setsOptions || options == m.GetOptions() && options == configured && m.GetState() != "" {
 			continue
 		}
-		if m.GetSession() != 0 {
+		if m.GetSession() != 0 && options != m.GetOptions() {
 			return conflict("%s mounts %s with other options", m.GetNode(), r.fs.GetVolume()).
 				Then(fmt.Sprintf("unmount it there first: holdfast fs unmount %s --nodes %s", r.fs.GetVolume(), m.Node))
 		}
-		setOptions(kit.ByName(g.GetResources(), m.GetResource()), m.GetNode(), cmp.Or(options, "rw"))
+		setOptions(resource, m.GetNode(), cmp.Or(options, "rw"))
 	}
 	change := &v1.ApplyRequest{Documents: &v1.Configuration{Groups: changed}, BaseRevision: config.GetRevision()}
 	_, err = kit.Call(ctx, r.cluster, r.cluster.Config.Apply, change)
@@ -124,71 +127,30 @@ func (r run) mount(ctx context.Context, only []string) error {
 	return r.show(ctx)
 }
 
-func unmount(a *kit.App) *cobra.Command {
-	var only []string
-	c := &cobra.Command{
-		Use: "unmount FS", Aliases: []string{"umount"}, Short: "Unmount a file system until you mount it again",
-		Long: `Unmount a file system until you mount it again. All writes become durable first.
-The command ends the programs that still use it. It refuses while groups that depend on it are online.`,
-		Args: kit.Args(1, 1),
-	}
-	c.Flags().StringSliceVar(&only, "nodes", nil, "only on these nodes")
-	a.NamesFlag(c, "nodes", kit.NodeNames)
-	return withFS(a, c, func(ctx context.Context, r run, _ []string) error {
-		if unknown := r.unknown(only); len(unknown) > 0 {
-			return kit.Usage("%s is not a node of %s", unknown[0], r.fs.GetVolume())
-		}
-		where := "all nodes"
-		if len(only) > 0 {
-			where = strings.Join(only, ", ")
-		}
-		if err := r.unmount(ctx, only); err != nil {
-			return err
-		}
-		return r.Did(r.fs.GetVolume(), fmt.Sprintf("%s is unmounted on %s", r.fs.GetVolume(), where))
-	})
-}
-
-// unmount on the chosen nodes. It takes the whole group offline, unless that has other file systems too.
-func (r run) unmount(ctx context.Context, only []string) error {
-	all, err := kit.Call(ctx, r.cluster, r.cluster.ClusterFS.List, &v1.ListClusterFSRequest{})
-	if err != nil {
-		return err
-	}
-	hasOthers := map[string]bool{}
-	for _, fs := range all.GetFileSystems() {
-		for _, m := range fs.GetMounts() {
-			if fs.GetVolume() != r.fs.GetVolume() {
-				hasOthers[m.GetGroup()] = true
-			}
-		}
-	}
-	return r.onEach(ctx, only, "unmounted", func(m *v1.ClusterFSMount) (*v1.Operation, error) {
-		if hasOthers[m.GetGroup()] {
-			offline := &v1.OfflineResourceRequest{Resource: m.GetResource(), Node: m.GetNode()}
-			answer, err := kit.Call(ctx, r.cluster, r.cluster.Resources.Offline, offline)
-			return answer.GetOperation(), err
-		}
-		offline := &v1.OfflineGroupRequest{Group: m.GetGroup(), Node: m.GetNode()}
-		answer, err := kit.Call(ctx, r.cluster, r.cluster.Groups.Offline, offline)
-		return answer.GetOperation(), err
-	})
-}
-
-// onEach carries out an operation for each chosen mount, the server's last. It goes on after a failure.
-func (r run) onEach(ctx context.Context, only []string, done string,
-	begin func(*v1.ClusterFSMount) (*v1.Operation, error),
-) error {
+// inTurn returns the chosen mounts, the server's last.
+func (r run) inTurn(only []string) []*v1.ClusterFSMount {
 	mounts := r.chosen(only)
 	if i := slices.IndexFunc(mounts, func(m *v1.ClusterFSMount) bool { return m.Node == r.fs.Server }); i >= 0 {
 		mounts = append(slices.Concat(mounts[:i], mounts[i+1:]), mounts[i])
 	}
+	return mounts
+}
+
+// isLeftOut says whether a node is away, and nobody has named it.
+func isLeftOut(m *v1.ClusterFSMount, only []string) bool {
+	return m.GetState() == "away" && len(only) == 0
+}
+
+// onEach carries out an operation for each chosen mount in turn. It goes on after a failure.
+func (r run) onEach(ctx context.Context, only []string, done string,
+	begin func(*v1.ClusterFSMount) (*v1.Operation, error),
+) error {
 	failure := &kit.Failure{Code: errcode.Failed, Next: "see holdfast fs show " + r.fs.GetVolume()}
 	progress := &kit.Progress{A: r.App}
 	defer progress.End()
 	var failed []string
-	for _, m := range mounts {
-		if m.GetState() == "away" && len(only) == 0 {
+	for _, m := range r.inTurn(only) {
+		if isLeftOut(m, only) {
 			fmt.Fprintf(r.Err, "%s is away, and is left out.\n", m.GetNode())
 			continue
 		}

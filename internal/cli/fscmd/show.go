@@ -39,11 +39,22 @@ func writeList(w io.Writer, all []*v1.ClusterFS) {
 	rows := [][]string{{"VOLUME", "MOUNT POINT", "STATE", "SERVER", "MOUNTED ON"}}
 	for _, fs := range all {
 		rows = append(rows, []string{
-			fs.GetVolume(), fs.GetMounts()[0].GetMountPoint(), stateOf(fs), fs.GetServer(),
+			fs.GetVolume(), strings.Join(pointsOf(fs), " "), stateOf(fs), fs.GetServer(),
 			strings.Join(nodes(fs, (*v1.ClusterFSMount).GetMounted), " "),
 		})
 	}
 	kit.Table(w, rows...)
+}
+
+// pointsOf returns where a file system is mounted; if nowhere, where it would be.
+func pointsOf(fs *v1.ClusterFS) (points []string) {
+	anywhere := slices.ContainsFunc(fs.GetMounts(), (*v1.ClusterFSMount).GetMounted)
+	for _, m := range fs.GetMounts() {
+		if m.GetMounted() == anywhere && !slices.Contains(points, m.GetMountPoint()) {
+			points = append(points, m.GetMountPoint())
+		}
+	}
+	return points
 }
 
 func stateOf(fs *v1.ClusterFS) string {
@@ -138,6 +149,9 @@ func writeDetails(w io.Writer, d *v1.ClusterFSDetails) {
 		state, note := m.GetState(), m.GetMessage()
 		if state == "offline" {
 			note = ""
+		}
+		if next := m.GetNextMountPoint(); next != "" && note == "" {
+			note = "the next mount is at " + next
 		}
 		rows = append(rows, []string{m.GetNode(), m.GetMountPoint(), m.GetOptions(), state, m.GetGroup(), note})
 	}

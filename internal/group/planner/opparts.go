@@ -47,22 +47,31 @@ func (w *work) release() {
 	w.book.Operation, w.book.Outcome, w.book.OutcomeFailed = 0, "", false
 }
 
+// refuseWhileBusy names another operation that is in the way; empty: none is. An offline supersedes all others.
+func (gr *group) refuseWhileBusy(op *v1.Operation, concerned []*work) string {
+	busy := slices.IndexFunc(concerned, func(w *work) bool { return w.book.GetOperation() != 0 })
+	if busy < 0 || op.GetKind() == opOffline {
+		return ""
+	}
+	id := concerned[busy].book.GetOperation()
+	what, out := "operation on "+gr.g.GetName(), "take the group offline with holdfast group offline "
+	for _, other := range gr.ops[gr.g.GetName()] {
+		if other.GetId() != id {
+			continue
+		}
+		if what = gr.describe(other); other.GetKind() == opOffline {
+			out = "abandon it with holdfast group flush "
+		}
+	}
+	return fmt.Sprintf("operation %d (%s) is being carried out: wait until it has ended, or %s%s", id, what, out,
+		gr.g.GetName())
+}
+
 // takeOperation begins an operation, or refuses it.
 func (gr *group) takeOperation(op *v1.Operation) {
 	concerned := gr.concerned(op)
-	busy := slices.IndexFunc(concerned, func(w *work) bool { return w.book.GetOperation() != 0 })
-	if busy >= 0 && op.GetKind() != opOffline {
-		id := concerned[busy].book.GetOperation()
-		what, out := "operation on "+gr.g.GetName(), "take the group offline with holdfast group offline "
-		for _, other := range gr.ops[gr.g.GetName()] {
-			if other.GetId() != id {
-				continue
-			}
-			if what = gr.describe(other); other.GetKind() == opOffline {
-				out = "abandon it with holdfast group flush "
-			}
-		}
-		gr.endOperation(op, failed, fmt.Sprintf("operation %d (%s) is being carried out: wait until it has ended, or %s%s", id, what, out, gr.g.GetName()))
+	if why := gr.refuseWhileBusy(op, concerned); why != "" {
+		gr.endOperation(op, failed, why)
 		return
 	}
 	var ready, refused []*work

@@ -193,14 +193,15 @@ var permissions = map[string]permission{
 
 	"MapService/Show": {guest, cluster},
 
-	"ExplainService/Group":     {guest, group},
-	"ExplainService/Resource":  {guest, group},
-	"ExplainService/Node":      {guest, someone},
-	"ExplainService/Event":     {guest, someone},
-	"SimulateService/Simulate": {guest, someone},
-	"OperationService/List":    {guest, someone},
-	"OperationService/Get":     {guest, someone},
-	"OperationService/Watch":   {guest, someone},
+	"ExplainService/Group":      {guest, group},
+	"ExplainService/Resource":   {guest, group},
+	"ExplainService/Node":       {guest, someone},
+	"ExplainService/Event":      {guest, someone},
+	"SimulateService/Simulate":  {guest, someone},
+	"OperationService/List":     {guest, someone},
+	"OperationService/Get":      {guest, someone},
+	"OperationService/Rehearse": {guest, cluster},
+	"OperationService/Watch":    {guest, someone},
 }
 
 func procedureName(spec connect.Spec) string {

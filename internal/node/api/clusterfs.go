@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"maps"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -59,14 +58,48 @@ func (l *look) clusterFileSystems() (list []*v1.ClusterFS) {
 	return list
 }
 
+// attributesOn returns those of a resource on a node. One that runs keeps those with which it was started.
+func (l *look) attributesOn(g *v1.Group, r *v1.Resource, node string) (configured, inForce map[string]string) {
+	configured = state.Attributes(r, nil, node)
+	started := l.GetGroupStatus()[g.GetName()].GetNodes()[node].GetResources()[r.GetName()].GetAttributes()
+	if len(started) == 0 || state.MemberOf(l.State, node) == nil {
+		return configured, configured
+	}
+	return configured, started
+}
+
+// fileSystemVolumes are those that cluster file systems use, or will use at their next mount. They are sorted.
+func (l *look) fileSystemVolumes() []string {
+	volumes := map[string]bool{}
+	note := func(attributes map[string]string) {
+		if volume, ok := clusterfs.VolumeOf(attributes["BlockDevice"]); ok {
+			volumes[volume] = true
+		}
+	}
+	for _, g := range l.GetGroups() {
+		for _, r := range g.GetResources() {
+			if r.GetType() != clusterfs.MountType && r.GetType() != state.GFS2MountType {
+				continue
+			}
+			for _, node := range g.GetSystemList() {
+				configured, inForce := l.attributesOn(g, r, node)
+				note(configured)
+				note(inForce)
+			}
+		}
+	}
+	return state.SortedKeys(volumes)
+}
+
 func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume string, _ *v1.ClusterFSMount) {
-	attributes := map[string]string{}
-	maps.Copy(attributes, r.GetAttributes())
-	maps.Copy(attributes, r.GetNodeAttributes()[node].GetValues())
+	configured, attributes := l.attributesOn(g, r, node)
 	volume, _ = clusterfs.VolumeOf(attributes["BlockDevice"])
 	mount := &v1.ClusterFSMount{
 		Node: node, MountPoint: attributes["MountPoint"], Options: attributes["MountOpt"], Group: g.GetName(),
 		Resource: r.GetName(), Session: state.SessionOf(l.GetMounted()[volume], node).GetId(), State: "away",
+	}
+	if next := configured["MountPoint"]; next != mount.MountPoint {
+		mount.NextMountPoint = next
 	}
 	if r.GetType() == state.GFS2MountType {
 		volume, mount.Session = l.gfs2Session(attributes["BlockDevice"], node)

@@ -66,6 +66,7 @@ func (s *monitorServer) expect(ctx context.Context, v *v1.ClusterView, within ti
 func (l *look) clusterView() *v1.ClusterView {
 	v := &v1.ClusterView{Epoch: l.GetView().GetEpoch(), Cluster: l.GetCluster().GetUuid(), Node: l.local.Node, Lease: l.local.Lease.Held, Stopping: l.local.Lease.Stopping}
 	v.Protocol = l.GetProtocol()
+	v.FileSystems = l.fileSystemVolumes()
 	for _, r := range l.GetDiskGroups() {
 		v.Records += r.GetVersion()
 	}

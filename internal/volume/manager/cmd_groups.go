@@ -161,6 +161,9 @@ func (m *Manager) rename(ctx context.Context, g *group, name string) error {
 	if _, err := m.group(name); err == nil {
 		return refused("there is a disk group %s already", name)
 	}
+	if err := g.checkNoClusterFS(ctx, g.Config().Volumes...); err != nil {
+		return err
+	}
 	return g.edit(ctx, byCaller(ctx, "dg rename "+name), false, func(next *recordpb.Group) error {
 		for _, x := range next.Volumes {
 			if x.Attached || len(x.Users) > 0 {

@@ -113,6 +113,11 @@ func (s groupService) importFound(
 	case err != nil:
 		return nil, notFound("%v", err)
 	}
+	if shared != nil && q.NewName != "" && q.NewName != shared.Config.Name {
+		if err := s.cluster.checkNoClusterFS(ctx, shared.Config.Name, shared.Config.Volumes); err != nil {
+			return nil, err
+		}
+	}
 	o, err := s.importOptions(ctx, q, found)
 	if err != nil {
 		return nil, err
@@ -221,6 +226,9 @@ func (s groupService) Destroy(
 	defer s.Lock(&s.admin)()
 	g, err := s.group(q.Name)
 	if err != nil {
+		return nil, err
+	}
+	if err := g.checkNoClusterFS(ctx, g.Config().Volumes...); err != nil {
 		return nil, err
 	}
 	defer s.Lock(&g.change)()

@@ -76,6 +76,9 @@ func (s moveService) planTransfer(
 	if t.Cargo, err = source.unload(proto.CloneOf(c), q); err != nil {
 		return nil, nil, err
 	}
+	if err := source.checkNoClusterFS(ctx, t.Cargo.Volumes...); err != nil {
+		return nil, nil, err
+	}
 	shared, _ := s.cluster.sharedGroup(ctx, q.Target) // without clusterd no shared group changes
 	target = s.lookup(q.Target)
 	switch {

@@ -160,6 +160,9 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 	if v.Snapshot != nil {
 		return &v1.DeleteVolumeResponse{}, g.snapshots.delete(ctx, v, q.Force)
 	}
+	if err := g.checkNoClusterFS(ctx, v); err != nil {
+		return nil, err
+	}
 	defer g.reclaimDeleted(ctx, v)
 	_, err = s.change(ctx, q.Volume, "delete", q.Force,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
@@ -299,6 +302,11 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 }
 
 func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.SetVolumeResponse, error) {
+	if g, v, err := s.find(q.Volume); err == nil && q.NewName != nil {
+		if err := g.checkNoClusterFS(ctx, v); err != nil {
+			return nil, err
+		}
+	}
 	info, err := s.change(ctx, q.Volume, "set", false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			if q.NewName != nil {

@@ -37,6 +37,9 @@ func (s snapshotService) Delete(
 	ctx context.Context, q *v1.DeleteSnapshotsRequest,
 ) (*v1.DeleteSnapshotsResponse, error) {
 	err := s.withSnapshots(ctx, q, "delete", func(g *group, list []*recordpb.Volume, why cause) error {
+		if err := g.checkNoClusterFS(ctx, list...); err != nil {
+			return err
+		}
 		defer g.reclaimSnapshots(ctx, g.Config())
 		state := s.observe(ctx, g).state
 		apply := editEach(list, func(next *recordpb.Group, v *recordpb.Volume) error {
@@ -220,6 +223,9 @@ func (s snapshotService) Reattach(
 ) (*v1.ReattachSnapshotsResponse, error) {
 	m := &v1.ReattachSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "reattach", func(g *group, list []*recordpb.Volume, why cause) error {
+		if err := g.checkNoClusterFS(ctx, list...); err != nil {
+			return err
+		}
 		for _, v := range list {
 			m.Sources = append(m.Sources, layout.SourceOf(g.Config(), v).Name)
 		}

@@ -10,7 +10,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
-// deleteExpired snapshots of a schedule. One that is in use waits for a later turn.
+// deleteExpired snapshots of a schedule. One that is in use waits for a later turn. So does a mounted
+// checkpoint, also while its nodes are away.
 func (g *group) deleteExpired(ctx context.Context, r *recordpb.Schedule) error {
 	state := g.m.observe(ctx, g).state
 	stateOf := func(v *recordpb.Volume) string { return g.judgeSnapshot(v, state).State }
@@ -18,6 +19,9 @@ func (g *group) deleteExpired(ctx context.Context, r *recordpb.Schedule) error {
 	g.snapshots.undecided[r.Name] = undecided
 	var faults []error
 	for _, v := range list {
+		if g.Shared() && g.m.cluster.isClusterFS(g.Config().Name, v) {
+			continue
+		}
 		one := []*recordpb.Volume{v}
 		p := snapshotPlan{why: cause{"vold", progress}, apply: editEach(one, deleteSnapshot), evicted: one}
 		faults = append(faults, g.executePlan(ctx, p))

@@ -1,0 +1,43 @@
+package manager
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// The cluster's configuration names the volume of a cluster file system, also while no node mounts it. So that volume
+// must keep its name.
+
+// viewLag is how long a change of the configuration may take to show in this node's view.
+const viewLag = time.Second
+
+// isClusterFS says whether the cluster's configuration mounts a volume of a shared group.
+func (c *cluster) isClusterFS(group string, v *recordpb.Volume) bool {
+	return slices.Contains(c.view.GetFileSystems(), group+"/"+v.Name)
+}
+
+// checkNoClusterFS refuses a command that takes their names from volumes of the group.
+func (g *group) checkNoClusterFS(ctx context.Context, volumes ...*recordpb.Volume) error {
+	if !g.Shared() {
+		return nil
+	}
+	return g.m.cluster.checkNoClusterFS(ctx, g.Config().Name, volumes)
+}
+
+// checkNoClusterFS waits a moment before it refuses: holdfast fs delete has changed the configuration just before.
+func (c *cluster) checkNoClusterFS(ctx context.Context, group string, volumes []*recordpb.Volume) error {
+	find := func() int {
+		return slices.IndexFunc(volumes, func(v *recordpb.Volume) bool { return c.isClusterFS(group, v) })
+	}
+	if find() >= 0 {
+		c.m.Within(ctx, viewLag, func() bool { return find() < 0 })
+	}
+	if i := find(); i >= 0 {
+		return refused("the cluster mounts %s/%s by this name, as a cluster file system: first run "+
+			"holdfast fs delete %[1]s/%[2]s, with --keep-volume if you need the volume", group, volumes[i].Name)
+	}
+	return nil
+}
