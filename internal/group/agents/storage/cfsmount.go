@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +18,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
-	"github.com/holdfast-ha/holdfast/internal/group/agents/systemd"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
@@ -28,32 +25,18 @@ import (
 )
 
 var cfsMountKind = host.Kind{
-	Type: &v1.ResourceType{
-		Name: clusterfs.MountType, Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
+	Type: clusterMountType(&v1.ResourceType{
+		Name: clusterfs.MountType,
 		Description: "This node's mount of a cluster file system: XFS on a volume of a shared disk group, which all " +
 			"nodes read and write at once.",
 		Attributes: []*v1.Attribute{
-			{Name: "MountPoint", Kind: attr.Path, Required: true,
-				Description: "Directory to mount it at. It is made if it does not exist, and must be empty."},
 			{Name: "BlockDevice", Kind: attr.Text, Required: true,
 				Description: "The volume: /dev/holdfast/GROUP/VOLUME. Nothing else may attach it."},
 			{Name: "MountOpt", Kind: attr.Text,
 				Description: "Options, separated by commas: ro, nosuid, nodev, noexec, nosymfollow, sync, dirsync."},
-			{Name: "KillUsers", Kind: attr.Boolean, Default: "true",
-				Description: "Whether the agent ends processes that keep it from being unmounted. A clean always " +
-					"ends them."},
-			{Name: "TermWait", Kind: attr.Duration, Default: "5s",
-				Description: "Time between SIGTERM to those processes and SIGKILL."},
 		},
-		SharedData: true,
-		PrivateIf:  []string{"BlockDevice=" + clusterfs.DeviceDir + "*"},
-		Limits: &v1.Limits{
-			MonitorInterval: attr.Seconds(2), OfflineMonitorInterval: attr.Seconds(10),
-			OnlineTimeout: attr.Seconds(300), OfflineTimeout: attr.Seconds(300),
-			MonitorTimeout: attr.Seconds(30), CleanTimeout: attr.Seconds(60), OnlineWaitLimit: proto.Uint32(0),
-			RestartLimit: proto.Uint32(2),
-		},
-	},
+		Limits: &v1.Limits{CleanTimeout: attr.Seconds(60), RestartLimit: proto.Uint32(2)},
+	}),
 	Notes: "`holdfast fs create` makes it, in a parallel group. Let the groups of applications depend on that group " +
 		"locally. A node mounts each file system once; use bind mounts for further places. When the mount ends, " +
 		"the agent kills all processes that still have a file of it open, since their locks end.",
@@ -65,11 +48,8 @@ var cfsMountKind = host.Kind{
 // cfsType is the file system's type in tables of mounts.
 const cfsType = "fuse." + clusterfs.Subtype
 
-func checkCFSMount(a map[string]string) (errs []error) {
-	if p := a["MountPoint"]; p == "/" || filepath.Clean(p) != p {
-		errs = append(errs, attr.FaultOf("MountPoint",
-			"%q can't be mounted at; write the plain path of a directory", p))
-	}
+func checkCFSMount(a map[string]string) []error {
+	errs := checkClusterMountPoint(a)
 	if _, ok := clusterfs.VolumeOf(a["BlockDevice"]); !ok {
 		errs = append(errs, attr.FaultOf("BlockDevice", "%q is no volume; write %sGROUP/VOLUME", a["BlockDevice"],
 			clusterfs.DeviceDir))
@@ -93,39 +73,18 @@ func cfsFlags(text string) (uintptr, error) {
 
 // cfsMount is a resource of type CFSMount.
 type cfsMount struct {
-	fileSystem
-	volume string
-	dir    mountdir.Dir
+	clusterMount
+	dir mountdir.Dir
 }
 
 func cfsMountOf(p host.Place, a map[string]string) cfsMount {
-	volume, _ := clusterfs.VolumeOf(a["BlockDevice"])
-	m := cfsMount{
-		fileSystem: fileSystem{Place: p, point: a["MountPoint"], device: a["BlockDevice"], fstype: cfsType, a: a},
-		volume:     volume, dir: mountdir.Of(p.Host.RunDir, volume),
-	}
-	m.retries = 5
-	return m
+	m := clusterMountOf(p, cfsType, a)
+	return cfsMount{m, mountdir.Of(p.Host.RunDir, m.volume)}
 }
 
 func runCFSMount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	m := cfsMountOf(h.Place(host.KeyOf(c)), c.Attributes)
-	var err error
-	switch c.Entry {
-	case agent.Monitor:
-		systemd.OrderMount(h, m.point)
-		return m.monitor(ctx, c.Watch)
-	case agent.Online:
-		err = m.online(ctx)
-	case agent.Offline:
-		err = m.offline(ctx, c.Attributes["KillUsers"] != "false", attr.ParseDuration(c.Attributes["TermWait"]))
-	case agent.Clean:
-		err = m.clean(ctx)
-	}
-	if err != nil {
-		return host.Failed(err)
-	}
-	return agent.Result{}
+	return m.run(ctx, c, m)
 }
 
 func drillCFSMount(_ context.Context, a map[string]string, d *host.Findings) {
@@ -150,25 +109,7 @@ func (m cfsMount) checkNode() error {
 	if err != nil {
 		return err
 	}
-	if len(f.stack) > 0 {
-		return fmt.Errorf("%s is mounted at %s", f.stack[len(f.stack)-1].Source, m.point)
-	}
-	if real, err := filepath.EvalSymlinks(m.point); err == nil && real != m.point {
-		return fmt.Errorf("%s leads to %s: mount it there", m.point, real)
-	}
-	dir, err := os.Open(m.point)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	defer dir.Close()
-	if names, err := dir.Readdirnames(1); len(names) > 0 {
-		return fmt.Errorf("%s is not empty, and the mount would hide %q: move its files away", m.point, names[0])
-	} else if !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%s is no directory", m.point)
-	}
-	return nil
+	return m.checkPoint(f)
 }
 
 // ordered says whether this resource has begun the node's mount, and has not ended it.
@@ -209,20 +150,12 @@ func (m cfsMount) online(ctx context.Context) error {
 	if err == nil {
 		err = m.awaitMount(ctx)
 	}
-	if err != nil && m.Host.Context().Err() == nil {
-		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*host.KillTime)
-		defer cancel()
-		return errors.Join(err, m.clean(undo))
-	}
-	return err
+	return m.undoIfFailed(ctx, err, m.clean)
 }
 
 // prepareVolume checks that the volume exists, and that this node does not hold it from before.
 func (m cfsMount) prepareVolume(ctx context.Context) error {
-	if err := WithVold(ctx, m.Host); err != nil {
-		return err
-	}
-	if err := awaitView(ctx, m.Host); err != nil {
+	if err := m.awaitVold(ctx); err != nil {
 		return err
 	}
 	group, name, _ := strings.Cut(m.volume, "/")
@@ -244,7 +177,7 @@ func (m cfsMount) prepareVolume(ctx context.Context) error {
 }
 
 func (m cfsMount) releaseVolume(ctx context.Context) error {
-	if !slices.Contains(VolumeManager(m.Host).users(ctx, m.volume), m.Host.Node) {
+	if !m.hasVolume(ctx) {
 		return nil
 	}
 	return Detach(ctx, m.Host, m.volume, false)
@@ -272,21 +205,9 @@ func (m cfsMount) whyEnded() string {
 }
 
 func (m cfsMount) monitor(ctx context.Context, watch bool) agent.Result {
-	begun := -1
-	if watch {
-		begun = mountWatches.Of(m.Host).begin()
-	} else {
-		mountWatches.Of(m.Host).forget(m.Key())
-	}
-	f, err := m.look()
+	f, err := m.lookAndWatch(watch)
 	if err != nil {
 		return host.Failed(err)
-	}
-	if watch {
-		mountWatches.Of(m.Host).set(m.Key(), m.point, f.stack, begun)
-	}
-	faulted := func(why string) agent.Result {
-		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: why}
 	}
 	if !m.ordered() && f.own < 0 {
 		m.endStraySession(ctx)
@@ -298,16 +219,16 @@ func (m cfsMount) monitor(ctx context.Context, watch bool) agent.Result {
 	record := m.record(ctx)
 	switch ending := state.SessionOf(record, m.Host.Node).GetEnding(); {
 	case ending != "":
-		return faulted(ending)
+		return faultedMount(ending)
 	case m.dir.Noted(mountdir.Ended) != "":
-		return faulted(m.whyEnded())
+		return faultedMount(m.whyEnded())
 	case f.own < 0:
-		return faulted("somebody has unmounted " + m.point)
+		return faultedMount("somebody has unmounted " + m.point)
 	case !fuse.Connected(f.stack[f.own].Device()):
-		return faulted(m.whyEnded())
+		return faultedMount(m.whyEnded())
 	}
 	if err := m.tendKeeper(ctx); err != nil {
-		return faulted(err.Error())
+		return faultedMount(err.Error())
 	}
 	m.Watch(watch, []host.Process{m.Record().Main})
 	r := host.Found(true, false, "")

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard"
@@ -20,39 +19,25 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/dlm"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
-	"github.com/holdfast-ha/holdfast/internal/group/agents/systemd"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
 var gfs2MountKind = host.Kind{
-	Type: &v1.ResourceType{
-		Name: state.GFS2MountType, Operations: v1.Operations_OPERATIONS_ON_OFF, Bundled: true,
+	Type: clusterMountType(&v1.ResourceType{
+		Name: state.GFS2MountType,
 		Description: "This node's mount of a GFS2 file system, on a volume of a shared disk group or on a disk that " +
 			"all nodes reach. Holdfast controls the kernel's lock manager, in place of corosync and dlm_controld.",
 		Attributes: []*v1.Attribute{
-			{Name: "MountPoint", Kind: attr.Path, Required: true,
-				Description: "Directory to mount it at. It is made if it does not exist, and must be empty."},
 			{Name: "BlockDevice", Kind: attr.Path, Required: true,
 				Description: "A volume, /dev/holdfast/GROUP/VOLUME, or a disk that has this path on all nodes."},
 			{Name: "MountOpt", Kind: attr.Text,
 				Description: "Options of GFS2, separated by commas: noatime,acl. Holdfast sets those about locking " +
 					"and errors."},
-			{Name: "KillUsers", Kind: attr.Boolean, Default: "true",
-				Description: "Whether the agent ends processes that keep it from being unmounted. A clean always " +
-					"ends them."},
-			{Name: "TermWait", Kind: attr.Duration, Default: "5s",
-				Description: "Time between SIGTERM to those processes and SIGKILL."},
 		},
-		SharedData: true,
-		PrivateIf:  []string{"BlockDevice=" + clusterfs.DeviceDir + "*"},
-		Limits: &v1.Limits{
-			MonitorInterval: attr.Seconds(2), OfflineMonitorInterval: attr.Seconds(10),
-			OnlineTimeout: attr.Seconds(300), OfflineTimeout: attr.Seconds(300),
-			MonitorTimeout: attr.Seconds(30), CleanTimeout: attr.Seconds(120), OnlineWaitLimit: proto.Uint32(0),
-		},
-	},
+		Limits: &v1.Limits{CleanTimeout: attr.Seconds(120)},
+	}),
 	Notes: "`holdfast fs create --type gfs2` makes it, in a parallel group. A node that loses its lease with a GFS2 " +
 		"mounted resets itself, so guard must run with `--allow-restart`. On a disk, the other nodes wait until the " +
 		"lost one is fenced, whatever the group's `takeover` says. The agent attaches a volume itself.",
@@ -67,11 +52,8 @@ var gfs2Reserved = []string{
 	"nobarrier",
 }
 
-func checkGFS2Mount(a map[string]string) (errs []error) {
-	if p := a["MountPoint"]; p == "/" || filepath.Clean(p) != p {
-		errs = append(errs, attr.FaultOf("MountPoint",
-			"%q can't be mounted at; write the plain path of a directory", p))
-	}
+func checkGFS2Mount(a map[string]string) []error {
+	errs := checkClusterMountPoint(a)
 	device := a["BlockDevice"]
 	_, isVolume := clusterfs.VolumeOf(device)
 	if filepath.Clean(device) != device || !strings.HasPrefix(device, "/dev/") ||
@@ -93,45 +75,23 @@ func checkGFS2Mount(a map[string]string) (errs []error) {
 
 // gfs2Mount is a resource of type GFS2Mount.
 type gfs2Mount struct {
-	fileSystem
-	// volume is empty for a disk.
-	volume string
-	dir    gfs2.Dir
+	clusterMount
+	dir gfs2.Dir
 }
 
 func gfs2MountOf(p host.Place, a map[string]string) gfs2Mount {
-	m := gfs2Mount{
-		fileSystem: fileSystem{Place: p, point: a["MountPoint"], device: a["BlockDevice"], fstype: gfs2.Type, a: a},
-		dir:        gfs2.DirOf(p.Host.RunDir),
-	}
+	m := gfs2Mount{clusterMountOf(p, gfs2.Type, a), gfs2.DirOf(p.Host.RunDir)}
 	m.options, _ = parseMountOptions(a["MountOpt"]) // the configuration was checked
-	m.retries = 5
 	m.unmount = func(ctx context.Context, point string) error { return m.call(ctx, "unmount", point) }
-	if volume, ok := clusterfs.VolumeOf(m.device); ok {
-		m.volume = volume
-	}
 	return m
 }
 
 func runGFS2Mount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	m := gfs2MountOf(h.Place(host.KeyOf(c)), c.Attributes)
-	err := m.resetIfAbandoned(ctx)
-	switch {
-	case err != nil:
-	case c.Entry == agent.Monitor:
-		systemd.OrderMount(h, m.point)
-		return m.monitor(ctx, c.Watch)
-	case c.Entry == agent.Online:
-		err = m.online(ctx)
-	case c.Entry == agent.Offline:
-		err = m.offline(ctx, c.Attributes["KillUsers"] != "false", attr.ParseDuration(c.Attributes["TermWait"]))
-	case c.Entry == agent.Clean:
-		err = m.offline(ctx, true, 0)
-	}
-	if err != nil {
+	if err := m.resetIfAbandoned(ctx); err != nil {
 		return host.Failed(err)
 	}
-	return agent.Result{}
+	return m.run(ctx, c, m)
 }
 
 func drillGFS2Mount(_ context.Context, a map[string]string, d *host.Findings) {
@@ -171,36 +131,23 @@ func (m gfs2Mount) loadModules(ctx context.Context) error {
 	return nil
 }
 
-// checkPoint refuses a mount that would hide something.
-func (m gfs2Mount) checkPoint(f mountFinding) error {
-	if len(f.stack) > 0 {
-		return fmt.Errorf("%s is mounted at %s", f.stack[len(f.stack)-1].Source, m.point)
+// checkMounts refuses a second mount on this node, and one that would hide something.
+func (m gfs2Mount) checkMounts() error {
+	f, err := m.look()
+	if err != nil {
+		return err
 	}
-	if len(f.other) > 0 {
+	if len(f.stack) == 0 && len(f.other) > 0 {
 		return fmt.Errorf("this node mounts %s already, at %s: use a bind mount", m.device, f.other[0].Point)
 	}
-	if real, err := filepath.EvalSymlinks(m.point); err == nil && real != m.point {
-		return fmt.Errorf("%s leads to %s: mount it there", m.point, real)
-	}
-	entries, err := os.ReadDir(m.point)
-	if len(entries) > 0 {
-		return fmt.Errorf("%s is not empty, and the mount would hide %q: move its files away", m.point,
-			entries[0].Name())
-	}
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	return err
+	return m.checkPoint(f)
 }
 
 func (m gfs2Mount) online(ctx context.Context) error {
 	if m.monitor(ctx, false).State == v1.ResourceState_RESOURCE_STATE_ONLINE {
 		return nil
 	}
-	f, err := m.look()
-	if err == nil {
-		err = m.checkPoint(f)
-	}
+	err := m.checkMounts()
 	if err == nil {
 		err = m.checkPermission()
 	}
@@ -213,12 +160,7 @@ func (m gfs2Mount) online(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err = m.join(ctx); err != nil && m.Host.Context().Err() == nil {
-		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*host.KillTime)
-		defer cancel()
-		return errors.Join(err, m.giveUp(undo))
-	}
-	return err
+	return m.undoIfFailed(ctx, m.join(ctx), m.giveUp)
 }
 
 // join attaches the device, joins the lockspace and mounts.
@@ -260,44 +202,29 @@ func (m gfs2Mount) attach(ctx context.Context) error {
 	if m.volume == "" {
 		return nil
 	}
-	if err := WithVold(ctx, m.Host); err != nil {
-		return err
-	}
-	if err := awaitView(ctx, m.Host); err != nil {
+	if err := m.awaitVold(ctx); err != nil {
 		return err
 	}
 	return Attach(ctx, m.Host, &v1.AttachVolumeRequest{Volume: m.volume, Here: true, Shared: true})
 }
 
 func (m gfs2Mount) monitor(ctx context.Context, watch bool) agent.Result {
-	begun := -1
-	if watch {
-		begun = mountWatches.Of(m.Host).begin()
-	} else {
-		mountWatches.Of(m.Host).forget(m.Key())
-	}
 	seen, err := m.lockspace(ctx)
 	if err != nil {
 		return host.Failed(err)
 	}
-	f, err := m.look()
+	f, err := m.lookAndWatch(watch)
 	if err != nil {
 		return host.Failed(err)
 	}
-	if watch {
-		mountWatches.Of(m.Host).set(m.Key(), m.point, f.stack, begun)
-	}
-	faulted := func(why string) agent.Result {
-		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: why}
-	}
 	switch {
 	case f.own < 0 && m.Record().Stage != "" && dlm.Has(seen.name):
-		return faulted("the kernel has the file system, but not at " + m.point)
+		return faultedMount("the kernel has the file system, but not at " + m.point)
 	case f.own < 0:
 		m.endStrayMembership(ctx, seen)
 		return host.Found(false, false, "nothing is mounted at "+m.point)
 	case !hasClusterLocks(f.stack[f.own]):
-		return faulted(m.device + " was mounted without the cluster's locks")
+		return faultedMount(m.device + " was mounted without the cluster's locks")
 	}
 	m.Watch(watch, m.daemon())
 	r := host.Found(true, false, "")
@@ -328,12 +255,14 @@ func (m gfs2Mount) offline(ctx context.Context, kill bool, termWait time.Duratio
 	return m.giveUp(ctx)
 }
 
+func (m gfs2Mount) clean(ctx context.Context) error { return m.offline(ctx, true, 0) }
+
 // giveUp the membership and the volume of a file system that the kernel no longer has.
 func (m gfs2Mount) giveUp(ctx context.Context) error {
 	if err := m.endMembership(ctx); err != nil {
 		return err
 	}
-	if m.volume != "" && slices.Contains(VolumeManager(m.Host).users(ctx, m.volume), m.Host.Node) {
+	if m.hasVolume(ctx) {
 		// udev looks at a device that was written.
 		err := Detach(ctx, m.Host, m.volume, false)
 		for end := time.Now().Add(releasePatience); err != nil; err = Detach(ctx, m.Host, m.volume, false) {

@@ -39,4 +39,6 @@ func TestGFS2MountRefusesAnUnfitNode(t *testing.T) {
 	agenttest.WriteIn(t, a["MountPoint"], "letter", "")
 	r.Fails(state.GFS2MountType, agent.Online, a, `would hide "letter"`)
 	r.Do(state.GFS2MountType, agent.Clean, a)
+	a["MountPoint"] += "/letter"
+	r.Fails(state.GFS2MountType, agent.Online, a, "is no directory")
 }
