@@ -67,6 +67,8 @@ const (
 	MediaKey = "(media)"
 	// WrittenKey has all disks that it writes.
 	WrittenKey = "(written)"
+	// BackingKey has the files that its images are based on, as far as the node has them.
+	BackingKey = "(backing)"
 )
 
 // missing returns the first name of a list that another node's list lacks; empty: none, or that is not known.
@@ -120,10 +122,26 @@ func (s Standby) OtherDisk(r *v1.Resource) string {
 		return fmt.Sprintf("the guest writes %s on %s, which the definition here lacks, so a failover or reboot "+
 			"would boot it from older data: commit its snapshot, or copy the definition", name, s.Active)
 	}
+	if path := s.OwnDisk(r.GetName()); path != "" {
+		return fmt.Sprintf("%s is not the disk that the guest writes on %s, so a failover would start it with "+
+			"other data: use a volume or shared storage, or accept that with OwnDisks: true", path, s.Active)
+	}
+	if path := missing(BackingKey, there, here); path != "" {
+		return fmt.Sprintf("its disk is based on %s, which no drill has found here: copy that from %s, and run "+
+			"holdfast group drill %s --node %s", path, s.Active, s.Group.GetName(), s.Node)
+	}
+	return ""
+}
+
+// OwnDisk returns a path at which the node has another disk than the active one; empty: none is known.
+func (s Standby) OwnDisk(resource string) string {
+	disks := func(node string) map[string]string {
+		return s.Status.GetNodes()[node].GetResources()[resource].GetDisks()
+	}
+	here, there := disks(s.Node), disks(s.Active)
 	for _, path := range SortedKeys(here) {
-		if path != MediaKey && path != WrittenKey && there[path] != "" && there[path] != here[path] {
-			return fmt.Sprintf("%s is not the disk that the guest writes on %s, so a failover would boot it from "+
-				"other data: use a volume or shared storage, or accept that with OwnDisks: true", path, s.Active)
+		if strings.HasPrefix(path, "/") && there[path] != "" && there[path] != here[path] {
+			return path
 		}
 	}
 	return ""

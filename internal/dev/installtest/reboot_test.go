@@ -64,7 +64,7 @@ name: wiki
 systemList: [n1, n2]
 autoStartList: [n1, n2]
 resources:
-- {name: wiki-box, type: Container, attributes: {RootFS: /srv/wiki, Command: "/busybox sh /serve"}}
+- {name: wiki-box, type: Container, attributes: {RootFS: /srv/wiki, OwnDisks: true, Command: "/busybox sh /serve"}}
 EOF`
 
 // prepareGuests gives both nodes what the three kinds of guests need.

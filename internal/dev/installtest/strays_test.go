@@ -35,6 +35,11 @@ func (s *site) stopsStrays() {
 	s.n1.run(count, "0")
 	s.n1.run("pgrep -cf '^sleep 7009'", "1")
 	s.n2.await(count, "3")
+	s.n1.run(`mkdir -p /usr/lib/systemd/system/multi-user.target.wants
+		ln -s /etc/systemd/system/with-worker.service /usr/lib/systemd/system/multi-user.target.wants/
+		systemctl daemon-reload; holdfast group drill strays --node n1 >drill || true
+		rm /usr/lib/systemd/system/multi-user.target.wants/with-worker.service; systemctl daemon-reload`)
+	s.n1.run("grep -q 'systemd starts with-worker.service at boot' drill")
 	s.n2.run("holdfast group offline strays")
 }
 

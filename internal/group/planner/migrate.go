@@ -69,7 +69,7 @@ func (w *work) immovable(to *spot) string {
 	case 0:
 		return fmt.Sprintf("%s has no resource of a type that can be moved while it runs (migrate): holdfast group switch %s", g, g)
 	case 1:
-		return w.renamed(movers[0])
+		return or(w.renamed(movers[0]), w.otherDisk(movers[0], to))
 	}
 	return fmt.Sprintf("%s would have to be moved at the same moment: give each a group of its own", w.names(movers))
 }
@@ -94,6 +94,21 @@ func (w *work) renamed(mover int) string {
 			return fmt.Sprintf("%s runs with %s %q, and is configured with %q: run holdfast group switch %s, or "+
 				"change that back", name, key, inForce[key], configured[key], w.g.GetName())
 		}
+	}
+	return ""
+}
+
+// otherDisk says that a guest would go on with the target's own disk; empty: that is not known. libvirt compares no
+// block devices. A guest that is handed over compares its disks itself.
+func (w *work) otherDisk(mover int, to *spot) string {
+	h := w.home()
+	if h == nil || w.res[mover].handsOver {
+		return ""
+	}
+	standby := state.Standby{Group: w.g, Status: w.st, Node: to.node, Active: h.node}
+	if path := standby.OwnDisk(w.res[mover].name); path != "" {
+		return fmt.Sprintf("%s on %s is not the disk that the guest writes: use a shared volume or shared storage, "+
+			"and run holdfast group drill %s --node %[2]s", path, to.node, w.g.GetName())
 	}
 	return ""
 }

@@ -30,6 +30,7 @@ import (
 //	report n1 web [ip=STATE[/ACTIVITY]] ... [msg="..."] [old]         old: made before the newest order was seen
 //	stuck n1 web ip
 //	unready n1 web ip
+//	own-disk n1 vm guest
 //	bid n1 web [generation=2] [position=9] [old]       of its resource with leads=NAME; old: to the ballot before
 //	bid ... [sees=(n2:CURRENT:9)] [confirms]           of a leader; record web: what is kept of it
 //	protocol                                           raises it to the newest
@@ -155,6 +156,8 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 		b.record(word(0))
 	case "protocol":
 		b.s.Protocol = state.LeadProtocol
+	case "own-disk":
+		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Disks = map[string]string{"/dev/vg/vm": word(0)}
 	case "unready":
 		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Unready = "there is no directory /srv"
 	case "bundled":

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -165,6 +166,12 @@ func (d Disk) Check(ctx context.Context) error {
 		return fmt.Errorf("%s is not an image of format %s", d.Path, d.Format)
 	case d.Format == "raw" && size%512 != 0:
 		return fmt.Errorf("%s is not a disk image: its %d bytes are not whole sectors", d.Path, size)
+	case d.Format == "qcow2":
+		for _, base := range BackingFiles(d.Path) {
+			if _, _, err := head(base); err != nil {
+				return fmt.Errorf("%w, on which %s is based", err, filepath.Base(d.Path))
+			}
+		}
 	}
 	return nil
 }

@@ -85,6 +85,22 @@ func identity(path string) string {
 	return ""
 }
 
+// IsNameless says whether a path is a block device that can't be told from another node's.
+func IsNameless(path string) bool { return isDevice(path) && identity(path) == "" }
+
+func errNameless(path string) error {
+	return fmt.Errorf("%s has no WWID or serial number, so it may be another disk on each node: "+
+		"use a volume, and name it in Volumes", path)
+}
+
+// CheckNamed predicts the refusal of [Config.SameDisks] that holds for any target.
+func (c Config) CheckNamed() error {
+	if i := slices.IndexFunc(c.Written(), IsNameless); i >= 0 {
+		return errNameless(c.Written()[i])
+	}
+	return nil
+}
+
 // localFileSystems can be mounted by only one node at a time.
 var localFileSystems = []uint32{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC,
@@ -156,8 +172,7 @@ func (c Config) SameDisks(tokens []string) error {
 			_, missing := os.Stat(mark)
 			same = err == nil && missing == nil
 		} else if tokens[i] == "" {
-			return fmt.Errorf("%s has no WWID or serial number, so it may be another disk on each node: "+
-				"use a volume", path)
+			return errNameless(path)
 		}
 		if !same {
 			return fmt.Errorf("%s is not the disk that the guest writes, but this node's own: "+

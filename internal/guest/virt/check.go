@@ -119,6 +119,17 @@ func (d *Domain) Written() (paths []string, _ error) {
 	return paths, err
 }
 
+// Layered returns the disks that may have backing files: as the guest runs, or else as it would start.
+func (d *Domain) Layered() (paths []string) {
+	def, _ := d.describe(0) // Check reports that
+	for _, disk := range def.Disks {
+		if path := disk.Source.File + disk.Source.Dev; path != "" && disk.Driver.Type == "qcow2" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
 // WrittenNow names all disks that the guest writes: as it runs, or else as it would start. An external snapshot changes
 // them.
 func (d *Domain) WrittenNow() (names []string, _ error) {

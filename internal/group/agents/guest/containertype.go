@@ -173,7 +173,10 @@ func drillContainer(ctx context.Context, a map[string]string, d *host.Findings) 
 			written = append(written, m.Source)
 		}
 	}
-	drillDisks(a, written, d)
+	if a["RootFS"] != "" && a["ReadOnly"] != "true" {
+		written = append(written, a["RootFS"])
+	}
+	drillDisks(ctx, a, written, d)
 	if a["RootFS"] != "" && len(config.Args) > 0 {
 		drillCommand("Command", config.Args[0], a["RootFS"], config, d)
 	}

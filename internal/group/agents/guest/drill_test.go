@@ -5,10 +5,13 @@ import (
 	"errors"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
@@ -40,7 +43,7 @@ func TestDrillIdentifiesDisks(t *testing.T) {
 	}
 	disks := func(own string, pending ...agent.Pending) map[string]string {
 		d := &host.Findings{Pending: pending}
-		drillDisks(map[string]string{"OwnDisks": own}, []string{first, second, dir + "/none"}, d)
+		drillDisks(t.Context(), map[string]string{"OwnDisks": own}, []string{first, second, dir + "/none"}, d)
 		return d.Disks
 	}
 	if got := disks("false"); len(got) != 2 || got[first] == got[second] {
@@ -59,9 +62,53 @@ func TestDrillIdentifiesWhatAContainerWrites(t *testing.T) {
 	data, settings := t.TempDir(), t.TempDir()
 	d := &host.Findings{Host: newRig(t, "sessions").Host}
 	mounts := data + ":/data " + settings + ":/config:ro /run:/host"
-	drillContainer(t.Context(), map[string]string{"RootFS": t.TempDir(), "Command": "/x", "Mounts": mounts}, d)
-	if len(d.Disks) != 1 || d.Disks[data] == "" {
+	a := map[string]string{"RootFS": t.TempDir(), "Command": "/x", "Mounts": mounts}
+	if drillContainer(t.Context(), a, d); len(d.Disks) != 2 || d.Disks[data] == "" || d.Disks[a["RootFS"]] == "" {
 		t.Errorf("%v", d.Disks)
+	}
+	a["ReadOnly"] = "true"
+	if drillContainer(t.Context(), a, d); len(d.Disks) != 1 {
+		t.Errorf("with a read-only root: %v", d.Disks)
+	}
+}
+
+// runsOnN1 is a cluster in which the guest vm runs on n1.
+type runsOnN1 struct {
+	host.Cluster
+	disks map[string]string
+}
+
+func (c runsOnN1) Read(_ context.Context, read func(*statepb.State)) error {
+	vm := &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE, Disks: c.disks}
+	nodes := map[string]*statepb.GroupOnNode{"n1": {Resources: map[string]*v1.ResourceStatus{"vm": vm}}}
+	read(&statepb.State{GroupStatus: map[string]*statepb.GroupStatus{"g": {Nodes: nodes}}})
+	return nil
+}
+
+func TestDrillFindsBackingFiles(t *testing.T) {
+	dir := t.TempDir()
+	script := "qemu-img create base 1M; qemu-img create -f qcow2 -F raw -b $PWD/base middle; " +
+		"qemu-img create -f qcow2 -F qcow2 -b middle top"
+	if out, err := exec.Command("sh", "-ec", "cd "+dir+"; "+script).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	drill := func(node string, cluster host.Cluster, image string) map[string]string {
+		h := &host.Host{}
+		h.Node, h.Cluster = node, cluster
+		d := &host.Findings{Host: h, Key: host.Key{Group: "g", Resource: "vm"}, Disks: map[string]string{}}
+		drillBackingFiles(t.Context(), nil, []string{image}, d)
+		return d.Disks
+	}
+	active := drill("n1", nil, dir+"/top")
+	if active[state.BackingKey] != dir+"/base\n"+dir+"/middle" {
+		t.Errorf("the active node finds %v", active)
+	}
+	if err := os.Remove(dir + "/base"); err != nil {
+		t.Fatal(err)
+	}
+	standby := drill("n2", runsOnN1{disks: active}, dir+"/not-mounted")
+	if standby[state.BackingKey] != dir+"/middle" {
+		t.Errorf("a standby without the base finds %v", standby)
 	}
 }
 

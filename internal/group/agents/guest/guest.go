@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
-	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 	"github.com/holdfast-ha/holdfast/internal/guest/vitals"
 )
@@ -41,19 +40,6 @@ func guestAttributes() []*v1.Attribute {
 			Description: "Time that the guest has to become healthy after a start or reboot."},
 		{Name: "OwnDisks", Kind: attr.Boolean, Default: "false", Looks: true,
 			Description: "Whether each node is meant to have its own copy of the disks. Drills then accept that."},
-	}
-}
-
-// drillDisks notes what stands at the paths that a guest writes. The cluster compares that between the nodes.
-func drillDisks(a map[string]string, paths []string, d *host.Findings) {
-	if a["OwnDisks"] == "true" {
-		return
-	}
-	d.Disks = map[string]string{}
-	for _, path := range paths {
-		if identity := qemu.DiskIdentity(path); identity != "" && d.Provider(path) == "" {
-			d.Disks[path] = identity
-		}
 	}
 }
 

@@ -36,13 +36,11 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		if err != nil {
 			return err
 		}
-		drillDisks(a, paths, f)
+		drillDisks(ctx, a, paths, f)
+		drillBackingFiles(ctx, a, c.Layered(), f)
 		media, err := c.Media()
 		if err != nil {
 			return err
-		}
-		if f.Disks == nil {
-			f.Disks = map[string]string{}
 		}
 		f.Disks[state.MediaKey] = strings.Join(localFiles(media), "\n")
 		written, err := c.WrittenNow()

@@ -178,12 +178,15 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 	for _, err := range m.check(ctx) {
 		d.Missing("%v", err)
 	}
-	drillDisks(a, m.config.Written(), d)
+	drillDisks(ctx, a, m.config.Written(), d)
+	drillBackingFiles(ctx, a, m.config.Layered(), d)
 	if m.Record().Main.Alive() && m.Record().Stage == "" {
 		if now, err := m.status(ctx); err == nil && now != "running" {
 			d.Unready = fmt.Sprintf("%s: the guest is %s", state.CannotMigrateAsItIs, now)
 		} else if err := m.checkDisks(ctx); err != nil {
 			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrate, err)
+		} else if err := m.config.CheckNamed(); err != nil {
+			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrateAsItIs, err)
 		}
 	}
 	switch {

@@ -73,6 +73,16 @@ func (v volumes) imported(ctx context.Context, name string) (*v1.DiskGroupInfo, 
 	return nil, nil
 }
 
+// GroupID returns the identity of the disk group that has a name on this node; empty: that is not known.
+func (v volumes) GroupID(ctx context.Context, name string) string {
+	shared, err := v.Shared(ctx, name)
+	if shared != nil || err != nil {
+		return shared.GetId()
+	}
+	own, _ := v.imported(ctx, name)
+	return own.GetId()
+}
+
 // ailing volumes go on, and the next failure may be one too many.
 var ailing = map[v1.VolumeState]string{
 	v1.VolumeState_VOLUME_STATE_DEGRADED: "is degraded", v1.VolumeState_VOLUME_STATE_SYNCING: "is being copied",

@@ -56,6 +56,11 @@ func (u unit) pulledIn(ctx context.Context, s unitState) string {
 			return fmt.Sprintf("%s is enabled, and can start %s whatever the cluster wants: remove that dependency, "+
 				"or run systemctl disable %[1]s", name, u.name)
 		}
+		// A SysV script, or a package's own link, is not called enabled.
+		if slices.Contains(by.related("Names"), "default.target") {
+			return fmt.Sprintf("systemd starts %s at boot, whatever the cluster wants: run systemctl disable %[1]s, "+
+				"or remove the link that systemctl list-dependencies --reverse %[1]s shows", u.name)
+		}
 		names = slices.Concat(names, by.related(starters...), by.related("TriggeredBy"))
 	}
 	return ""

@@ -46,7 +46,8 @@ var systemdUnitKind = host.Kind{
 		"A stop also kills what the unit leaves in its control group, as with KillMode=process. " +
 		"Do not use PAMName= or su: they move processes to a login session. The monitor warns of the sessions that " +
 		"it finds, and a stop and guard kill them too. It can miss a su that ends at once, or between two monitors. " +
-		"It also warns if an enabled unit wants this one, and if a command hands the work to docker, systemd-run, or " +
+		"It also warns if a boot or an enabled unit would start this one, " +
+		"and if a command hands the work to docker, systemd-run, or " +
 		"podman without --cgroups=split. " +
 		"The cluster orders the unit before its own by a drop-in under /run, " +
 		"so that a shutdown leaves its stop to the cluster. " +
