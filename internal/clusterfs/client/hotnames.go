@@ -30,7 +30,10 @@ type hotNames struct {
 }
 
 // promise is a name that the kernel may have until a time.
-type promise struct{ until time.Duration }
+type promise struct {
+	file  fs.Handle
+	until time.Duration
+}
 
 // promisedNames is what a directory's recall waits for.
 type promisedNames struct {
@@ -40,7 +43,7 @@ type promisedNames struct {
 }
 
 // countLookup has the kernel cache a name of a pinned directory once that is hot.
-func (c *Client) countLookup(dir *file, name string) {
+func (c *Client) countLookup(dir *file, name string, found fs.Handle) {
 	now, key := c.Now(), dirName{dir.handle, name}
 	if now < dir.restlessUntil || c.hot.caching[key] != nil {
 		return
@@ -53,7 +56,7 @@ func (c *Client) countLookup(dir *file, name string) {
 		return
 	}
 	delete(c.hot.lookups, key)
-	p := &promise{}
+	p := &promise{file: found}
 	c.hot.caching[key] = p
 	c.Go(func() {
 		c.Outside(func() { c.Kernel.CacheName(key.dir, key.name) })
@@ -67,10 +70,28 @@ func (c *Client) IsCaching(dir fs.Handle, name string) bool {
 	return c.hot.caching[dirName{dir, name}] != nil
 }
 
+// awaitCaching holds a program up for a moment while a name of a file is being cached. Its next lookup would overlap the
+// one that gets a lifetime, and the kernel keeps the answer that it takes in last.
+func (c *Client) awaitCaching(h fs.Handle) {
+	caching := func() bool {
+		for _, p := range c.hot.caching {
+			if p.file == h {
+				return true
+			}
+		}
+		return false
+	}
+	if caching() {
+		over := false
+		c.After(grace, func() { over = true })
+		c.Until(func() bool { return over || !caching() })
+	}
+}
+
 // LookupToCache is Lookup for the request that [Kernel.CacheName] causes.
 func (c *Client) LookupToCache(dir fs.Handle, name string) (Entry, fs.Errno) {
 	var until time.Duration
-	e, errno := c.lookup(dir, name, func(d *file) { until = c.Now() + c.promiseName(d, name) })
+	e, errno := c.lookup(dir, name, func(d *file, _ fs.Handle) { until = c.Now() + c.promiseName(d, name) })
 	e.NameLifetime = max(0, until-c.Now()) // it may have waited for the file's token since
 	return e, errno
 }

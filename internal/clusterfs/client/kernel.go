@@ -58,6 +58,7 @@ func (c *Client) entry(f *file) Entry {
 
 // GetAttr returns a file's attributes. Afterwards the kernel has nothing of it that is older than this call.
 func (c *Client) GetAttr(h fs.Handle) (e Entry, _ fs.Errno) {
+	c.awaitCaching(h)
 	f := c.use(h)
 	defer c.done(f)
 	if errno := c.pin(f, fs.Read); errno != fs.OK {

@@ -58,16 +58,20 @@ func (c *Client) forgetNames(dir *file) {
 
 // Lookup finds a name.
 func (c *Client) Lookup(dir fs.Handle, name string) (Entry, fs.Errno) {
-	return c.lookup(dir, name, func(d *file) { c.countLookup(d, name) })
+	e, errno := c.lookup(dir, name, func(d *file, h fs.Handle) { c.countLookup(d, name, h) })
+	if c.IsCaching(dir, name) {
+		e.Lifetime = 0 // so the program's next request is for the attributes, where awaitCaching holds it
+	}
+	return e, errno
 }
 
 // lookup calls found while the directory is pinned.
-func (c *Client) lookup(dir fs.Handle, name string, found func(dir *file)) (e Entry, _ fs.Errno) {
+func (c *Client) lookup(dir fs.Handle, name string, found func(dir *file, h fs.Handle)) (e Entry, _ fs.Errno) {
 	for gone := fs.Handle(0); ; {
 		var h fs.Handle
 		errno := c.with(dir, fs.Read, func(d *file) (errno fs.Errno) {
 			if h, errno = c.find(d, name); h != 0 {
-				found(d)
+				found(d, h)
 			}
 			return errno
 		})
