@@ -91,7 +91,7 @@ func (c *Client) changed(ch *change, r *fspb.Reply) {
 	for _, f := range ch.files {
 		// In the middle of a repetition the server's file is older than what programs have seen.
 		if f.attr != nil && len(f.kept) > 0 && f.kept[len(f.kept)-1] == ch {
-			f.attr = attrOf(r, f.handle)
+			f.setAttr(attrOf(r, f.handle))
 		}
 		if failed {
 			c.forgetNames(f)

@@ -63,7 +63,7 @@ func (c *Client) Close(h fs.Handle, descriptor uint64) {
 		delete(f.opens, descriptor)
 	}
 	if len(f.opens) == 0 {
-		f.opens = nil
+		f.opens, f.renewed = nil, nil
 	}
 }
 

@@ -34,6 +34,20 @@ type kernelCopy struct {
 	dropping   bool
 	renewals   int
 	graceUntil time.Duration
+	// renewed is what the last renewal has given the kernel, as long as the file is open and all since have agreed.
+	renewed *fspb.Attr
+}
+
+// setAttr takes in a file's attributes; nil: they are not known.
+func (f *file) setAttr(a *fspb.Attr) {
+	if f.attr = a; !agree(a, f.renewed) {
+		f.renewed = nil
+	}
+}
+
+// agree says whether two attributes are the same in all that the kernel acts on.
+func agree(a, b *fspb.Attr) bool {
+	return a != nil && b != nil && a.Size == b.Size && a.Mode == b.Mode && a.Uid == b.Uid && a.Gid == b.Gid
 }
 
 // Entry is a file's attributes, and how long the kernel may keep them and the name that led to them.
@@ -71,6 +85,11 @@ func (c *Client) GetAttr(h fs.Handle) (e Entry, _ fs.Errno) {
 	}
 	losses, pages := f.losses, f.pagesStale()
 	empty := f.pagesAt > 0 && !f.mayHavePages() // before the first drop, it may have pages from an earlier open
+	if f.renewed != nil && (empty || !pages) {
+		f.attrsAt, f.pagesAt = losses, losses
+		f.unpin()
+		return e, fs.OK
+	}
 	f.renewals++
 	f.graceUntil = c.Now() + grace
 	f.unpin() // C5
@@ -81,6 +100,9 @@ func (c *Client) GetAttr(h fs.Handle) (e Entry, _ fs.Errno) {
 		c.Kernel.Renew(e.Attr)
 	})
 	f.renewals--
+	if f.attr == e.Attr && len(f.opens) > 0 {
+		f.renewed = e.Attr
+	}
 	f.attrsAt = max(f.attrsAt, losses)
 	if pages {
 		f.pagesAt = max(f.pagesAt, losses)

@@ -144,7 +144,8 @@ func (c *Client) acquireLock(f *file, l Lock) fs.Errno {
 // weaken releases a range, or makes it shared. The next holder must find all that was written under the lock, even if
 // this node dies with the server.
 func (c *Client) weaken(f *file, o *owner, l *fspb.Lock) {
-	if o.excludes() {
+	excluded := o.excludes()
+	if excluded {
 		if f.mayHavePages() {
 			c.dropPages(f)
 		}
@@ -162,6 +163,9 @@ func (c *Client) weaken(f *file, o *owner, l *fspb.Lock) {
 		}
 	}
 	c.start(k)
+	if excluded && f.takesTurns && len(f.owners) == 0 {
+		c.giveUpSoon(f, fs.None) // the lock's next holder then needs no recall
+	}
 	c.Until(func() bool { return k.reply != nil })
 }
 

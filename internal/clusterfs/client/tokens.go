@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 )
@@ -46,6 +48,9 @@ type file struct {
 	opens       map[uint64]uint64
 	lingerUntil time.Duration
 	owners      []*owner
+	// takesTurns: another node has changed it since this one last had its token, which was at lastChange.
+	takesTurns bool
+	lastChange *fspb.Time
 
 	kernelCopy
 	promisedNames
@@ -126,8 +131,9 @@ func (c *Client) granted(g *fspb.Grant) {
 	f := c.use(g.GetFile())
 	f.token, f.grant = g.GetToken(), g.GetNumber()
 	f.lingerUntil = c.Now() + linger
-	if f.attr == nil {
-		f.attr = g.GetAttr()
+	if f.attr == nil && g.GetAttr() != nil {
+		f.setAttr(g.GetAttr())
+		f.takesTurns = f.lastChange != nil && !proto.Equal(f.lastChange, f.attr.GetCtime())
 	}
 	c.done(f)
 }
@@ -271,6 +277,9 @@ func (c *Client) giveUp(f *file, keep fspb.Token) {
 }
 
 func (c *Client) forgetCache(f *file) {
+	if f.attr != nil {
+		f.lastChange = f.attr.GetCtime()
+	}
 	f.attr = nil
 	c.forgetNames(f)
 }
