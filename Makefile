@@ -48,14 +48,15 @@ demo-fs: build ## three nodes write to one directory and one SQLite database; po
 demo-volume: build ## a mirrored volume on three disks; its daemons are killed, a disk fails and is replaced
 	./bin/holdfast lab demo-volume
 
-test: ## everything that must hold; as root nothing may be skipped. ALL=1 adds test-install and test-vm
+test: ## everything that must hold; as root nothing may be skipped. ALL=1 adds test-install, and test-vm without GFS2
 	$(GO) run ./internal/dev/testrun $(if $(ALL),-all)
 
-test-all: ## as root: test, test-install and test-vm, in less time than one after the other
+test-all: ## as root: test, test-install and test-vm without GFS2, in less time than one after the other
 	$(MAKE) test ALL=1
 
-test-vm: ## what needs a kernel of its own: reservations, resets by a watchdog; in QEMU, at most 10 minutes
+test-vm: ## what needs a kernel of its own: reservations, watchdogs, quotas, and then GFS2; in QEMU, about 20 minutes
 	$(GO) run ./internal/dev/vmtest
+	$(MAKE) test-vm-gfs2
 
 test-vm-agents: ## the agents for NFS, LVM, md and iSCSI against a kernel that has them, in QEMU
 	$(GO) run ./internal/dev/vmtest -only agents

@@ -37,6 +37,8 @@ type machine struct {
 	arguments map[string]string
 	// Debian packages, and the programs and other files of them that it has.
 	packages, files []string
+	// Programs of this machine that it has in /bin.
+	programs []string
 	// It runs only if -only names it.
 	onRequest bool
 	// It needs a kernel that is newer than that of Debian's release.
@@ -81,6 +83,10 @@ var machines = []machine{
 	{
 		name: "nbd", pkg: "./internal/volume/blockdev", run: "^TestVM",
 		modules: []string{"nbd"},
+	},
+	{
+		name: "quotas", pkg: "./internal/clusterfs/xfs", run: "^TestVM",
+		modules: []string{"crc32c_generic", "loop", "xfs"}, programs: []string{"mkfs.xfs"},
 	},
 	{
 		name: "softdog", pkg: "./internal/node/guardd", run: "^TestVMWatchdogOfAKilledGuard$",
@@ -262,6 +268,13 @@ func (m *machine) archive(
 	a.File("bin/busybox", k.Busybox, 0o755)
 	a.Link("usr/bin/env", "/bin/busybox")
 	a.Link("bin/sh", "/bin/busybox")
+	for _, name := range m.programs {
+		path, err := exec.LookPath(name)
+		if err != nil {
+			return nil, fmt.Errorf("%w: make test installs it", err)
+		}
+		a.Program(ctx, "bin/"+name, path)
+	}
 	if err := m.addPackages(ctx, a); err != nil {
 		return nil, err
 	}
