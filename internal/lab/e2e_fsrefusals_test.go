@@ -84,6 +84,8 @@ func (s fsSite) changedMountPoint() {
 }
 
 func (s fsSite) volumeKeepsItsName() {
+	s.declines("volume resize data/home 400M --force", "never shrinks")
+	s.declines("volume set data/home --read-only", "--options ro")
 	s.holdfast("n1", "fs unmount data/home")
 	for _, args := range []string{
 		"volume delete data/home --force", "volume set data/home --name other", "dg rename data other",

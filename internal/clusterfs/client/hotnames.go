@@ -70,8 +70,8 @@ func (c *Client) IsCaching(dir fs.Handle, name string) bool {
 	return c.hot.caching[dirName{dir, name}] != nil
 }
 
-// awaitCaching holds a program up for a moment while a name of a file is being cached. Its next lookup would overlap the
-// one that gets a lifetime, and the kernel keeps the answer that it takes in last.
+// awaitCaching holds a program up for a moment while a name of a file is being cached. Its next lookup would overlap
+// the one that gets a lifetime, and the kernel keeps the answer that it takes in last.
 func (c *Client) awaitCaching(h fs.Handle) {
 	caching := func() bool {
 		for _, p := range c.hot.caching {

@@ -53,7 +53,8 @@ func Answer(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	runtime.GOMAXPROCS(1)                // the core takes one request at a time, and waking another thread costs more than most
+	// The core takes one request at a time, and waking another thread costs more than most.
+	runtime.GOMAXPROCS(1)
 	thread.SlowMonitor(time.Millisecond) // it makes no blocking calls
 	keeper, err := dialKeeper(d.dir.Socket(mountdir.Keeper))
 	if err != nil {

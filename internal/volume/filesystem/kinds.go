@@ -46,7 +46,8 @@ type xfs struct{}
 // geometry is the size of a block, and their number.
 func (xfs) geometry(f *FileSystem) ([2]int64, error) {
 	if f.MountPoint == "" {
-		return [2]int64{}, errors.New("XFS grows only while it is mounted, and never shrinks: mount it to grow it")
+		return [2]int64{}, errors.New("XFS grows only while it is mounted, and never shrinks: mount it to grow it, " +
+			"or run holdfast fs grow if it is a cluster file system")
 	}
 	return f.numbers(`(?m)^data += +bsize=(\d+) +blocks=(\d+)`, "xfs_growfs", "-n", f.MountPoint)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -17,6 +18,22 @@ const viewLag = time.Second
 // isClusterFS says whether the cluster's configuration mounts a volume of a shared group.
 func (c *cluster) isClusterFS(group string, v *recordpb.Volume) bool {
 	return slices.Contains(c.view.GetFileSystems(), group+"/"+v.Name)
+}
+
+func (g *group) isClusterFS(v *recordpb.Volume) bool {
+	return g.Shared() && g.m.cluster.isClusterFS(g.Config().Name, v)
+}
+
+// checkSetting refuses the settings that a cluster file system's volume can't take.
+func (g *group) checkSetting(ctx context.Context, v *recordpb.Volume, q *v1.SetVolumeRequest) error {
+	switch {
+	case q.NewName != nil:
+		return g.checkNoClusterFS(ctx, v)
+	case q.GetReadOnly() && v.Snapshot == nil && g.isClusterFS(v):
+		return refused("volume %s holds a cluster file system, whose programs would wait: run "+
+			"holdfast fs mount %s --options ro instead", v.Name, q.Volume)
+	}
+	return nil
 }
 
 // checkNoClusterFS refuses a command that takes their names from volumes of the group.

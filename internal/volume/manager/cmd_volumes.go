@@ -277,6 +277,10 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 				return nil, stale("volume %s has joined a replica meanwhile: try again", v.Name)
 			}
 			changed, err := layout.Resize(g.allocatable(next, v), v.Name, q.Size)
+			if err == nil && changed.Length < v.Length && g.isClusterFS(v) {
+				return nil, refused("volume %s holds a cluster file system, which never shrinks: copy its files to a "+
+					"smaller one", v.Name)
+			}
 			if err == nil && changed.Length < v.Length && !q.Force {
 				return nil, refused("volume %s would shrink from %s to %s, and the data beyond that would be lost: "+
 					"shrink the file system first, then repeat this with --force", v.Name, layout.Bytes(v.Length),
@@ -302,8 +306,8 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 }
 
 func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.SetVolumeResponse, error) {
-	if g, v, err := s.find(q.Volume); err == nil && q.NewName != nil {
-		if err := g.checkNoClusterFS(ctx, v); err != nil {
+	if g, v, err := s.find(q.Volume); err == nil {
+		if err := g.checkSetting(ctx, v, q); err != nil {
 			return nil, err
 		}
 	}

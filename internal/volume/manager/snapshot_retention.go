@@ -19,7 +19,7 @@ func (g *group) deleteExpired(ctx context.Context, r *recordpb.Schedule) error {
 	g.snapshots.undecided[r.Name] = undecided
 	var faults []error
 	for _, v := range list {
-		if g.Shared() && g.m.cluster.isClusterFS(g.Config().Name, v) {
+		if g.isClusterFS(v) {
 			continue
 		}
 		one := []*recordpb.Volume{v}
