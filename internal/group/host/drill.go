@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
 // Findings of a drill.
@@ -133,6 +134,13 @@ func (d *Findings) Directory(what, name string) {
 	default:
 		d.OK("directory %s is there", name)
 		d.Found = append(d.Found, UsedPath{name, unix.X_OK})
+	}
+}
+
+// Room checks that a start can write so many bytes to a directory.
+func (d *Findings) Room(what, dir string, bytes uint64) {
+	if mounts.HasLessRoom(dir, bytes) {
+		d.Missing("%s: %s has less than %d MiB free", what, dir, bytes>>20)
 	}
 }
 

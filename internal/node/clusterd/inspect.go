@@ -13,14 +13,13 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -87,23 +86,14 @@ func (n *node) inspect() {
 
 func spaceTrouble(stateDir, runDir string) string {
 	switch {
-	case hasLessRoom(stateDir, lowSpace):
+	case mounts.HasLessRoom(stateDir, lowSpace):
 		return fmt.Sprintf("%s has less than %d MiB free, and a node with a full disk stops its groups: "+
 			"free some space", stateDir, lowSpace>>20)
-	case hasLessRoom(runDir, lowRunSpace):
+	case mounts.HasLessRoom(runDir, lowRunSpace):
 		return fmt.Sprintf("%s has less than %d MiB free, and nothing can start while it is full: free some space",
 			runDir, lowRunSpace>>20)
 	}
 	return ""
-}
-
-// hasLessRoom is also true when the file system can't take another file.
-func hasLessRoom(dir string, bytes uint64) bool {
-	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) != nil {
-		return false
-	}
-	return fs.Blocks > 0 && fs.Bfree*uint64(fs.Bsize) < bytes || fs.Files > 0 && fs.Ffree == 0
 }
 
 // synced notes how long a write of the log took. Leases need no disk, but each step of a failover does.

@@ -46,6 +46,16 @@ func (c container) inspectImage(ctx context.Context) (image storedImage, err err
 	return image, err
 }
 
+// drillImage checks that podman has room for the writable layer.
+func (c container) drillImage(ctx context.Context, d *host.Findings) {
+	if store, err := c.podman(ctx, "info", "--format", "{{.Store.GraphRoot}}"); err == nil {
+		d.Room("Image", store, 16<<20)
+	} else {
+		d.Unchecked("podman's free space: %v", err)
+	}
+	d.Unchecked("the programs and users in the image")
+}
+
 // layer is podman's name for the writable layer, and layerMark a file that says that there may be one, and where.
 func (c container) layer() string     { return "holdfast-" + c.Host.Node + "-" + c.Resource }
 func (c container) layerMark() string { return filepath.Join(c.Host.Bundle(c.Resource), "layer") }

@@ -162,6 +162,7 @@ func drillContainer(ctx context.Context, a map[string]string, d *host.Findings) 
 			d.Missing("%v", err)
 		} else {
 			d.OK("image %s is here as %.12s", a["Image"], image.ID)
+			c.drillImage(ctx, d)
 		}
 	}
 	config, _ := containerConfig(a) // the cluster has checked the attributes

@@ -148,3 +148,12 @@ func TestDrillReachesTheOtherMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestDrillWantsRoom(t *testing.T) {
+	for bytes, lacks := range map[uint64]int{1: 0, 1 << 60: 1} {
+		d := &host.Findings{}
+		if d.Room("Image", t.TempDir(), bytes); len(d.Bad) != lacks {
+			t.Errorf("%d bytes: %v", bytes, d.Bad)
+		}
+	}
+}

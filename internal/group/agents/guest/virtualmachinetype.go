@@ -178,6 +178,14 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 	for _, err := range m.check(ctx) {
 		d.Missing("%v", err)
 	}
+	for _, volume := range m.config.Volumes {
+		if group, _, _ := strings.Cut(volume, "/"); len(d.Bad) == 0 {
+			storage.DrillDiskGroup(ctx, group, d)
+		}
+	}
+	if m.config.Firmware == qemu.UEFI && m.config.FirmwareVariables == "" {
+		d.Room("Firmware", "/var/tmp", 1<<20) // QEMU keeps the changes of the variables there
+	}
 	drillDisks(ctx, a, m.config.Written(), d)
 	drillBackingFiles(ctx, a, m.config.Layered(), d)
 	if m.Record().Main.Alive() && m.Record().Stage == "" {

@@ -259,9 +259,13 @@ func runVolume(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	return agent.Result{}
 }
 
-// drillVolumes asks whether the node could import a disk group.
 func drillVolumes(ctx context.Context, a map[string]string, d *host.Findings) {
-	name := cmp.Or(a["DiskGroup"], a["CVMDiskGroup"])
+	DrillDiskGroup(ctx, cmp.Or(a["DiskGroup"], a["CVMDiskGroup"]), d)
+}
+
+// DrillDiskGroup asks whether the node could import a disk group. One that it can only use through its master would
+// fail with that node.
+func DrillDiskGroup(ctx context.Context, name string, d *host.Findings) {
 	if d.Awaits("VolumeDaemon") {
 		d.OK("its disks can be checked only when vold runs")
 		return
@@ -277,17 +281,15 @@ func drillVolumes(ctx context.Context, a map[string]string, d *host.Findings) {
 	}
 	for _, g := range r.Msg.Groups {
 		if g.Name == name {
-			d.OK("the disks of group %s can be seen: %s", g.Name, strings.Join(g.Conditions, "; "))
+			seen := fmt.Sprintf("the disks of group %s can be seen", name)
+			d.OK("%s", strings.Join(append([]string{seen}, g.Conditions...), "; "))
 			return
 		}
-	}
-	if shared, _ := VolumeManager(d.Host).Shared(ctx, name); shared != nil {
-		d.OK("the cluster shares group %s", name)
-		return
 	}
 	if d.Awaits("ISCSISession") {
 		d.OK("its disks appear when a session is open")
 		return
 	}
-	d.Missing("no disk of group %s can be seen from here", name)
+	d.Missing("no disk of group %s can be seen from here: if they are another node's own, run holdfast disk share "+
+		"there", name)
 }
