@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -9,17 +10,26 @@ import (
 func TestStandbyNeedsTheDisks(t *testing.T) {
 	s := fsSite{site: newSite(t, Options{Sample: "volumes"})}
 	disk, drill := s.Dir()+"/own.disk", "group drill own --node n2"
-	s.holdfast("n1", "disk init --create 64M "+disk)
-	s.holdfast("n1", "dg create own "+disk)
+	s.holdfast("n1", "disk init --create 64M "+disk+"{1,2}")
+	s.holdfast("n1", "dg create own "+disk+"{1,2}")
+	s.holdfast("n1", "volume create own/v --size 8M --mirrors 2")
+	s.holdfast("n2", "disk init --create 64M "+disk+"3")
+	s.holdfast("n2", "dg create own "+disk+"3")
+	s.holdfast("n2", "dg deport own")
 	s.holdfast("n1", "dg deport own")
 	s.holdfast("n1", fmt.Sprintf("apply -f - <<<'%s'", `{kind: Group, name: own, systemList: [n1, n2],
 		dependsOn: [{group: cvm, location: local, rigidity: firm}],
 		resources: [{name: own-disks, type: DiskGroup, attributes: {DiskGroup: own}}]}`))
 	s.holdfast("n1", "group online own --node n1")
-	s.refused("n1", "holdfast disk share", s.rec.Binary+" "+drill)
-	s.holdfast("n1", "disk share "+disk)
-	s.eventually("the drill passes", func() bool {
-		_, err := s.Output(s.ctx, "n1", "bash", "-c", s.rec.Binary+" "+drill)
-		return err == nil
-	})
+	says := func(words string) {
+		s.eventually("the drill says: "+words, func() bool {
+			out, err := s.Output(s.ctx, "n1", "bash", "-c", s.rec.Binary+" "+drill)
+			return strings.Contains(fmt.Sprint(string(out), err), words)
+		})
+	}
+	says("no disk of group own can be seen") // n2's group of that name is another one
+	s.holdfast("n1", "disk share "+disk+"1")
+	says("disk own02 of group own can't be seen")
+	s.holdfast("n1", "disk share "+disk+"2")
+	says("would come online on n2")
 }

@@ -88,6 +88,16 @@ func (d *Findings) Provider(path string) string {
 	return ""
 }
 
+// Origin returns where a path lies now that a pending bind mount would bring; for any other, the path itself.
+func (d *Findings) Origin(path string) string {
+	for _, p := range d.Pending { // what a resource needs comes after it
+		if p.Attributes["FSType"] == "bind" && p.Name == d.Provider(path) {
+			path = p.Attributes["BlockDevice"] + strings.TrimPrefix(path, filepath.Clean(p.Attributes["MountPoint"]))
+		}
+	}
+	return path
+}
+
 // Awaits says whether a resource of a type would come online first.
 func (d *Findings) Awaits(typ string) bool {
 	return slices.ContainsFunc(d.Pending, func(p agent.Pending) bool { return p.Type == typ })

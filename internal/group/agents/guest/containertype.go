@@ -168,7 +168,7 @@ func drillContainer(ctx context.Context, a map[string]string, d *host.Findings) 
 	config, _ := containerConfig(a) // the cluster has checked the attributes
 	var written []string
 	for _, m := range config.Mounts {
-		if _, err := os.Stat(m.Source); err != nil {
+		if _, err := os.Stat(d.Origin(m.Source)); err != nil {
 			d.Missing("Mounts: %v", err)
 		} else if !slices.Contains(m.Options, "ro") && !volatile.MatchString(m.Source) {
 			written = append(written, m.Source)

@@ -56,6 +56,14 @@ func TestDrillIdentifiesDisks(t *testing.T) {
 	if got := disks("false", mount); len(got) > 0 {
 		t.Errorf("a mount will cover them: %v", got)
 	}
+	bind := agent.Pending{Name: "bind", Type: "Mount", Attributes: map[string]string{
+		"MountPoint": "/srv/images", "BlockDevice": dir, "FSType": "bind",
+	}}
+	d := &host.Findings{Pending: []agent.Pending{bind}}
+	if drillDisks(t.Context(), nil, []string{"/srv/images/first"},
+		d); d.Disks["/srv/images/first"] != disks("")[first] {
+		t.Errorf("a bind mount hides this node's own file: %v", d.Disks)
+	}
 }
 
 func TestDrillIdentifiesWhatAContainerWrites(t *testing.T) {

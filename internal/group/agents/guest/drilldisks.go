@@ -22,12 +22,13 @@ func drillDisks(ctx context.Context, a map[string]string, paths []string, d *hos
 		return
 	}
 	for _, path := range paths {
-		if d.Provider(path) != "" {
+		origin := d.Origin(path)
+		if d.Provider(origin) != "" {
 			continue
 		}
-		if identity := diskIdentity(ctx, d.Host, path); identity != "" {
+		if identity := diskIdentity(ctx, d.Host, origin); identity != "" {
 			d.Disks[path] = identity
-		} else if qemu.IsNameless(path) {
+		} else if qemu.IsNameless(origin) {
 			d.Unchecked("whether %s is one disk on all nodes: it has no WWID or serial number", path)
 		}
 	}

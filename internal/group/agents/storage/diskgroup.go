@@ -258,38 +258,3 @@ func runVolume(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	}
 	return agent.Result{}
 }
-
-func drillVolumes(ctx context.Context, a map[string]string, d *host.Findings) {
-	DrillDiskGroup(ctx, cmp.Or(a["DiskGroup"], a["CVMDiskGroup"]), d)
-}
-
-// DrillDiskGroup asks whether the node could import a disk group. One that it can only use through its master would
-// fail with that node.
-func DrillDiskGroup(ctx context.Context, name string, d *host.Findings) {
-	if d.Awaits("VolumeDaemon") {
-		d.OK("its disks can be checked only when vold runs")
-		return
-	}
-	if d.Host.Vold.Process == nil || d.Host.Vold.Process() == 0 {
-		d.Missing("vold does not run here")
-		return
-	}
-	r, err := VolumeManager(d.Host).groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{}))
-	if err != nil {
-		d.Missing("vold: %v", PlainError(err))
-		return
-	}
-	for _, g := range r.Msg.Groups {
-		if g.Name == name {
-			seen := fmt.Sprintf("the disks of group %s can be seen", name)
-			d.OK("%s", strings.Join(append([]string{seen}, g.Conditions...), "; "))
-			return
-		}
-	}
-	if d.Awaits("ISCSISession") {
-		d.OK("its disks appear when a session is open")
-		return
-	}
-	d.Missing("no disk of group %s can be seen from here: if they are another node's own, run holdfast disk share "+
-		"there", name)
-}
