@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: console console-pictures bench-console bench-all bench-fs test-vm-gfs2
+.PHONY: test-fs-many console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
 	$(GO) build -o bin/holdfast ./cmd/holdfast
