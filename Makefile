@@ -90,7 +90,7 @@ test-fs: ## as root: ROUNDS=N of overlapping faults under a cluster file system,
 	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \
 		-fs-rounds $(or $(ROUNDS),200) -first $(or $(SEED),$$(date +%s))
 
-test-fs-many: ## as root: a directory of FILES=N entries in a cluster file system; a million take about 15 minutes
+test-fs-many: ## as root: a directory of FILES=N entries in a cluster file system; a million by default
 	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSWithManyFiles$$' ./internal/lab \
 		-fs-files $(or $(FILES),1000000)
 
