@@ -249,6 +249,12 @@ func (c *Client) SetXattr(x Xattr) fs.Errno {
 func (c *Client) Fsync(h fs.Handle, dataOnly bool) fs.Errno {
 	f := c.use(h)
 	defer c.done(f)
+	// A writer elsewhere must forget its changes. If it died while it repeated them, an old one would replace a synced.
+	if f.token < fs.Read {
+		if errno := c.with(h, fs.Read, func(*file) fs.Errno { return fs.OK }); errno != fs.OK && errno != fs.ESTALE {
+			return errno
+		}
+	}
 	if dataOnly {
 		f.synced()
 		if len(f.kept) == 0 && f.token >= fs.Read && c.Lease() > 0 { // others have flushed it before it came here

@@ -24,6 +24,10 @@ func WithCache(device string, use func(cached string) error) error {
 	if err == nil {
 		err = unix.IoctlSetInt(fd, unix.BLKFLSBUF, 0) // another node may have written since this one has read
 	}
+	if err == nil {
+		// Linux syncs the device below under a lock that all loop devices need. One that stalls must do so here.
+		err = file.Sync()
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", device, err)
 	}
