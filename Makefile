@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: test-fs-many console console-pictures bench-console bench-all bench-fs test-vm-gfs2
+.PHONY: sim-tickets test-fs-many console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
 	$(GO) build -o bin/holdfast ./cmd/holdfast
@@ -151,6 +151,10 @@ sim-snapshots: ## SEEDS=N seeds of snapshots from SEED on, or from a fresh one: 
 
 sim-fs: ## SEEDS=N seeds of a cluster file system from SEED on, or from a fresh one
 	$(GO) test ./internal/dev/sim/files -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
+
+sim-tickets: ## SEEDS=N seeds of tickets from SEED on, or from a fresh one; then a broken variant of each rule
+	$(GO) test ./internal/cluster/ticket -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
+	$(GO) test ./internal/cluster/ticket -run BrokenVariants -timeout 0 -v -broken
 
 sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh one
 	$(GO) test ./internal/volume/replica -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)

@@ -54,7 +54,7 @@ var folders = []folder{
 		}},
 	{path: "internal/cluster", why: "membership and fencing do not know what runs, nor the lease who leads",
 		floors: []string{
-			"timers link witness notify/eventcode notify/deliver",
+			"timers link witness ticket notify/eventcode notify/deliver",
 			"lockdisk fence state/statepb",
 			"guard state",
 			"view consensus notify",
@@ -118,6 +118,7 @@ var cores = []string{
 	"internal/cluster/view",
 	"internal/cluster/consensus",
 	"internal/cluster/witness",
+	"internal/cluster/ticket",
 	"internal/cluster/lockdisk",
 	"internal/cluster/notify",
 	"internal/clusterfs/locks",
