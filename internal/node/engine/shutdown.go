@@ -107,10 +107,11 @@ func (e *Engine) tellLeaveProgress() {
 
 // activities are those in which an agent works. The others wait for something else, perhaps for ever.
 var activities = map[v1.ResourceActivity]string{
-	v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE:    "starts",
-	v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE:   "stops",
-	v1.ResourceActivity_RESOURCE_ACTIVITY_CLEAN:     "is cleaned",
-	v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING: "migrates",
+	v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE:     "starts",
+	v1.ResourceActivity_RESOURCE_ACTIVITY_RESTARTING: "restarts",
+	v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE:    "stops",
+	v1.ResourceActivity_RESOURCE_ACTIVITY_CLEAN:      "is cleaned",
+	v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING:  "migrates",
 }
 
 // leaveWork names something under way for the groups that keep a node, or for their parents or volumes; empty:
