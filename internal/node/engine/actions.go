@@ -19,6 +19,8 @@ type actionsInfo struct {
 	asked map[uint64]bool
 	// Plan revision that was looked at last; 0: none yet by this engine, as this incarnation.
 	looked uint64
+	// ended are actions whose findings may not be in a report yet. reported wait for the commit of that report.
+	ended, reported []agent.Acted
 }
 
 // actionsOn has agents carry out what was asked for since this engine began. Of what was asked for before, an engine
@@ -48,6 +50,22 @@ func (e *Engine) actionsOn() {
 		}
 	}
 	a.asked = asked
+}
+
+// endActions ends each operation after the status that its action has left. Whoever waits for a drill reads that next.
+func (e *Engine) endActions() {
+	a := &e.groups.actions
+	if len(e.groups.reports) == 0 {
+		a.reported, a.ended = append(a.reported, a.ended...), nil
+	}
+	if e.waiting.has("report") {
+		return
+	}
+	done := a.reported
+	a.reported = nil
+	for _, d := range done {
+		e.actionEnded(d)
+	}
 }
 
 func (e *Engine) actionEnded(d agent.Acted) {

@@ -49,6 +49,23 @@ func TestActions(t *testing.T) {
 	}
 }
 
+func TestActionEndsAfterItsReport(t *testing.T) {
+	w := settledSolo(t)
+	w.asked = nil
+	w.propose(act("rotate"))
+	w.until("action r")
+	found := proto.CloneOf(w.e.State().GroupStatus["web"].Nodes["n1"].Resources["r"])
+	found.Unready = "it lacks something"
+	w.e.groups.reports["web"] = &statepb.GroupReport{Group: "web", Resources: map[string]*v1.ResourceStatus{"r": found}}
+	w.e.Step(w.now, w.wall, CallDone{agent.Done{Token: w.calls["action r"]}})
+	if !w.e.waiting.has("report") || w.e.waiting.has("operation "+itoa(w.lastOperation().GetId())) {
+		t.Error("the operation may end before its findings are committed")
+	}
+	if w.step(Tick{}); w.lastOperation().GetState() != v1.OperationState_OPERATION_STATE_DONE {
+		t.Errorf("%v", w.lastOperation())
+	}
+}
+
 // An action that an engine before this one may have begun is not begun again.
 func TestActionFromBefore(t *testing.T) {
 	w := settledSolo(t)

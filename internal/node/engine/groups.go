@@ -134,7 +134,9 @@ func (e *Engine) groupsOn() {
 	}
 	e.announce()
 	e.retell()
+	e.endActions() // before the next report begins
 	e.report()
+	e.endActions()
 	e.triggersOn()
 	e.tellOn()
 	e.silenceOn()
@@ -355,9 +357,7 @@ func (e *Engine) takeActions() time.Duration {
 	for _, name := range a.Gone {
 		e.gone(name)
 	}
-	for _, d := range a.Acted {
-		e.actionEnded(d)
-	}
+	g.actions.ended = append(g.actions.ended, a.Acted...)
 	e.tell(a.Events...)
 	return a.Wake
 }
