@@ -56,7 +56,7 @@ func (s fsSite) holdfast(node, args string) string {
 	return string(out)
 }
 
-func (s fsSite) eventually(what string, holds func() bool) {
+func (s *site) eventually(what string, holds func() bool) {
 	s.t.Helper()
 	for !holds() {
 		if err := retry.Sleep(s.ctx, 20*time.Millisecond); err != nil {

@@ -153,9 +153,20 @@ func TestMigrationIsRefused(t *testing.T) {
 	}
 	t.Log("the guest keeps its hardware, there and back")
 	f.apply("Disks: "+shared, "Memory: 64M, Networks: bridge=no", "a")
+	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2", "--dry-run"))
 	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2"))
 	f.awaitCLI("n1", "is started again", "status", "-o", "yaml")
 	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n1"))
+
+	t.Log("its CD changes while another change waits for a start")
+	holdsCD := func() bool {
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", f.processes("n1", "a")[0]))
+		return slices.ContainsFunc(files, func(fd string) bool { to, _ := os.Readlink(fd); return to == iso })
+	}
+	f.apply("Disks: "+shared+", CPUs: 2, ISO: "+iso, "", "a")
+	f.eventually("the CD is inserted", holdsCD)
+	f.apply("Disks: "+shared+", CPUs: 2", "", "a")
+	f.eventually("the CD is ejected", func() bool { return !holdsCD() })
 	if marks, _ := filepath.Glob(filepath.Join(f.Dir(), ".disk.raw*")); len(marks) > 0 {
 		t.Errorf("left behind: %v", marks)
 	}

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 func migrateCommand(a *kit.App) *cobra.Command {
@@ -55,7 +56,17 @@ migrate. If the migration fails, the group keeps running where it is.`,
 func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, target *v1.GroupOnNodeName) error {
 	group, node := target.Group, target.Node
 	drill, _ := kit.CallUnlimited(ctx, c, c.Groups.Drill, &v1.DrillGroupRequest{Group: group, Node: node})
+	// What only a start would need does not hold up a guest that keeps its hardware.
+	migrates := map[string]bool{}
 	for _, check := range drill.GetChecks() {
+		if check.GetCheck() == api.MigrationCheck {
+			migrates[check.GetResource()] = true
+		}
+	}
+	for _, check := range drill.GetChecks() {
+		if check.GetCheck() == api.DrillAction && migrates[check.GetResource()] {
+			continue
+		}
 		if check.GetResource() != "" && check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED {
 			reason, _, _ := strings.Cut(check.GetMessage(), "\n") // what has passed follows
 			return &kit.Failure{Code: errcode.Failed, Next: "repair that, or name another node with --to",

@@ -63,12 +63,21 @@ func (s Standby) CannotSend() string {
 
 // Among a guest's disks, these keys stand for lists with one name to a line.
 const (
-	// MediaKey has the local files that its definition only reads.
+	// MediaKey has the local files that it only reads, as far as the node has them.
 	MediaKey = "(media)"
 	// WrittenKey has all disks that it writes.
 	WrittenKey = "(written)"
 	// BackingKey has the files that its images are based on, as far as the node has them.
 	BackingKey = "(backing)"
+)
+
+// A guest migrates with the hardware that it runs with, which a start may not give it any more.
+const (
+	// HardwareKey, among the disks on its node, describes that for the other nodes' agents.
+	HardwareKey = "(hardware)"
+	// ArrivalKey, on a standby, has CanArrive or what the node lacks for that. It is missing if both are alike.
+	ArrivalKey = "(arrival)"
+	CanArrive  = "ok"
 )
 
 // missing returns the first name of a list that another node's list lacks; empty: none, or that is not known.
@@ -82,15 +91,15 @@ func missing(key string, ours, theirs map[string]string) string {
 	return ""
 }
 
-// mediumLacking says that the running guest reads a file of its node, which another node's definition does not name.
+// mediumLacking says that the running guest reads a file of its node, which another node is not known to have.
 func (s Standby) mediumLacking(r *v1.Resource) string {
 	if s.Node != s.Active {
 		return ""
 	}
 	for _, other := range s.Group.GetSystemList() {
 		if path := missing(MediaKey, s.statusOn(s.Node, r).GetDisks(), s.statusOn(other, r).GetDisks()); path != "" {
-			return fmt.Sprintf("%s: it has %s, which is not on shared storage and not in the definition there: "+
-				"eject that, or copy the file and the definition", CannotMigrateTo(other), path)
+			return fmt.Sprintf("%s: it has %s, which no drill has found there: eject that, or copy it and run "+
+				"holdfast group drill %s --node %s", CannotMigrateTo(other), path, s.Group.GetName(), other)
 		}
 	}
 	return ""

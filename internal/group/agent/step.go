@@ -23,6 +23,7 @@ func (r *Runtime) settle(now time.Duration) {
 		r.step(x, now)
 		if x.kept != nil && x.probed && !x.active() {
 			x.renew()
+			x.drillAnew(now)
 			r.look(x, now) // what it is configured with by now may be up
 		}
 		r.count(x)

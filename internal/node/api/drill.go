@@ -30,6 +30,9 @@ const (
 	drillSuffix = ".vfd"
 )
 
+// MigrationCheck judges a node for a guest as it runs, if a start would give that other hardware.
+const MigrationCheck = "migration"
+
 var drillActions = []string{DrillAction, "validate", "validate-all"}
 
 const (
@@ -70,17 +73,17 @@ func (s *groupServer) Drill(ctx context.Context, req *connect.Request[v1.DrillGr
 	if err := d.probed(); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
+		active := d.askActive(ctx)
 		if err := d.resources(ctx, limit); err != nil {
 			return nil, err
 		}
-		d.compare(ctx)
-		d.sender(ctx)
+		d.compare(ctx, active)
 	}
 	return connect.NewResponse(d.report()), nil
 }
 
 // compare the users and disks of the node, as its checks have just found them, with those where the group runs.
-func (d *drill) compare(ctx context.Context) {
+func (d *drill) compare(ctx context.Context, active string) {
 	l, err := d.server.look(ctx)
 	if err != nil {
 		l = d.look
@@ -92,38 +95,60 @@ func (d *drill) compare(ctx context.Context) {
 		if why := l.standby(d.g, d.node).OtherDisk(r); why != "" {
 			d.found("disks", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
+		if active != "" && d.isGuest(r) {
+			d.sender(l, r, active)
+			d.arrival(l, r)
+		}
 	}
 }
 
-// sender asks the node that runs a domain of libvirt whether it could send it: that end needs the trust of the other.
-func (d *drill) sender(ctx context.Context) {
+func (d *drill) isGuest(r *v1.Resource) bool {
+	t := d.GetTypes()[r.GetType()]
+	return t.GetBundled() && t.GetMigrate() && slices.Contains(d.actions(r), agent.DrillAction)
+}
+
+// askActive drills the group's guests where they run, and returns that node; empty: there is no other. The checks of
+// the standby build on what that finds.
+func (d *drill) askActive(ctx context.Context) (active string) {
 	group := d.g.GetName()
-	active := d.orderedOn(group)
-	if active == "" || active == d.node || !d.anyMember([]string{active}) {
-		return
+	if active = d.orderedOn(group); active == "" || active == d.node || !d.anyMember([]string{active}) {
+		return ""
 	}
 	for _, r := range d.g.GetResources() {
-		if r.GetType() != "Libvirt" || !slices.Contains(d.actions(r), agent.DrillAction) {
+		if !d.isGuest(r) {
 			continue
 		}
 		op, err := d.operate(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_RESOURCE_ACTION, Group: group,
 			Resource: r.GetName(), Node: active, Action: agent.DrillAction})
-		if err != nil {
-			continue // it is busy; what the target lacks is known all the same
+		if err == nil { // else it is busy, and its last result counts
+			_, _ = d.await(ctx, []uint64{op.GetId()})
 		}
-		_, _ = d.await(ctx, []uint64{op.GetId()}) // else its last result counts
-		l, err := d.server.look(ctx)
-		if err != nil {
-			l = d.look
-		}
-		why := l.GetGroupStatus()[group].GetNodes()[active].GetResources()[r.GetName()].GetUnready()
-		compared := l.cannotSend(d.g, active)
-		if why == "" && strings.Contains(compared, state.CannotMigrateTo(d.node)+":") {
-			why = strings.TrimPrefix(compared, r.GetName()+": ")
-		}
-		if why != "" && !strings.HasPrefix(why, state.CannotMigrateAsItIs) {
-			d.found("sender", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, "on "+active+", "+why)
-		}
+	}
+	return active
+}
+
+// sender reports what the guest's node lacks to send it, such as the trust of the other end.
+func (d *drill) sender(l *look, r *v1.Resource, active string) {
+	why := l.GetGroupStatus()[d.g.GetName()].GetNodes()[active].GetResources()[r.GetName()].GetUnready()
+	compared := l.cannotSend(d.g, active)
+	if why == "" && strings.Contains(compared, state.CannotMigrateTo(d.node)+":") {
+		why = strings.TrimPrefix(compared, r.GetName()+": ")
+	}
+	if why != "" && !strings.HasPrefix(why, state.CannotMigrateAsItIs) {
+		d.found("sender", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, "on "+active+", "+why)
+	}
+}
+
+func (d *drill) arrival(l *look, r *v1.Resource) {
+	status := l.GetGroupStatus()[d.g.GetName()].GetNodes()[d.node].GetResources()[r.GetName()]
+	switch verdict := status.GetDisks()[state.ArrivalKey]; verdict {
+	case "":
+	case state.CanArrive:
+		d.found(MigrationCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_PASSED,
+			"it could migrate here with the hardware that it runs with")
+	default:
+		d.found(MigrationCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED,
+			"with the hardware that it runs with: "+verdict)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -53,32 +55,45 @@ func drillBackingFiles(ctx context.Context, a map[string]string, images []string
 	if a["OwnDisks"] == "true" {
 		return // each node's copy may have another base
 	}
-	paths := notedBackingFiles(ctx, d)
+	var paths []string
 	for _, image := range images {
 		if d.Provider(image) == "" {
 			paths = append(paths, qemu.BackingFiles(image)...)
 		}
 	}
+	noteFiles(ctx, d, state.BackingKey, paths)
+}
+
+// noteFiles lists which files this node has: of its own, and of those that the guest's node has noted under a key.
+func noteFiles(ctx context.Context, d *host.Findings, key string, own []string) {
+	status, _ := runningElsewhere(ctx, d)
+	paths := slices.Concat(own, strings.Split(status.GetDisks()[key], "\n"))
 	slices.Sort(paths)
 	paths = slices.DeleteFunc(slices.Compact(paths), func(path string) bool {
 		_, err := os.Stat(path)
 		return err != nil && d.Provider(path) == ""
 	})
-	d.Disks[state.BackingKey] = strings.Join(paths, "\n")
+	d.Disks[key] = strings.Join(paths, "\n")
 }
 
-// notedBackingFiles are those of the guest where it runs, if that is on another node.
-func notedBackingFiles(ctx context.Context, d *host.Findings) (paths []string) {
+// runningElsewhere returns the guest's status and its attributes in force, if it runs on another node.
+func runningElsewhere(ctx context.Context, d *host.Findings) (status *v1.ResourceStatus, attributes map[string]string) {
 	if d.Host.Cluster == nil {
-		return nil
+		return nil, nil
 	}
-	_ = d.Host.Cluster.Read(ctx, func(s *statepb.State) { // else the cluster finds them lacking
+	_ = d.Host.Cluster.Read(ctx, func(s *statepb.State) { // else the cluster finds files lacking
+		resources := s.GetGroups()[d.Key.Group].GetResources()
+		i := slices.IndexFunc(resources, func(r *v1.Resource) bool { return r.GetName() == d.Key.Resource })
 		for node, group := range s.GetGroupStatus()[d.Key.Group].GetNodes() {
-			r := group.GetResources()[d.Key.Resource]
-			if node != d.Host.Node && r.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE {
-				paths = slices.AppendSeq(paths, strings.SplitSeq(r.GetDisks()[state.BackingKey], "\n"))
+			there := group.GetResources()[d.Key.Resource]
+			if node == d.Host.Node || there.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE {
+				continue
+			}
+			status = proto.CloneOf(there)
+			if attributes = status.GetAttributes(); len(attributes) == 0 && i >= 0 {
+				attributes = state.Attributes(resources[i], s.GetTypes()[resources[i].GetType()], node)
 			}
 		}
 	})
-	return paths
+	return status, attributes
 }

@@ -42,7 +42,6 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		if err != nil {
 			return err
 		}
-		f.Disks[state.MediaKey] = strings.Join(localFiles(media), "\n")
 		written, err := c.WrittenNow()
 		if err != nil {
 			return err
@@ -52,7 +51,14 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		}
 		tie = c.Tie()
 		attached, err := c.AttachedLive()
-		local = localFiles(attached)
+		for _, path := range localFiles(attached) {
+			if slices.Contains(written, path) {
+				local = append(local, path)
+			} else {
+				media = append(media, path)
+			}
+		}
+		noteFiles(ctx, f, state.MediaKey, localFiles(media))
 		return err
 	})
 	if err != nil {
@@ -90,7 +96,7 @@ func autostartAdvice(a map[string]string) string {
 }
 
 // drillTargets notes the members that libvirt could not reach. It skips nodes that are away or leave. local are
-// files of this node that only the running domain has: no other node's drill knows of them.
+// files of this node that the running domain writes, and its definition lacks.
 func drillTargets(ctx context.Context, a map[string]string, local []string, f *host.Findings) {
 	var unreachable []string
 	for _, node := range f.Nodes {

@@ -40,9 +40,9 @@ const progressEvery = time.Second
 const defaultBandwidth, defaultPause = "128M", "300ms"
 
 var moveAttributes = []*v1.Attribute{
-	{Name: "MigrateBandwidth", Kind: attr.Text, Default: defaultBandwidth, Looks: true,
+	{Name: "MigrateBandwidth", Kind: attr.Text, Default: defaultBandwidth, Looks: true, Registered: true,
 		Description: "Most bytes per second that a live migration sends. Leave room for heartbeats on the first link."},
-	{Name: "MigratePause", Kind: attr.Duration, Default: defaultPause, Looks: true,
+	{Name: "MigratePause", Kind: attr.Duration, Default: defaultPause, Looks: true, Registered: true,
 		Description: "Longest pause that a live migration may plan for. It tries shorter ones first."},
 }
 
@@ -127,13 +127,19 @@ func (m machine) offer(ctx context.Context, node string) (*qmp.Client, stream, e
 	if err != nil {
 		return nil, stream{}, err
 	}
+	q := m.hardwareOffer()
+	q.Machine, q.Kvm, q.Features, q.Disks = build.Machine, build.KVM, build.Features, disks
+	s, err := offer(ctx, m.Host, node, q)
+	return c, s, err
+}
+
+// hardwareOffer is the part of an offer that follows from the attributes.
+func (m machine) hardwareOffer() *peerpb.GuestOffer {
 	attributes := maps.Clone(m.a)
 	attributes["ISO"] = m.config.ISO
-	s, err := offer(ctx, m.Host, node, &peerpb.GuestOffer{
-		Group: m.Group, Resource: m.Resource, Hardware: m.config.Hardware(), Machine: build.Machine, Kvm: build.KVM,
-		Features: build.Features, Disks: disks, Attributes: attributes,
-	})
-	return c, s, err
+	return &peerpb.GuestOffer{
+		Group: m.Group, Resource: m.Resource, Hardware: m.config.Hardware(), Attributes: attributes,
+	}
 }
 
 // await takes the guest in, and leaves it paused. It leaves nothing if it fails.

@@ -13,8 +13,10 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 )
 
@@ -87,6 +89,33 @@ func (m machine) asOffered(offer *peerpb.GuestOffer) (machine, error) {
 		}
 	}
 	return m, nil
+}
+
+// noteHardware tells the drills of other nodes what the guest has.
+func (m machine) noteHardware(d *host.Findings) {
+	has, _ := m.hardware()
+	text, _ := json.Marshal(has) // it has only strings and booleans
+	d.Disks[state.HardwareKey] = string(text)
+}
+
+// drillArrival checks this node for the guest as it runs elsewhere, if a start here would give it other hardware.
+func (m machine) drillArrival(ctx context.Context, d *host.Findings) {
+	status, attributes := runningElsewhere(ctx, d)
+	var has hardware
+	if json.Unmarshal([]byte(status.GetDisks()[state.HardwareKey]), &has) != nil {
+		return
+	}
+	arriving, err := m.asOffered(machineOf(m.Host, m.Key(), attributes).with(has).hardwareOffer())
+	if err == nil && len(arriving.kept) == 0 && arriving.config.ISO == m.config.ISO {
+		return
+	}
+	if err == nil {
+		err = errors.Join(arriving.check(ctx)...)
+	}
+	d.Disks[state.ArrivalKey] = state.CanArrive
+	if err != nil {
+		d.Disks[state.ArrivalKey] = fmt.Sprintf("%.300s", err)
+	}
 }
 
 // tendHardware applies a change of the ISO to a guest that runs, and returns what people should know of its hardware.

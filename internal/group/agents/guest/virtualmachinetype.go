@@ -41,7 +41,7 @@ var machineKind = host.Kind{
 					"At most 16 in all."},
 			{Name: "DiskBus", Kind: attr.Text, Default: "virtio", Words: []string{"virtio", "sata"},
 				Description: "How the guest sees its disks. Use sata, for at most 5, if it lacks virtio drivers."},
-			{Name: "ISO", Kind: attr.Path, Looks: true,
+			{Name: "ISO", Kind: attr.Path, Looks: true, Registered: true,
 				Description: "Image in its CD drive. It boots if the first disk does not. A change applies at once."},
 			{Name: "Networks", Kind: attr.List,
 				Description: "Up to 8 cards: `bridge=br0` or `tap=NAME`, each with optional `,mac=ADDRESS`, " +
@@ -188,7 +188,9 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 	}
 	drillDisks(ctx, a, m.config.Written(), d)
 	drillBackingFiles(ctx, a, m.config.Layered(), d)
+	m.drillArrival(ctx, d)
 	if m.Record().Main.Alive() && m.Record().Stage == "" {
+		m.noteHardware(d)
 		if now, err := m.status(ctx); err == nil && now != "running" {
 			d.Unready = fmt.Sprintf("%s: the guest is %s", state.CannotMigrateAsItIs, now)
 		} else if err := m.checkDisks(ctx); err != nil {
