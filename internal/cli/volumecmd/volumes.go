@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -335,10 +336,26 @@ func volumeDetach(a *kit.App) *cobra.Command {
 		func(ctx context.Context, v *kit.VolumeClient, volume string, force bool) error {
 			_, err := kit.Call(ctx, v.Client, v.Volumes.Detach,
 				&v1.DetachVolumeRequest{Volume: volume, Force: force, Here: here})
-			return err
+			if err != nil || here {
+				return err
+			}
+			return requireNoDeviceHere(ctx, v, volume)
 		})
 	c.Flags().BoolVar(&here, "here", false, "detach this node's device of a shared volume")
 	return c
+}
+
+// requireNoDeviceHere fails if this node has attached a shared volume with --here.
+func requireNoDeviceHere(ctx context.Context, v *kit.VolumeClient, volume string) error {
+	cluster, _ := kit.Call(ctx, v.Client, v.Groups.ShowCluster, &v1.ShowVolumeClusterRequest{}) // there may be none
+	group, name, _ := strings.Cut(volume, "/")
+	for _, user := range kit.ByName(kit.ByName(cluster.GetGroups(), group).GetVolumes(), name).GetUsers() {
+		if user.GetNode() == cluster.GetNode() {
+			return &kit.Failure{Code: errcode.Conflict, Next: "unmount it, and repeat the command with --here",
+				Message: fmt.Sprintf("%s keeps the block device that was attached for this node", volume)}
+		}
+	}
+	return nil
 }
 
 func volumeAttach(a *kit.App) *cobra.Command {
