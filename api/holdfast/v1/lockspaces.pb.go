@@ -102,6 +102,8 @@ const (
 	ChangeLockspaceRequest_KIND_UNHEARD ChangeLockspaceRequest_Kind = 7
 	// It has long not heard one of them: some node has to go.
 	ChangeLockspaceRequest_KIND_BREAK ChangeLockspaceRequest_Kind = 8
+	// Changes nothing, and is refused if the lockspace has a member. device is for the message.
+	ChangeLockspaceRequest_KIND_REQUIRE_UNUSED ChangeLockspaceRequest_Kind = 9
 )
 
 // Enum value maps for ChangeLockspaceRequest_Kind.
@@ -116,17 +118,19 @@ var (
 		6: "KIND_SHUT_OUT",
 		7: "KIND_UNHEARD",
 		8: "KIND_BREAK",
+		9: "KIND_REQUIRE_UNUSED",
 	}
 	ChangeLockspaceRequest_Kind_value = map[string]int32{
-		"KIND_UNSPECIFIED": 0,
-		"KIND_ANNOUNCE":    1,
-		"KIND_ENTER":       2,
-		"KIND_STOPPED":     3,
-		"KIND_WITHDRAW":    4,
-		"KIND_LEAVE":       5,
-		"KIND_SHUT_OUT":    6,
-		"KIND_UNHEARD":     7,
-		"KIND_BREAK":       8,
+		"KIND_UNSPECIFIED":    0,
+		"KIND_ANNOUNCE":       1,
+		"KIND_ENTER":          2,
+		"KIND_STOPPED":        3,
+		"KIND_WITHDRAW":       4,
+		"KIND_LEAVE":          5,
+		"KIND_SHUT_OUT":       6,
+		"KIND_UNHEARD":        7,
+		"KIND_BREAK":          8,
+		"KIND_REQUIRE_UNUSED": 9,
 	}
 )
 
@@ -746,7 +750,7 @@ const file_api_holdfast_v1_lockspaces_proto_rawDesc = "" +
 	"\x17WatchLockspacesResponse\x127\n" +
 	"\n" +
 	"lockspaces\x18\x01 \x01(\v2\x17.holdfast.v1.LockspacesR\n" +
-	"lockspaces\"\xc1\x03\n" +
+	"lockspaces\"\xda\x03\n" +
 	"\x16ChangeLockspaceRequest\x12<\n" +
 	"\x04kind\x18\x01 \x01(\x0e2(.holdfast.v1.ChangeLockspaceRequest.KindR\x04kind\x12\x1c\n" +
 	"\tlockspace\x18\x02 \x01(\tR\tlockspace\x12\x16\n" +
@@ -756,7 +760,7 @@ const file_api_holdfast_v1_lockspaces_proto_rawDesc = "" +
 	"\x04node\x18\x06 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\a \x01(\tR\x06device\x12\x17\n" +
 	"\anode_id\x18\b \x01(\rR\x06nodeId\x12\x18\n" +
-	"\aunheard\x18\t \x03(\tR\aunheard\"\xa9\x01\n" +
+	"\aunheard\x18\t \x03(\tR\aunheard\"\xc2\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_ANNOUNCE\x10\x01\x12\x0e\n" +
@@ -769,7 +773,8 @@ const file_api_holdfast_v1_lockspaces_proto_rawDesc = "" +
 	"\rKIND_SHUT_OUT\x10\x06\x12\x10\n" +
 	"\fKIND_UNHEARD\x10\a\x12\x0e\n" +
 	"\n" +
-	"KIND_BREAK\x10\b\"\x19\n" +
+	"KIND_BREAK\x10\b\x12\x17\n" +
+	"\x13KIND_REQUIRE_UNUSED\x10\t\"\x19\n" +
 	"\x17ChangeLockspaceResponse2\xc2\x01\n" +
 	"\x10LockspaceService\x12Y\n" +
 	"\x05Watch\x12#.holdfast.v1.WatchLockspacesRequest\x1a$.holdfast.v1.WatchLockspacesResponse\"\x03\x90\x02\x010\x01\x12S\n" +

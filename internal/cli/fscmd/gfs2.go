@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -75,7 +74,13 @@ func (k *creation) countJournals(config *v1.Configuration) error {
 // prepareGFS2 makes the file system, or checks the one to adopt.
 func (k *creation) prepareGFS2(ctx context.Context) error {
 	if k.adopt {
-		return k.useDevice(ctx, k.volume, requireGFS2)
+		return k.useDevice(ctx, k.volume, func(device string) error {
+			lockspace, err := gfs2.Lockspace(device)
+			if err != nil {
+				return conflict("%v", err)
+			}
+			return k.requireUnused(ctx, k.volume, lockspace)
+		})
 	}
 	mkfs, err := findProgram("mkfs.gfs2", gfs2Package)
 	if err != nil {
@@ -126,11 +131,12 @@ func (r run) useDevice(ctx context.Context, name string, do func(device string) 
 	return do(name)
 }
 
-func requireGFS2(device string) error {
-	if _, err := gfs2.Lockspace(device); err != nil {
-		return conflict("%v", err)
-	}
-	return nil
+// requireUnused refuses a GFS2 that any node mounts, by whichever path.
+func (r run) requireUnused(ctx context.Context, name, lockspace string) error {
+	_, err := kit.Call(ctx, r.cluster, r.cluster.Lockspaces.Change, &v1.ChangeLockspaceRequest{
+		Kind: v1.ChangeLockspaceRequest_KIND_REQUIRE_UNUSED, Lockspace: lockspace, Device: gfs2.DeviceOf(name),
+	})
+	return err
 }
 
 func requireEmpty(device string) error {
@@ -139,8 +145,8 @@ func requireEmpty(device string) error {
 		return err
 	}
 	if content := disksig.Find(head); content != "" {
-		return conflict("%s holds %s", device, content).
-			Then("--adopt takes a GFS2 with its files; wipefs --all erases a disk that nobody needs")
+		next := kit.Either(strings.Contains(content, "GFS2"), "--adopt takes it with its files", "choose an empty disk")
+		return conflict("%s holds %s", device, content).Then(next)
 	}
 	return nil
 }
@@ -151,34 +157,4 @@ func (r run) refuseForGFS2(what, instead string) error {
 		return conflict("%s is a GFS2, and Holdfast does not %s", r.fs.GetVolume(), what).Then(instead)
 	}
 	return nil
-}
-
-func (r run) checkGFS2(ctx context.Context, repairs bool) error {
-	const repaired, damaged = 1, 4 // fsck's exit statuses
-	name := r.fs.GetVolume()
-	program, err := findProgram("fsck.gfs2", gfs2Package)
-	if err != nil {
-		return err
-	}
-	if err := r.requireUnmounted(); err != nil {
-		return err
-	}
-	err = r.useDevice(ctx, name, func(device string) error {
-		command := exec.CommandContext(ctx, program, kit.Either(repairs, "-y", "-n"), device)
-		command.Stdout, command.Stderr = r.Err, r.Err
-		return command.Run()
-	})
-	exit, failed := errors.AsType[*exec.ExitError](err)
-	switch {
-	case err == nil, failed && repairs && exit.ExitCode() == repaired:
-		return r.Did(name, name+kit.Either(repairs, " is repaired", " has no damage"))
-	case !failed || ctx.Err() != nil:
-		return err
-	case repairs:
-		return conflict("%s could not be repaired", name).Then("restore a snapshot or a backup of " + name)
-	case exit.ExitCode() == damaged:
-		return conflict("%s is damaged, or has a journal to replay", name).
-			Then("mount and unmount it once; if that does not help, run: holdfast fs check " + name + " --repair")
-	}
-	return conflict("fsck.gfs2 can't check %s", name).Then("see its messages above")
 }

@@ -79,7 +79,7 @@ func (r run) grow(ctx context.Context, size int64, adds bool) error {
 }
 
 func check(a *kit.App) *cobra.Command {
-	var repair, discardLog bool
+	var repair, discardLog, resume bool
 	c := &cobra.Command{
 		Use: "check FS", Short: "Check an unmounted file system, or repair it", Args: kit.Args(1, 1),
 		Long: `Check an unmounted file system with xfs_repair or fsck.gfs2. The check only replays XFS's log.
@@ -88,13 +88,16 @@ A repair may move damaged files to lost+found, or delete them. Take a snapshot b
 	c.Flags().BoolVar(&repair, "repair", false, "repair what is damaged")
 	c.Flags().BoolVar(&discardLog, "discard-log", false,
 		"with --repair: go on although the log can't be replayed; the last changes are lost")
+	c.Flags().BoolVar(&resume, "resume", false, "with --repair: go on after an interrupted repair of a GFS2")
 	return withFS(a, c, func(ctx context.Context, r run, _ []string) error {
 		flags := []string{"-n"}
 		switch {
+		case resume && !repair:
+			return kit.Usage("--resume needs --repair")
 		case isGFS2(r.fs) && discardLog:
 			return kit.Usage("--discard-log is only for XFS: leave it out")
 		case isGFS2(r.fs):
-			return r.checkGFS2(ctx, repair)
+			return gfs2Check{run: r, repairs: repair, resumes: resume}.check(ctx)
 		case discardLog && !repair:
 			return kit.Usage("--discard-log needs --repair")
 		case discardLog:

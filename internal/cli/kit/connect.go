@@ -58,6 +58,7 @@ type Client struct {
 	Simulate   v1.SimulateServiceClient
 	Operations v1.OperationServiceClient
 	ClusterFS  v1.ClusterFSServiceClient
+	Lockspaces v1.LockspaceServiceClient
 }
 
 // Dial makes clients for the address that was asked for. It connects with the
@@ -90,6 +91,7 @@ func (a *App) Dial() (*Client, error) {
 		Simulate:   v1.NewSimulateServiceClient(h, base),
 		Operations: v1.NewOperationServiceClient(h, base),
 		ClusterFS:  v1.NewClusterFSServiceClient(h, base),
+		Lockspaces: v1.NewLockspaceServiceClient(h, base),
 	}, nil
 }
 

@@ -116,6 +116,9 @@ func (a *applier) changeLockspace(c *v1.ChangeLockspaceRequest) *Refused {
 		return a.unheard(c)
 	}
 	space := a.s.GetLockspaces().GetSpaces()[c.GetLockspace()]
+	if c.GetKind() == v1.ChangeLockspaceRequest_KIND_REQUIRE_UNUSED {
+		return requireUnused(space, c.GetDevice())
+	}
 	i := slices.IndexFunc(space.GetMembers(), func(m *v1.LockspaceMember) bool { return m.Number == c.GetMember() })
 	if i < 0 {
 		return refuse(CodeStale, "lockspace %s has no member %d", c.GetLockspace(), c.GetMember())
@@ -140,6 +143,22 @@ func (a *applier) changeLockspace(c *v1.ChangeLockspaceRequest) *Refused {
 	}
 	a.settleLockspaces()
 	return nil
+}
+
+// requireUnused passes the log, so that it is in order with each announcement.
+func requireUnused(space *v1.Lockspace, device string) *Refused {
+	switch {
+	case len(space.GetMembers()) == 0:
+		return nil
+	case space.Device == device:
+		return refuse(CodeConflict, "%s mounts %s: unmount it first", space.Members[0].Node, device)
+	}
+	return otherPath(space, device)
+}
+
+func otherPath(space *v1.Lockspace, device string) *Refused {
+	return refuse(CodeConflict, "%s has the UUID of the GFS2 on %s: use one path for a disk on all nodes, and "+
+		"give a copy another UUID with tunegfs2 -U", device, space.GetDevice())
 }
 
 func (a *applier) announce(c *v1.ChangeLockspaceRequest) *Refused {
@@ -186,8 +205,7 @@ func (a *applier) mayAnnounce(c *v1.ChangeLockspaceRequest) *Refused {
 	case MemberOf(a.s, node) == nil || len(a.s.Nodes[node].GetLinks()) == 0:
 		return refuse(CodeStale, "%s is not a member", node)
 	case space != nil && space != ofDevice:
-		return refuse(CodeConflict, "%s has the UUID of the GFS2 on %s: use one path for a disk on all nodes, and "+
-			"give a copy another UUID with tunegfs2 -U", device, space.GetDevice())
+		return otherPath(space, device)
 	case space != ofDevice:
 		return refuse(CodeConflict, "other nodes mount another GFS2 as %s: use a path that names the same disk on "+
 			"all nodes, such as one in /dev/disk/by-id", device)

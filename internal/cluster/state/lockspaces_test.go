@@ -58,6 +58,18 @@ func TestOneDeviceHasOneLockspace(t *testing.T) {
 	must(t, s, announceOn("n3", uuid, "/dev/sdb"))
 }
 
+func TestNoRepairUnderAMount(t *testing.T) {
+	s := gfs2OnThree(t, "/dev/sdb")
+	unused := func(name, device string) *pb.Command {
+		return lockCommand(&v1.ChangeLockspaceRequest{
+			Kind: v1.ChangeLockspaceRequest_KIND_REQUIRE_UNUSED, Lockspace: name, Device: device,
+		})
+	}
+	refused(t, s, unused(uuid, "/dev/sdb"), CodeConflict)
+	refused(t, s, unused(uuid, "/dev/sdc"), CodeConflict)
+	must(t, s, unused(strings.Repeat("b", 32), "/dev/sdc"))
+}
+
 // The agent withdraws after a look at the kernel. A mount may have entered since.
 func TestEnteredMemberIsNotWithdrawn(t *testing.T) {
 	s := gfs2OnThree(t, "/dev/sdb")

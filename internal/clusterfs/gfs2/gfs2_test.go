@@ -38,5 +38,15 @@ func TestLockspace(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+		if MarkRepair(device, true) != nil {
+			continue
+		}
+		if _, err := Lockspace(device); err == nil || !strings.Contains(err.Error(), "fsck.gfs2 is checking") {
+			t.Errorf("with the mark of a repair: %v", err)
+		}
+		err = MarkRepair(device, false)
+		if sb, _ := ReadSuperblock(device); err != nil || !strings.HasPrefix(sb.Protocol, "lock_") {
+			t.Errorf("without it: %q, %v", sb.Protocol, err)
+		}
 	}
 }

@@ -28,6 +28,7 @@ var gfs2Steps = []struct {
 	{"a cluster forms", formCluster},
 	{"fs create makes GFS2 on a volume and on a disk", createBoth},
 	{"locks exclude, and killed waiters get none", lockAgainstEachOther},
+	{"a repair and a mount exclude each other", repairApart},
 	{"mounts outlive clusterd, and leave and return", leaveAndReturn},
 	{"writers outlive vold, iod, a move of the master and a snapshot", disturbVolume},
 	{"both lose their power", killBoth},
@@ -114,6 +115,27 @@ func lockAgainstEachOther(n1, n2 *directed) {
 		n1.failf("counting has failed: %s %s", a.output, b.output)
 	}
 	n2.run("cat "+onVolume+"/count", "50")
+}
+
+func repairApart(n1, n2 *directed) {
+	const repair = "holdfast fs check " + sanDisk + " --repair"
+	n1.refuses("holdfast volume detach data/home", "keeps the block device")
+	n1.run("holdfast fs unmount " + sanDisk + " --nodes n1; cp -a " + sanDisk + " /dev/alias")
+	n1.refuses("holdfast fs create --type gfs2 --adopt /dev/alias --mount /mnt/alias", "has the UUID")
+	n1.run(`holdfast apply -f - <<EOF
+{kind: Group, name: alias, parallel: true, systemList: [n1], resources: [
+  {name: alias, type: GFS2Mount, attributes: {BlockDevice: /dev/alias, MountPoint: /mnt/alias}}]}
+EOF`)
+	n1.refuses("holdfast fs check /dev/alias --repair", "has the UUID")
+	n1.run("holdfast fs delete /dev/alias; holdfast fs unmount " + sanDisk)
+	// This fsck.gfs2 dies before it has written anything.
+	n1.run("mkdir /tmp/dies; printf '#!/bin/sh\\nkill -9 $$' >/tmp/dies/fsck.gfs2; chmod +x /tmp/dies/fsck.gfs2")
+	n1.refuses("PATH=/tmp/dies:$PATH "+repair, "was interrupted")
+	n2.refuses("holdfast fs mount "+sanDisk+" --nodes n2", "fsck.gfs2 is checking")
+	n2.refuses(repair, "--resume")
+	n2.run(repair+" --resume", "is repaired")
+	n1.run("holdfast fs mount " + sanDisk)
+	awaitMounts(n1, n2)
 }
 
 func leaveAndReturn(n1, n2 *directed) {

@@ -178,6 +178,10 @@ func (m gfs2Mount) join(ctx context.Context) error {
 	if err := m.announce(ctx, name); err != nil {
 		return err
 	}
+	// A repair marks the disk, and then asks the log. So it has seen the announcement, or this sees its mark.
+	if _, err := gfs2.Lockspace(m.device); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(m.point, 0o755); err != nil {
 		return err
 	}
