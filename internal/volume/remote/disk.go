@@ -48,7 +48,7 @@ type Disk struct {
 	link atomic.Int32
 
 	// Of the loop.
-	stream             *ring.Stream
+	stream             serve.Stream
 	receiving, sending bool
 	ending             bool     // the stream: what is on its way is still answered, and nothing else begins
 	left               *os.File // the last connection, until its server has ended it
@@ -152,7 +152,7 @@ func (d *Disk) giveBack() {
 		d.hangUp() // Closed goes on
 	default:
 		d.ending = true
-		d.stream.Leave(func(socket int) {
+		d.stream.(*ring.Stream).Leave(func(socket int) {
 			_ = unix.SetNonblock(socket, true) // so that Close ends a read
 			d.left = os.NewFile(uintptr(socket), d.o.Name)
 		})
@@ -245,7 +245,7 @@ func (d *Disk) dial() error {
 	defer cancel()
 	if d.o.network != "" {
 		socket, err := dialPlain(ctx, d.o.network, d.o.Addresses[0])
-		if err == nil && d.loop.Do(func() { d.attach(socket) }) != nil {
+		if err == nil && d.loop.Do(func() { d.attach(d.loop.Stream(socket, d)) }) != nil {
 			_ = unix.Close(socket) // everything has ended
 		}
 		return err
@@ -255,21 +255,15 @@ func (d *Disk) dial() error {
 		return err
 	}
 	d.link.Store(int32(link))
-	socket, run, err := serve.Tunnel(t)
-	if err != nil {
-		_ = t.Close()
-		return err
+	socket, err := serve.Detach(t)
+	if err == nil && d.loop.Do(func() { d.attach(serve.Secure(d.loop, socket, t, d)) }) != nil {
+		_ = unix.Close(socket) // everything has ended
 	}
-	if err := d.loop.Do(func() { d.attach(socket) }); err != nil {
-		_ = t.Close()
-		return nil // everything has ended
-	}
-	go run()
-	return nil
+	return err
 }
 
-func (d *Disk) attach(socket int) {
-	d.stream, d.begun = d.loop.Stream(socket, d), d.loop.Now()
+func (d *Disk) attach(stream serve.Stream) {
+	d.stream, d.begun = stream, d.loop.Now()
 	d.client.Begin(d.o.network == "")
 	if d.closed != nil {
 		d.hangUp()

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
+	"github.com/holdfast-ha/holdfast/internal/volume/serve"
 )
 
 // Listed is a disk that a node shares.
@@ -49,7 +50,7 @@ func dial(ctx context.Context, address string, papers *tls.Config) (*tls.Conn, e
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	err = nbd.StartTLS(c)
-	t := tls.Client(c, papers)
+	t := tls.Client(serve.Wire(c), papers)
 	if err == nil {
 		err = t.HandshakeContext(ctx)
 	}

@@ -183,9 +183,12 @@ func (s *Stream) Close() {
 		return
 	}
 	s.closing = true
-	_ = unix.Shutdown(s.fd, unix.SHUT_RDWR) // ends the calls
+	s.Shutdown() // ends the calls
 	s.settle()
 }
+
+// Shutdown ends the connection, and not the stream: calls fail from now on.
+func (s *Stream) Shutdown() { _ = unix.Shutdown(s.fd, unix.SHUT_RDWR) }
 
 // Leave is Close, but ends only this side of the connection: keep gets a socket that shows when the other side has
 // ended, too. Where the machine can't do that, keep is not called.

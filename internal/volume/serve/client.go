@@ -2,6 +2,7 @@ package serve
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"io"
 	"time"
@@ -17,7 +18,7 @@ import (
 type client struct {
 	server             *Server
 	session            *nbd.Session
-	stream             *ring.Stream
+	stream             Stream
 	receiving, sending bool
 	closed             bool
 	interrupted        bool // it is to go on in another process
@@ -29,10 +30,14 @@ type client struct {
 	patience block.Timer
 }
 
-func (s *Server) attach(fd int, begin func(nbd.Config) *nbd.Session) {
+func (s *Server) attach(fd int, t *tls.Conn, begin func(nbd.Config) *nbd.Session) {
 	c := &client{server: s}
 	c.flush.Fire = c.move
-	c.stream = s.Loop.Stream(fd, c)
+	if t != nil {
+		c.stream = Secure(s.Loop, fd, t, c)
+	} else {
+		c.stream = s.Loop.Stream(fd, c)
+	}
 	c.patience.Fire = func() {
 		if c.session.Export() == nil {
 			c.because("it has not chosen a volume in time")
@@ -89,16 +94,19 @@ func (c *client) move() {
 	case !c.session.Parted() || c.sending:
 	case !c.receiving:
 		c.closed, c.why = true, "" // the connection goes on
-		c.server.parted = append(c.server.parted, Parted{c.session.Export(), c.stream.Release(), c.session.State()})
+		c.server.parted = append(c.server.parted, Parted{c.session.Export(), c.plain().Release(), c.session.State()})
 		c.Closed()
 	case !c.interrupted:
-		if c.interrupted = c.stream.Interrupt(); !c.interrupted {
+		if c.interrupted = c.plain().Interrupt(); !c.interrupted {
 			c.because("iod is being replaced, and can't pass the connection on")
 			c.session.Close()
 			c.move()
 		}
 	}
 }
+
+// plain returns the stream of a client that parts: none with TLS does.
+func (c *client) plain() *ring.Stream { return c.stream.(*ring.Stream) }
 
 // Received implements [ring.StreamOwner].
 func (c *client) Received(n int, err error) {

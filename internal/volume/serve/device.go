@@ -39,5 +39,5 @@ func Kernel(loop *ring.Loop, socket int, export *nbd.Export, log *slog.Logger) {
 		Config: Config{Loop: loop, Log: log}, address: export.Name, clients: map[*client]struct{}{},
 		most: kernelMemory - 2*fuse.MaxWrite, kernel: true,
 	}
-	s.attach(socket, func(c nbd.Config) *nbd.Session { return nbd.Kernel(c, export) })
+	s.attach(socket, nil, func(c nbd.Config) *nbd.Session { return nbd.Kernel(c, export) })
 }

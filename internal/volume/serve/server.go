@@ -210,7 +210,7 @@ func (s *Server) accept() {
 			}
 		case s.TLS != nil:
 			go func() {
-				if err := s.tunnel(c); err != nil && !hungUp(err) {
+				if err := s.secure(c); err != nil && !hungUp(err) {
 					s.Log.Info("an NBD client was refused", "address", s.address, "client", c.RemoteAddr(), "error", err)
 				}
 			}()
@@ -220,13 +220,16 @@ func (s *Server) accept() {
 				s.Log.Warn("an NBD client was refused", "address", s.address, "error", err)
 				continue
 			}
-			s.hand(fd, nbd.New)
+			s.hand(fd, nil, nbd.New)
 		}
 	}
 }
 
 // descriptor of a connection, in blocking mode, for the loop alone.
-func descriptor(c *net.UnixConn) (int, error) {
+func descriptor(c interface {
+	File() (*os.File, error)
+	Close() error
+}) (int, error) {
 	defer c.Close()
 	f, err := c.File()
 	if err != nil {
@@ -240,8 +243,8 @@ func descriptor(c *net.UnixConn) (int, error) {
 	return fd, nil
 }
 
-// hand a connection to the loop.
-func (s *Server) hand(fd int, begin func(nbd.Config) *nbd.Session) {
+// hand a connection to the loop. t is nil without TLS.
+func (s *Server) hand(fd int, t *tls.Conn, begin func(nbd.Config) *nbd.Session) {
 	err := s.Loop.Do(func() {
 		why := "the server stops"
 		switch {
@@ -249,7 +252,7 @@ func (s *Server) hand(fd int, begin func(nbd.Config) *nbd.Session) {
 		case len(s.clients) >= MostClients:
 			why = fmt.Sprintf("the address has %d clients already", MostClients)
 		default:
-			s.attach(fd, begin)
+			s.attach(fd, t, begin)
 			return
 		}
 		s.Log.Warn("an NBD client was refused", "address", s.address, "because", why)
@@ -265,62 +268,30 @@ func hungUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
 }
 
-// tunnel speaks with a TCP client until TLS runs, and then moves what is inside of
-// it to and from the loop.
-func (s *Server) tunnel(c net.Conn) error {
+// secure speaks with a TCP client until TLS runs, and then hands it to the loop.
+func (s *Server) secure(c net.Conn) error {
 	defer c.Close()
-	established := context.AfterFunc(s.stopped, func() { _ = c.Close() })
+	defer context.AfterFunc(s.stopped, func() { _ = c.Close() })()
 	_ = c.SetDeadline(time.Now().Add(negotiation))
 	first, err := plain(c)
 	if err != nil {
 		return err
 	}
-	t := tls.Server(c, s.TLS)
+	t := tls.Server(Wire(c), s.TLS)
 	if err := t.Handshake(); err != nil {
 		return err
 	}
-	_ = c.SetDeadline(time.Time{})
-	established() // from here on the loop's end of the tunnel decides
-	inner, run, err := Tunnel(t)
+	socket, err := Detach(t)
 	if err != nil {
 		return err
 	}
-	s.hand(inner, func(config nbd.Config) *nbd.Session {
+	s.hand(socket, t, func(config nbd.Config) *nbd.Session {
 		if s.Open != nil {
 			config.Open = func(name string) (*nbd.Export, error) { return s.Open(t.ConnectionState(), name) }
 		}
 		return nbd.Secured(first, config)
 	})
-	run()
 	return nil
-}
-
-// Tunnel makes a socket for a loop out of a connection that the loop can't use itself: what run moves between the two until either
-// ends. Then both are closed. The caller has the socket.
-func Tunnel(c net.Conn) (socket int, run func(), err error) {
-	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return -1, nil, err
-	}
-	f := os.NewFile(uintptr(pair[0]), "tunnel")
-	local, err := net.FileConn(f)
-	_ = f.Close()
-	if err != nil {
-		_ = unix.Close(pair[1])
-		return -1, nil, err
-	}
-	return pair[1], func() {
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			_, _ = io.CopyBuffer(struct{ io.Writer }{local}, struct{ io.Reader }{c}, make([]byte, 256<<10))
-			_ = local.(*net.UnixConn).CloseWrite()
-		}()
-		_, _ = io.CopyBuffer(struct{ io.Writer }{c}, struct{ io.Reader }{local}, make([]byte, 256<<10))
-		_ = c.Close()
-		<-ended
-		_ = local.Close()
-	}, nil
 }
 
 // plain is what a client may say before TLS: that it wants it.
@@ -380,7 +351,7 @@ func (s *Server) Part(ctx context.Context) (all []Parted) {
 
 // Adopt a client of another process. Its export is the one that it had there.
 func (s *Server) Adopt(p Parted) {
-	s.hand(p.Socket, func(config nbd.Config) *nbd.Session {
+	s.hand(p.Socket, nil, func(config nbd.Config) *nbd.Session {
 		session, err := nbd.Resume(config, p.Export, p.State)
 		if err != nil {
 			s.Log.Warn("an NBD client has to connect again", "address", s.address, "error", err)
