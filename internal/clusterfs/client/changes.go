@@ -50,7 +50,7 @@ func (c *Client) keep(s Stored, request uint64) *change {
 	ch := &change{Stored: s, request: request}
 	for _, h := range fs.FilesOf(ch.change()) {
 		f := c.use(h)
-		f.kept = append(f.kept, ch)
+		f.kept, f.early = append(f.kept, ch), nil
 		ch.files = append(ch.files, f)
 	}
 	if fs.ChangesNames(ch.change()) {

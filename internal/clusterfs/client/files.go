@@ -99,6 +99,9 @@ func (c *Client) query(f *file, q *fspb.Request) *fspb.Reply {
 		if op.Read.GetOffset() >= f.attr.GetSize() {
 			return &fspb.Reply{}
 		}
+		if data := f.readEarly(op.Read); data != nil {
+			return &fspb.Reply{Data: data}
+		}
 	}
 	return c.call(f, q)
 }

@@ -129,6 +129,7 @@ func (c *Client) acquireLock(f *file, l Lock) fs.Errno {
 		}
 	}
 	c.start(k)
+	c.beginTurn(f, l.Lock)
 	c.Until(func() bool { return k.reply != nil || set.Wait && l.Interrupted() })
 	if k.reply == nil && c.ready() {
 		c.conn.link.Send(&fspb.Request{Op: &fspb.Request_Cancel{Cancel: k.request.GetId()}})

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 )
@@ -48,10 +46,8 @@ type file struct {
 	opens       map[uint64]uint64
 	lingerUntil time.Duration
 	owners      []*owner
-	// takesTurns: another node has changed it since this one last had its token, which was at lastChange.
-	takesTurns bool
-	lastChange *fspb.Time
 
+	turns
 	kernelCopy
 	promisedNames
 	syncHabit
@@ -133,7 +129,7 @@ func (c *Client) granted(g *fspb.Grant) {
 	f.lingerUntil = c.Now() + linger
 	if f.attr == nil && g.GetAttr() != nil {
 		f.setAttr(g.GetAttr())
-		f.takesTurns = f.lastChange != nil && !proto.Equal(f.lastChange, f.attr.GetCtime())
+		f.noteTurn()
 	}
 	c.done(f)
 }
@@ -280,6 +276,6 @@ func (c *Client) forgetCache(f *file) {
 	if f.attr != nil {
 		f.lastChange = f.attr.GetCtime()
 	}
-	f.attr = nil
+	f.attr, f.early = nil, nil
 	c.forgetNames(f)
 }

@@ -383,6 +383,10 @@ type Request struct {
 	// What a change writes. On a connection it follows the frame, which has only its length.
 	Data       []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
 	DataLength uint32 `protobuf:"varint,5,opt,name=data_length,json=dataLength,proto3" json:"data_length,omitempty"`
+	// With acquire: recall nothing. If that would be needed, the reply has no grant.
+	IfFree bool `protobuf:"varint,6,opt,name=if_free,json=ifFree,proto3" json:"if_free,omitempty"`
+	// With acquire: the reply to a grant also has these bytes, if they can be read.
+	AlsoRead *Span `protobuf:"bytes,7,opt,name=also_read,json=alsoRead,proto3" json:"also_read,omitempty"`
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Request_Hello
@@ -475,6 +479,20 @@ func (x *Request) GetDataLength() uint32 {
 		return x.DataLength
 	}
 	return 0
+}
+
+func (x *Request) GetIfFree() bool {
+	if x != nil {
+		return x.IfFree
+	}
+	return false
+}
+
+func (x *Request) GetAlsoRead() *Span {
+	if x != nil {
+		return x.AlsoRead
+	}
+	return nil
 }
 
 func (x *Request) GetOp() isRequest_Op {
@@ -3224,14 +3242,16 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x05ctime\x18\v \x01(\v2\x14.holdfast.fs.v1.TimeR\x05ctime\x12\x1d\n" +
 	"\n" +
 	"has_xattrs\x18\f \x01(\bR\thasXattrs\x12\x1c\n" +
-	"\tbequeaths\x18\r \x01(\bR\tbequeaths\"\x93\t\n" +
+	"\tbequeaths\x18\r \x01(\bR\tbequeaths\"\xdf\t\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\x06R\x04file\x12#\n" +
 	"\rafter_failure\x18\x03 \x01(\bR\fafterFailure\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x1f\n" +
 	"\vdata_length\x18\x05 \x01(\rR\n" +
-	"dataLength\x12-\n" +
+	"dataLength\x12\x17\n" +
+	"\aif_free\x18\x06 \x01(\bR\x06ifFree\x121\n" +
+	"\talso_read\x18\a \x01(\v2\x14.holdfast.fs.v1.SpanR\balsoRead\x12-\n" +
 	"\x05hello\x18\n" +
 	" \x01(\v2\x15.holdfast.fs.v1.HelloH\x00R\x05hello\x125\n" +
 	"\trecovered\x18\v \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\trecovered\x121\n" +
@@ -3521,64 +3541,65 @@ var file_internal_clusterfs_fspb_fs_proto_depIdxs = []int32{
 	3,  // 0: holdfast.fs.v1.Attr.atime:type_name -> holdfast.fs.v1.Time
 	3,  // 1: holdfast.fs.v1.Attr.mtime:type_name -> holdfast.fs.v1.Time
 	3,  // 2: holdfast.fs.v1.Attr.ctime:type_name -> holdfast.fs.v1.Time
-	8,  // 3: holdfast.fs.v1.Request.hello:type_name -> holdfast.fs.v1.Hello
-	6,  // 4: holdfast.fs.v1.Request.recovered:type_name -> holdfast.fs.v1.Empty
-	0,  // 5: holdfast.fs.v1.Request.acquire:type_name -> holdfast.fs.v1.Token
-	9,  // 6: holdfast.fs.v1.Request.release:type_name -> holdfast.fs.v1.Release
-	10, // 7: holdfast.fs.v1.Request.read:type_name -> holdfast.fs.v1.Span
-	10, // 8: holdfast.fs.v1.Request.list:type_name -> holdfast.fs.v1.Span
-	6,  // 9: holdfast.fs.v1.Request.read_link:type_name -> holdfast.fs.v1.Empty
-	6,  // 10: holdfast.fs.v1.Request.list_xattrs:type_name -> holdfast.fs.v1.Empty
-	11, // 11: holdfast.fs.v1.Request.seek:type_name -> holdfast.fs.v1.Seek
-	6,  // 12: holdfast.fs.v1.Request.space:type_name -> holdfast.fs.v1.Empty
-	12, // 13: holdfast.fs.v1.Request.flush:type_name -> holdfast.fs.v1.Flush
-	13, // 14: holdfast.fs.v1.Request.change:type_name -> holdfast.fs.v1.Change
-	21, // 15: holdfast.fs.v1.Request.set_lock:type_name -> holdfast.fs.v1.SetLock
-	20, // 16: holdfast.fs.v1.Request.test_lock:type_name -> holdfast.fs.v1.Lock
-	6,  // 17: holdfast.fs.v1.Request.inspect:type_name -> holdfast.fs.v1.Empty
-	6,  // 18: holdfast.fs.v1.Request.grow:type_name -> holdfast.fs.v1.Empty
-	23, // 19: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
-	7,  // 20: holdfast.fs.v1.Request.spares:type_name -> holdfast.fs.v1.Spares
-	24, // 21: holdfast.fs.v1.Request.project:type_name -> holdfast.fs.v1.Project
-	22, // 22: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	0,  // 23: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
-	14, // 24: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
-	15, // 25: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
-	16, // 26: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
-	17, // 27: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
-	18, // 28: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
-	19, // 29: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
-	3,  // 30: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
-	3,  // 31: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
-	1,  // 32: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
-	20, // 33: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
-	20, // 34: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
-	2,  // 35: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
-	27, // 36: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
-	26, // 37: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
-	4,  // 38: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
-	28, // 39: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
-	29, // 40: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
-	20, // 41: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
-	30, // 42: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
-	23, // 43: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
-	26, // 44: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
-	0,  // 45: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
-	4,  // 46: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
-	0,  // 47: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
-	35, // 48: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
-	32, // 49: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
-	33, // 50: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
-	34, // 51: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
-	22, // 52: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	13, // 53: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
-	20, // 54: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
-	20, // 55: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	10, // 3: holdfast.fs.v1.Request.also_read:type_name -> holdfast.fs.v1.Span
+	8,  // 4: holdfast.fs.v1.Request.hello:type_name -> holdfast.fs.v1.Hello
+	6,  // 5: holdfast.fs.v1.Request.recovered:type_name -> holdfast.fs.v1.Empty
+	0,  // 6: holdfast.fs.v1.Request.acquire:type_name -> holdfast.fs.v1.Token
+	9,  // 7: holdfast.fs.v1.Request.release:type_name -> holdfast.fs.v1.Release
+	10, // 8: holdfast.fs.v1.Request.read:type_name -> holdfast.fs.v1.Span
+	10, // 9: holdfast.fs.v1.Request.list:type_name -> holdfast.fs.v1.Span
+	6,  // 10: holdfast.fs.v1.Request.read_link:type_name -> holdfast.fs.v1.Empty
+	6,  // 11: holdfast.fs.v1.Request.list_xattrs:type_name -> holdfast.fs.v1.Empty
+	11, // 12: holdfast.fs.v1.Request.seek:type_name -> holdfast.fs.v1.Seek
+	6,  // 13: holdfast.fs.v1.Request.space:type_name -> holdfast.fs.v1.Empty
+	12, // 14: holdfast.fs.v1.Request.flush:type_name -> holdfast.fs.v1.Flush
+	13, // 15: holdfast.fs.v1.Request.change:type_name -> holdfast.fs.v1.Change
+	21, // 16: holdfast.fs.v1.Request.set_lock:type_name -> holdfast.fs.v1.SetLock
+	20, // 17: holdfast.fs.v1.Request.test_lock:type_name -> holdfast.fs.v1.Lock
+	6,  // 18: holdfast.fs.v1.Request.inspect:type_name -> holdfast.fs.v1.Empty
+	6,  // 19: holdfast.fs.v1.Request.grow:type_name -> holdfast.fs.v1.Empty
+	23, // 20: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
+	7,  // 21: holdfast.fs.v1.Request.spares:type_name -> holdfast.fs.v1.Spares
+	24, // 22: holdfast.fs.v1.Request.project:type_name -> holdfast.fs.v1.Project
+	22, // 23: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	0,  // 24: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
+	14, // 25: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
+	15, // 26: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
+	16, // 27: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
+	17, // 28: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
+	18, // 29: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
+	19, // 30: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
+	3,  // 31: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
+	3,  // 32: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
+	1,  // 33: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
+	20, // 34: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
+	20, // 35: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
+	2,  // 36: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
+	27, // 37: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
+	26, // 38: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
+	4,  // 39: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
+	28, // 40: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
+	29, // 41: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
+	20, // 42: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
+	30, // 43: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
+	23, // 44: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
+	26, // 45: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
+	0,  // 46: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
+	4,  // 47: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
+	0,  // 48: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
+	35, // 49: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
+	32, // 50: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
+	33, // 51: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
+	34, // 52: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
+	22, // 53: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	13, // 54: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
+	20, // 55: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
+	20, // 56: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_internal_clusterfs_fspb_fs_proto_init() }

@@ -110,13 +110,23 @@ func (f *file) inTheWay(n *session, token fspb.Token) (others []*session) {
 func (s *Server) acquire(c *Conn, q *fspb.Request) {
 	n, f, wanted := c.session, s.file(q.GetFile()), q.GetAcquire()
 	defer s.tidy(f)
+	if q.GetIfFree() && (f.queue > 0 || f.inTheWay(n, wanted) != nil) {
+		s.reply(c, q, &fspb.Reply{})
+		return
+	}
 	if !s.awaitTurn(c, f) {
 		return
 	}
 	r := &fspb.Reply{}
 	if s.recall(c, f, wanted) {
 		var attr *fspb.Attr
-		if attr, r.Errno = s.stat(f.handle); r.Errno == fs.OK {
+		s.onDisk(func() {
+			attr, r.Errno = s.Disk.Stat(f.handle)
+			if span := q.GetAlsoRead(); span != nil && r.Errno == fs.OK {
+				r.Data = s.Disk.Query(&fspb.Request{File: f.handle, Op: &fspb.Request_Read{Read: span}}).GetData()
+			}
+		})
+		if r.Errno == fs.OK {
 			r.Grant = s.grant(n, f, max(wanted, f.tokenOf(n)), attr)
 		}
 		s.reply(c, q, r)

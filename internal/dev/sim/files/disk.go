@@ -34,6 +34,8 @@ type inode struct {
 	unflushed     []func([]byte) []byte
 	// named is the length of the journal after the last change of its names.
 	named int
+	// writes stands for the time of its last change.
+	writes int64
 }
 
 func newDisk(w *world) *disk {
@@ -140,7 +142,8 @@ func (m *mounted) Stat(h fs.Handle) (*fspb.Attr, fs.Errno) {
 	}
 	i := m.inodes[h]
 	links, _ := m.links(h)
-	return &fspb.Attr{File: h, Mode: i.mode, Size: uint64(len(i.data)), Links: links}, fs.OK
+	ctime := &fspb.Time{Seconds: i.writes}
+	return &fspb.Attr{File: h, Mode: i.mode, Size: uint64(len(i.data)), Links: links, Ctime: ctime}, fs.OK
 }
 
 func (m *mounted) Lookup(dir fs.Handle, name []byte) (fs.Handle, fs.Errno) {
@@ -175,6 +178,7 @@ func (m *mounted) Apply(c *fspb.Change, data []byte) (uint64, fs.Errno) {
 	}
 	i := m.inodes[c.GetFile()]
 	i.data, i.unflushed = change(i.data), append(i.unflushed, change)
+	i.writes++
 	return uint64(len(data)), fs.OK
 }
 

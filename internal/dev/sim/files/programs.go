@@ -102,7 +102,7 @@ func (w *world) startPrograms(b *boot) {
 		all := []func(*program){
 			(*program).writeCell, (*program).readCells, (*program).readCells, (*program).sync, (*program).append,
 			(*program).readLog, (*program).changeName, (*program).changeName, (*program).useName, (*program).lock,
-			(*program).findNames,
+			(*program).findNames, (*program).takeTurn,
 		}
 		w.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		habits, rest := all[:2+w.IntN(len(all)-1)], time.Duration(1+w.IntN(60))*time.Millisecond
@@ -138,6 +138,25 @@ func (p *program) readCells() {
 		op.value = number(data, cell)
 		p.end(op)
 	}
+}
+
+// takeTurn uses the cells under a lock that excludes nobody, so others may come in between.
+func (p *program) takeTurn() {
+	setLock := func(kind fspb.LockKind) {
+		lock := &fspb.Lock{Owner: p.id, Kind: kind, First: p.id, Last: p.id}
+		request := client.Lock{File: p.files[cellFile], Descriptor: p.descriptors[cellFile], Lock: lock}
+		p.must("lock", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.SetLock(request) }))
+	}
+	setLock(locks.Exclusive)
+	for range 1 + p.w.IntN(3) {
+		p.sleep(p.w.upTo(5 * time.Millisecond))
+		if p.w.IntN(2) == 0 {
+			p.writeCell()
+		} else {
+			p.readCells()
+		}
+	}
+	setLock(locks.Unlock)
 }
 
 func (p *program) sync() {
