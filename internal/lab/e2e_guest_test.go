@@ -72,6 +72,12 @@ func (f firmwareGuests) processes(node, group string) []int {
 	return all
 }
 
+// holds says whether a guest on n1 has a file open.
+func (f firmwareGuests) holds(group, file string) bool {
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", f.processes("n1", group)[0]))
+	return slices.ContainsFunc(descriptors, func(fd string) bool { to, _ := os.Readlink(fd); return to == file })
+}
+
 func newFirmwareGuests(t *testing.T) firmwareGuests {
 	s := newSite(t, Options{Nodes: 2, Arbiters: 1, Sample: "volumes"})
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
@@ -118,19 +124,27 @@ func TestMigrationIsRefused(t *testing.T) {
 	f.awaitCLI("n1", "OwnDisks: true", "node", "stop", "n1", "--evacuate", "--dry-run")
 	refused("own", "/run/own.raw is not the disk that the guest writes")
 	refused("only", "this node has no /run/only.raw")
-	for onTarget, why := range map[string]string{
-		"Emulator: " + old:   "does not know pc-q35-",
-		"ISO: /run/gone.iso": "this node has no /run/gone.iso",
-	} {
-		f.apply("Disks: "+shared+", ISO: "+iso, onTarget, "a")
-		refused("a", why)
-	}
-	f.apply("Disks: "+shared+", ISO: "+iso, "ISO: /run/gone.iso", "a")
+	f.apply("Disks: "+shared+", ISO: "+iso, "Emulator: "+old, "a")
+	refused("a", "does not know pc-q35-")
+	_, err = f.Output(f.ctx, "n1", "cp", iso, "/run/only.iso")
+	f.must(err)
+	f.apply("Disks: "+shared+", ISO: /run/only.iso", "", "a")
+	f.eventually("the CD is changed", func() bool { return f.holds("a", "/run/only.iso") })
+	refused("a", "this node has no /run/only.iso")
 	err = f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2", "--dry-run")
-	if !strings.Contains(fmt.Sprint(err), "this node has no /run/gone.iso") {
+	if !strings.Contains(fmt.Sprint(err), "this node has no /run/only.iso") {
 		t.Errorf("the dry run says: %v", err)
 	}
 	f.awaitCLI("n1", "n2 is not ready for", "status")
+
+	t.Log("a mistyped CD blocks no migration")
+	f.apply("Disks: "+shared+", ISO: "+iso, "", "a")
+	f.eventually("the CD is changed", func() bool { return f.holds("a", iso) })
+	f.apply("Disks: "+shared+", ISO: /run/typo.iso", "", "a")
+	for _, to := range []string{"n2", "n1"} {
+		f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", to, "--dry-run"))
+		f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", to))
+	}
 
 	t.Log("a migration whose target never answers is cancelled")
 	slow := f.Dir() + "/slow-qemu"
@@ -159,14 +173,10 @@ func TestMigrationIsRefused(t *testing.T) {
 	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n1"))
 
 	t.Log("its CD changes while another change waits for a start")
-	holdsCD := func() bool {
-		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", f.processes("n1", "a")[0]))
-		return slices.ContainsFunc(files, func(fd string) bool { to, _ := os.Readlink(fd); return to == iso })
-	}
 	f.apply("Disks: "+shared+", CPUs: 2, ISO: "+iso, "", "a")
-	f.eventually("the CD is inserted", holdsCD)
+	f.eventually("the CD is inserted", func() bool { return f.holds("a", iso) })
 	f.apply("Disks: "+shared+", CPUs: 2", "", "a")
-	f.eventually("the CD is ejected", func() bool { return !holdsCD() })
+	f.eventually("the CD is ejected", func() bool { return !f.holds("a", iso) })
 	if marks, _ := filepath.Glob(filepath.Join(f.Dir(), ".disk.raw*")); len(marks) > 0 {
 		t.Errorf("left behind: %v", marks)
 	}

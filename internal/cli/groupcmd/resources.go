@@ -48,7 +48,7 @@ func resourceCommand(a *kit.App) *cobra.Command {
 			return a.Show("resource/1", m, func(w io.Writer) { writeResource(w, m) })
 		}),
 	})
-	online := resourceOperation(a, "online RESOURCE", "Bring a resource online, with what it requires",
+	online := resourceOperation(a, "online RESOURCE", "Bring a resource online; what it requires must be online",
 		func(ctx context.Context, c *kit.Client, name, node string) (*v1.Operation, error) {
 			m, err := kit.Call(ctx, c, c.Resources.Online, &v1.OnlineResourceRequest{Resource: name, Node: node})
 			return m.GetOperation(), err

@@ -84,7 +84,9 @@ func (x *resource) inTransit() v1.Transit {
 func (x *resource) recallTransit(t v1.Transit) {
 	switch g := x.g; t {
 	case v1.Transit_TRANSIT_DECLINED, v1.Transit_TRANSIT_LOST:
-		g.voidOnline = max(g.voidOnline, g.KnownIntent)
+		if g.Migration.GetStep() != stepReceive || g.Migration.GetHandOver() { // else that order has started it anew
+			g.voidOnline = max(g.voidOnline, g.KnownIntent)
+		}
 		x.transit, x.transitBy = t, g.KnownIntent
 	case v1.Transit_TRANSIT_UNASKED:
 		g.voidOffline = max(g.voidOffline, g.KnownIntent)

@@ -90,6 +90,14 @@ func (r *Runtime) wasReceived(x *resource, now time.Duration, failure string) {
 	}
 }
 
+// noteMissedArrival tells the planner that a start takes the place of what was to arrive. The source can't tell: to its
+// monitor, a guest that has crashed on the way has gone like any other.
+func (x *resource) noteMissedArrival() {
+	if x.migrates(stepReceive) && !x.g.Migration.GetHandOver() && !x.restarting {
+		x.transit, x.transitBy = v1.Transit_TRANSIT_LOST, x.g.Intent
+	}
+}
+
 // local: stop and clean are only about this node, as Pacemaker calls them on both after a migration. A script may ask a manager
 // that knows the guest wherever it runs, and would stop it there.
 func (x *resource) local() bool {

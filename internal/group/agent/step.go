@@ -326,6 +326,7 @@ func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
 		x.urgent = false
 		x.due = never
 	case Online:
+		x.noteMissedArrival()
 		c.Starts = true
 		c.Takeover = x.g.Takeover && !x.restarting
 		c.Restarts = x.restarts

@@ -215,6 +215,9 @@ func describe(name string, s *v1.ResourceStatus) string {
 	if s.Unready != "" {
 		out += fmt.Sprintf(" unready=%q", s.Unready)
 	}
+	if s.Transit == v1.Transit_TRANSIT_LOST {
+		out += " lost-in-transit"
+	}
 	if s.UnableToOffline {
 		out += " unable-to-offline"
 	}

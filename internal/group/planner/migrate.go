@@ -350,6 +350,15 @@ func (w *work) inherit() bool {
 	return true
 }
 
+// missedArrival says that the target has started anew what has left its source; empty: it has not.
+func (w *work) missedArrival(h *spot) string {
+	if !h.takes(receive) || h.migration().GetHandOver() || w.transit(h) != v1.Transit_TRANSIT_LOST {
+		return ""
+	}
+	return fmt.Sprintf("%s has ended on its way from %s, and was started anew on %s", w.g.GetName(),
+		h.migration().GetPeer(), h.node)
+}
+
 // tidyUp stops what a migration has left on its source.
 func (w *work) tidyUp(h *spot) {
 	for _, sp := range w.spots {

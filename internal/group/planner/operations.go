@@ -585,6 +585,8 @@ func (w *work) operateArrival() {
 	switch {
 	case !h.member || h.fence != nil:
 		w.end(failed, fmt.Sprintf("%s was lost while %s was being brought online there", h.node, g))
+	case w.complete(h) && w.op.GetKind() == opMigrate && w.missedArrival(h) != "":
+		w.end(failed, w.missedArrival(h))
 	case w.complete(h):
 		w.end(done, g+" is online on "+h.node)
 	case h.confirmed() && state.Untold(w.g, h.on, h.node) != "" && w.outOfPatience():

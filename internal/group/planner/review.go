@@ -270,7 +270,9 @@ func (w *work) arrived(h *spot) {
 	if !b.Online {
 		// A source that takes its guest back receives it too, but only where types are handed over.
 		m := h.migration()
-		if m.GetHandOver() && b.GetStayed() == "" || !m.GetHandOver() && h.takes(receive) {
+		if why := w.missedArrival(h); why != "" {
+			w.migrationFailed(why)
+		} else if m.GetHandOver() && b.GetStayed() == "" || !m.GetHandOver() && h.takes(receive) {
 			w.event(v1.Severity_SEVERITY_INFORMATION, "group.migrated", h.node,
 				fmt.Sprintf("%s has moved from %s to %s while it ran", w.g.GetName(), m.GetPeer(), h.node))
 		}

@@ -30,7 +30,7 @@ var ErrNoDrive = errors.New("the guest runs without a CD drive, and gets one at 
 // ChangeCD puts an image into the drive of a running guest; empty: it only ejects. The guest's lock does not count.
 func ChangeCD(ctx context.Context, c *qmp.Client, iso string) error {
 	if iso != "" {
-		if err := checkISO(iso); err != nil {
+		if err := CheckISO(iso); err != nil {
 			return err
 		}
 	}

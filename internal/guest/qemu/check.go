@@ -96,7 +96,7 @@ func (c Config) Check(ctx context.Context) (errs []error) {
 		}
 	}
 	if c.ISO != "" {
-		note("ISO", checkISO(c.ISO))
+		note("ISO", CheckISO(c.ISO))
 	}
 	for _, card := range c.Cards {
 		note("Networks", card.Check())
@@ -176,7 +176,8 @@ func (d Disk) Check(ctx context.Context) error {
 	return nil
 }
 
-func checkISO(path string) error {
+// CheckISO says whether this node can put an image into a drive.
+func CheckISO(path string) error {
 	b, _, err := head(path)
 	// The first descriptor of ISO 9660, or of UDF, is in sector 16.
 	if err == nil && !slices.Contains([]string{"CD001", "BEA01"}, string(b[0x8001:0x8006])) {

@@ -72,7 +72,7 @@ func (m machine) asOffered(offer *peerpb.GuestOffer) (machine, error) {
 	theirs, attributes := offer.GetHardware(), offer.GetAttributes()
 	has := hardware{Kept: map[string]string{}, ISO: m.config.ISO, CDDrive: theirs["ISO"] == "set"}
 	// It must find a CD if it has one, and none if not. The next monitor applies the configuration.
-	if iso := attributes["ISO"]; !has.CDDrive || len(attributes) > 0 && (iso == "" || has.ISO == "") {
+	if iso := attributes["ISO"]; !has.CDDrive || len(attributes) > 0 && (iso == "" || qemu.CheckISO(has.ISO) != nil) {
 		has.ISO = iso
 	}
 	for name, own := range m.config.Hardware() {
