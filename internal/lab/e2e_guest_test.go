@@ -123,6 +123,13 @@ func TestMigrationIsRefused(t *testing.T) {
 	f.awaitCLI("n1", "/run/own.raw is not the disk that the guest writes on n1", "status")
 	f.awaitCLI("n1", "OwnDisks: true", "node", "stop", "n1", "--evacuate", "--dry-run")
 	refused("own", "/run/own.raw is not the disk that the guest writes")
+	f.apply("Disks: /run/own.raw, OwnDisks: true", "", "own")
+	f.awaitCLI("n1", "each node has its own /run/own.raw", "node", "stop", "n1", "--evacuate", "--dry-run")
+	refused("own", "each node has its own /run/own.raw")
+	err = f.holdfast(f.ctx, "n1", "group", "migrate", "own", "--to", "n2", "--dry-run")
+	if !strings.Contains(fmt.Sprint(err), "each node has its own /run/own.raw") {
+		t.Errorf("the dry run says: %v", err)
+	}
 	refused("only", "this node has no /run/only.raw")
 	f.apply("Disks: "+shared+", ISO: "+iso, "Emulator: "+old, "a")
 	refused("a", "does not know pc-q35-")
@@ -137,10 +144,10 @@ func TestMigrationIsRefused(t *testing.T) {
 	}
 	f.awaitCLI("n1", "n2 is not ready for", "status")
 
-	t.Log("a mistyped CD blocks no migration")
+	t.Log("mistyped attributes block no migration")
 	f.apply("Disks: "+shared+", ISO: "+iso, "", "a")
 	f.eventually("the CD is changed", func() bool { return f.holds("a", iso) })
-	f.apply("Disks: "+shared+", ISO: /run/typo.iso", "", "a")
+	f.apply("Disks: "+shared+", ISO: /run/typo.iso, Machine: pc-q35-99, Emulator: /run/typo", "", "a")
 	for _, to := range []string{"n2", "n1"} {
 		f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", to, "--dry-run"))
 		f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", to))

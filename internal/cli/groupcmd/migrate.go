@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -64,10 +65,14 @@ func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, target *v1
 		}
 	}
 	for _, check := range drill.GetChecks() {
-		if check.GetCheck() == api.DrillAction && migrates[check.GetResource()] {
-			continue
+		failed := check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED
+		switch check.GetCheck() {
+		case api.DrillAction:
+			failed = failed && !migrates[check.GetResource()]
+		case api.MigrationCheck:
+			failed = strings.HasPrefix(check.GetMessage(), state.CannotMigrate)
 		}
-		if check.GetResource() != "" && check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED {
+		if check.GetResource() != "" && failed {
 			reason, _, _ := strings.Cut(check.GetMessage(), "\n") // what has passed follows
 			return &kit.Failure{Code: errcode.Failed, Next: "repair that, or name another node with --to",
 				Message: fmt.Sprintf("the migration of %s would fail on %s: %s", group, node, reason)}

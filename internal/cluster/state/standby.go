@@ -75,7 +75,7 @@ const (
 const (
 	// HardwareKey, among the disks on its node, describes that for the other nodes' agents.
 	HardwareKey = "(hardware)"
-	// ArrivalKey, on a standby, has CanArrive or what the node lacks for that. It is missing if both are alike.
+	// ArrivalKey, on a standby, has CanArrive or what the node lacks for that.
 	ArrivalKey = "(arrival)"
 	CanArrive  = "ok"
 )

@@ -45,11 +45,13 @@ type drillState struct {
 type drillFacts struct {
 	account string
 	disks   *info
+	// restartFails: a guest runs here, but could not be started here.
+	restartFails bool
 }
 
 // drillSoon forgets the last result, which was about another state. A failed one must be repeated first.
 func (x *resource) drillSoon(now time.Duration) {
-	if x.drill.awaited || x.drill.failures > 0 {
+	if x.drill.awaited || x.drill.failures > 0 || x.drill.restartFails {
 		x.drillAnew(now)
 		return
 	}
@@ -148,6 +150,7 @@ func (r *Runtime) drilled(x *resource, now time.Duration, d Done, asked bool) {
 			lacks = "its drill does not end in time"
 		}
 	}
+	x.drill.restartFails = x.state == online && x.typ.GetMigrate() && d.Err != ""
 	x.drill.account = fit(d.Account, maxMessage)
 	if opaque {
 		d.Disks = nil

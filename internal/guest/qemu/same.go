@@ -115,6 +115,9 @@ func IsLocalFile(path string) bool {
 	return !isDevice(path) && unix.Statfs(path, &fs) == nil && slices.Contains(localFileSystems, uint32(fs.Type))
 }
 
+// MayBeOwn says whether a path is a device or a local file, and not a file on shared storage.
+func MayBeOwn(path string) bool { return isDevice(path) || IsLocalFile(path) }
+
 // DiskIdentity differs between two nodes only if they have different disks at the path. It is empty if nothing is
 // known. Unlike [Config.MarkDisks] it writes nothing, so it can't tell two network file systems apart.
 func DiskIdentity(path string) string {

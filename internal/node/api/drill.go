@@ -30,7 +30,7 @@ const (
 	drillSuffix = ".vfd"
 )
 
-// MigrationCheck judges a node for a guest as it runs, if a start would give that other hardware.
+// MigrationCheck judges a node for a guest as it runs. Its message begins with [state.CannotMigrate] if that is so.
 const MigrationCheck = "migration"
 
 var drillActions = []string{DrillAction, "validate", "validate-all"}
@@ -97,7 +97,7 @@ func (d *drill) compare(ctx context.Context, active string) {
 		}
 		if active != "" && d.isGuest(r) {
 			d.sender(l, r, active)
-			d.arrival(l, r)
+			d.arrival(l, r, active)
 		}
 	}
 }
@@ -139,17 +139,23 @@ func (d *drill) sender(l *look, r *v1.Resource, active string) {
 	}
 }
 
-func (d *drill) arrival(l *look, r *v1.Resource) {
-	status := l.GetGroupStatus()[d.g.GetName()].GetNodes()[d.node].GetResources()[r.GetName()]
-	switch verdict := status.GetDisks()[state.ArrivalKey]; verdict {
-	case "":
-	case state.CanArrive:
-		d.found(MigrationCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_PASSED,
-			"it could migrate here with the hardware that it runs with")
-	default:
-		d.found(MigrationCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED,
-			"with the hardware that it runs with: "+verdict)
+// arrival says whether the guest could come while it runs. If not, a failover still boots it, so the check passes.
+func (d *drill) arrival(l *look, r *v1.Resource, active string) {
+	statusOn := func(node string) *v1.ResourceStatus {
+		return l.GetGroupStatus()[d.g.GetName()].GetNodes()[node].GetResources()[r.GetName()]
 	}
+	var message string
+	switch verdict := statusOn(d.node).GetDisks()[state.ArrivalKey]; {
+	case strings.HasPrefix(statusOn(active).GetUnready(), state.CannotMigrateAsItIs):
+		message = statusOn(active).GetUnready()
+	case verdict == "":
+		return
+	case verdict == state.CanArrive:
+		message = "this node has the hardware that it runs with"
+	default:
+		message = state.CannotMigrateTo(d.node) + ": " + verdict
+	}
+	d.found(MigrationCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_PASSED, message)
 }
 
 type drill struct {

@@ -82,6 +82,11 @@ func Readdress(i Init) (_ Made, err error) {
 	if err := arbiter.CheckAddress(i.Address); i.Address != "" && err != nil {
 		return Made{}, err
 	}
+	if host, port, _ := net.SplitHostPort(i.Address); i.Address != "" {
+		if _, err := net.LookupPort("tcp", port); err != nil || net.ParseIP(host).IsUnspecified() {
+			return Made{}, fmt.Errorf("no node can reach %s: give an address of this machine, and a port", i.Address)
+		}
+	}
 	s, err := openStore(filepath.Join(i.Dir, FileStore), false)
 	if err != nil {
 		return Made{}, err

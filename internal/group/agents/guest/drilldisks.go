@@ -2,6 +2,7 @@ package guest
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -34,6 +35,20 @@ func drillDisks(ctx context.Context, a map[string]string, paths []string, d *hos
 			d.Unchecked("whether %s is one disk on all nodes: it has no WWID or serial number", path)
 		}
 	}
+}
+
+// checkNoOwnDisk refuses the migration of a guest that writes a disk of which each node is meant to have its own.
+func checkNoOwnDisk(a map[string]string, written []string) error {
+	if a["OwnDisks"] != "true" {
+		return nil
+	}
+	for _, path := range written {
+		_, isVolume := clusterfs.VolumeOf(path)
+		if !isVolume && qemu.MayBeOwn(path) {
+			return fmt.Errorf("OwnDisks says that each node has its own %s: use holdfast group switch", path)
+		}
+	}
+	return nil
 }
 
 // diskIdentity knows a volume by its disk group, since each node may have a group of that name.

@@ -232,6 +232,13 @@ func (d domain) migrate(ctx context.Context, call agent.Call) error {
 		}
 	})()
 	return d.with(answer, func(c *virt.Domain) error {
+		written, err := c.WrittenNow()
+		if err == nil {
+			err = checkNoOwnDisk(d.a, written) // libvirt compares no block devices
+		}
+		if err != nil {
+			return err
+		}
 		// Every domain arrives paused, so the target has to be told of one that a person has paused.
 		state, err := c.State()
 		if err != nil {

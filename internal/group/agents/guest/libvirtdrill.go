@@ -24,6 +24,7 @@ import (
 func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 	var local []string
 	var tie string
+	var obstacle error
 	err := domain{a: a}.with(ctx, func(c *virt.Domain) error {
 		for _, err := range c.Check(ctx) {
 			f.Missing("%v", err)
@@ -49,7 +50,7 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		if a["OwnDisks"] != "true" {
 			f.Disks[state.WrittenKey] = strings.Join(written, "\n")
 		}
-		tie = c.Tie()
+		tie, obstacle = c.Tie(), checkNoOwnDisk(a, written)
 		attached, err := c.AttachedLive()
 		for _, path := range localFiles(attached) {
 			if slices.Contains(written, path) {
@@ -67,7 +68,10 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		f.OK("domain %s is defined here, and its memory, disks and bridges are here", a["Domain"])
 	}
 	if tie != "" {
-		f.Unready = state.CannotMigrateAsItIs + ": it has " + tie
+		obstacle = errors.New("it has " + tie)
+	}
+	if obstacle != nil {
+		f.Unready = fmt.Sprintf("%s: %v", state.CannotMigrateAsItIs, obstacle)
 		f.OK("a failover or reboot boots it anew: %s", f.Unready)
 		return
 	}

@@ -111,6 +111,9 @@ func (m machine) offer(ctx context.Context, node string) (*qmp.Client, stream, e
 	if err != nil {
 		return nil, stream{}, err
 	}
+	if err := checkNoOwnDisk(m.a, m.config.Written()); err != nil {
+		return nil, stream{}, err
+	}
 	c, err := m.qmp(ctx)
 	if err != nil {
 		return nil, stream{}, err
@@ -171,18 +174,24 @@ func (m machine) await(ctx context.Context, call agent.Call) agent.Result {
 	return host.Failed(errors.Join(err, m.remove(undo)))
 }
 
-func (m machine) take(ctx context.Context, s stream, ready func() error) error {
-	m, err := m.asOffered(s.offer)
+// admit returns the machine that an arriving guest gets, or what this node lacks for it. The drill asks the same.
+func (m machine) admit(ctx context.Context, offer *peerpb.GuestOffer) (machine, error) {
+	m, err := m.asOffered(offer)
 	if err != nil {
-		return err
+		return m, err
 	}
 	// The machine type and the accelerator must be those that the guest has got, whatever they would be here.
-	m.a["Machine"], m.config.Machine, m.a["Accelerator"] = s.offer.GetMachine(), s.offer.GetMachine(), "tcg"
-	if s.offer.GetKvm() {
+	m.a["Machine"], m.config.Machine, m.a["Accelerator"] = offer.GetMachine(), offer.GetMachine(), "tcg"
+	if offer.GetKvm() {
 		m.a["Accelerator"] = "kvm"
 	}
-	if errs := m.check(ctx); len(errs) > 0 {
-		return errors.Join(errs...)
+	return m, errors.Join(m.check(ctx)...)
+}
+
+func (m machine) take(ctx context.Context, s stream, ready func() error) error {
+	m, err := m.admit(ctx, s.offer)
+	if err != nil {
+		return err
 	}
 	if err := m.config.SameDisks(s.offer.GetDisks()); err != nil {
 		return attr.FaultOf("Disks", "%w", err)

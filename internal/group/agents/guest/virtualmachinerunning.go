@@ -80,6 +80,11 @@ func (m machine) asOffered(offer *peerpb.GuestOffer) (machine, error) {
 			has.Kept[name] = attributes[name]
 		}
 	}
+	for _, name := range []string{"Emulator", "Kernel", "Initrd"} { // a mistyped path must not cost the guest its life
+		if path := m.a[name]; path != "" && host.Missing(path) && len(attributes) > 0 {
+			has.Kept[name] = attributes[name]
+		}
+	}
 	m = m.with(has)
 	own := m.config.Hardware()
 	for _, name := range slices.Sorted(maps.Keys(own)) {
@@ -91,29 +96,40 @@ func (m machine) asOffered(offer *peerpb.GuestOffer) (machine, error) {
 	return m, nil
 }
 
-// noteHardware tells the drills of other nodes what the guest has.
-func (m machine) noteHardware(d *host.Findings) {
+// running is what the drills of other nodes need to know of a guest.
+type running struct {
+	hardware
+	// Machine is the exact type that QEMU has chosen.
+	Machine string `json:"machine"`
+}
+
+// noteHardware tells them.
+func (m machine) noteHardware(ctx context.Context, d *host.Findings) {
+	c, err := m.qmp(ctx)
+	if err != nil {
+		return // the monitor reports that
+	}
+	build, err := qemu.BuildOf(ctx, c)
+	if err != nil {
+		return
+	}
 	has, _ := m.hardware()
-	text, _ := json.Marshal(has) // it has only strings and booleans
+	has.KVM = build.KVM
+	text, _ := json.Marshal(running{has, build.Machine}) // it has only strings and booleans
 	d.Disks[state.HardwareKey] = string(text)
 }
 
-// drillArrival checks this node for the guest as it runs elsewhere, if a start here would give it other hardware.
+// drillArrival checks this node for the guest as it runs elsewhere. A start here may give it other hardware.
 func (m machine) drillArrival(ctx context.Context, d *host.Findings) {
 	status, attributes := runningElsewhere(ctx, d)
-	var has hardware
-	if json.Unmarshal([]byte(status.GetDisks()[state.HardwareKey]), &has) != nil {
+	var guest running
+	if json.Unmarshal([]byte(status.GetDisks()[state.HardwareKey]), &guest) != nil {
 		return
 	}
-	arriving, err := m.asOffered(machineOf(m.Host, m.Key(), attributes).with(has).hardwareOffer())
-	if err == nil && len(arriving.kept) == 0 && arriving.config.ISO == m.config.ISO {
-		return
-	}
-	if err == nil {
-		err = errors.Join(arriving.check(ctx)...)
-	}
+	offer := machineOf(m.Host, m.Key(), attributes).with(guest.hardware).hardwareOffer()
+	offer.Machine, offer.Kvm = guest.Machine, guest.KVM
 	d.Disks[state.ArrivalKey] = state.CanArrive
-	if err != nil {
+	if _, err := m.admit(ctx, offer); err != nil {
 		d.Disks[state.ArrivalKey] = fmt.Sprintf("%.300s", err)
 	}
 }

@@ -190,12 +190,12 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 	drillBackingFiles(ctx, a, m.config.Layered(), d)
 	m.drillArrival(ctx, d)
 	if m.Record().Main.Alive() && m.Record().Stage == "" {
-		m.noteHardware(d)
+		m.noteHardware(ctx, d)
 		if now, err := m.status(ctx); err == nil && now != "running" {
 			d.Unready = fmt.Sprintf("%s: the guest is %s", state.CannotMigrateAsItIs, now)
 		} else if err := m.checkDisks(ctx); err != nil {
 			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrate, err)
-		} else if err := m.config.CheckNamed(); err != nil {
+		} else if err := cmp.Or(m.config.CheckNamed(), checkNoOwnDisk(a, m.config.Written())); err != nil {
 			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrateAsItIs, err)
 		}
 	}
