@@ -138,6 +138,8 @@ type Info struct {
 	ReadOnly  bool
 	// Rotating: it has heads that seek.
 	Rotating bool
+	// Remote: some of it lies on another node.
+	Remote bool
 	// Ordered: overlapping writes in flight leave one outcome on all copies.
 	Ordered bool
 	// FastZero: Zero costs much less than a Write of the same length.

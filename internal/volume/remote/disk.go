@@ -119,7 +119,11 @@ func (d *Disk) watch() {
 }
 
 // Info implements [block.Device].
-func (d *Disk) Info() block.Info { return d.client.Info() }
+func (d *Disk) Info() block.Info {
+	info := d.client.Info()
+	info.Remote = d.o.network == ""
+	return info
+}
 
 // look whether the server still does something.
 func (d *Disk) look() {

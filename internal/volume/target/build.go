@@ -152,6 +152,7 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 	}
 	info.ReadOnly = have.ReadOnly
 	info.Rotating = have.Rotating
+	info.Remote = have.Remote
 	info.Ordered = have.Ordered
 	info.FastZero = have.FastZero
 	return &extent{id: id, disk: disk, offset: e.Offset, info: info}, nil
@@ -172,6 +173,7 @@ func (b *builder) parts(of []*tablepb.Target, info *block.Info, depth int) ([]bl
 		have := part.Info()
 		info.ReadOnly = info.ReadOnly || have.ReadOnly
 		info.Rotating = info.Rotating || have.Rotating
+		info.Remote = info.Remote || have.Remote
 		info.Ordered = info.Ordered && have.Ordered
 		info.FastZero = info.FastZero && have.FastZero
 	}

@@ -364,6 +364,10 @@ func (m *mirror) inRecovery(from, to int64) bool {
 	return next >= 0 && next <= last
 }
 
+// remoteCost makes reads prefer this node's disks. Decrypting another node's answer holds up all other requests, which
+// the latency of its plex does not show.
+const remoteCost = 8
+
 // choose the plex that a read goes to; not: those that were tried.
 func (m *mirror) choose(offset, length int64, not uint32) *plex {
 	var best *plex
@@ -386,6 +390,9 @@ func (m *mirror) choose(offset, length int64, not uint32) *plex {
 		default:
 			if p == nearest {
 				score /= 2 // its heads or its read-ahead are there
+			}
+			if p.data.Info().Remote {
+				score *= remoteCost
 			}
 		}
 		if p.openFlushFailures > 0 {
