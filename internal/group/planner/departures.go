@@ -78,9 +78,13 @@ func (w *work) depart(h *spot) {
 // inVain: the target of a migration is being stopped, and would have to send the instance back. A source that is
 // being stopped as well goes on: its alternative is a boot.
 func (w *work) inVain(source *spot, target string) bool {
-	_, sourceLeaves := w.leaving[source.node]
-	l, targetLeaves := w.leaving[target]
-	return targetLeaves && !l.stays && !sourceLeaves
+	return w.isStopping(target) && !w.isStopping(source.node)
+}
+
+// isStopping says whether a node leaves the cluster, and is not only evacuated.
+func (p *pass) isStopping(node string) bool {
+	l, leaving := p.leaving[node]
+	return leaving && !l.stays
 }
 
 // recall cancels a migration that is being sent in vain, as an administrator's cancel does.
@@ -122,6 +126,10 @@ func (w *work) movesLive(h *spot, evacuation uint64) bool {
 	}
 	nodes := slices.DeleteFunc(w.others(h), func(n string) bool { return w.immovable(w.spot(n)) != "" })
 	to := w.choose(w.byFailOver(nodes, "system list"), false).to
+	if to == nil && w.isStopping(h.node) && len(w.evacuations) > 0 { // else it would be booted there
+		w.mayReturn = true
+		to = w.choose(w.byFailOver(nodes, "system list"), false).to
+	}
 	switch {
 	case to == nil:
 		return false

@@ -325,7 +325,7 @@ func (w *work) inherit() bool {
 	come := w.book.GetActive() == to.node || src != nil && src.takes(sent)
 	stops := leaving && !l.stays
 	untenable := stops && !come || !to.listed || w.faults(to).group || w.unmet(to) != ""
-	there := len(to.online) > 0 || stops && come // it then leaves that node like any other guest
+	there := len(to.online) > 0 || leaving && come // it then leaves that node like any other guest
 	if no := w.reject(to, true); no != nil && !no.room && (untenable || !there) {
 		w.land(to, no.text())
 		return false

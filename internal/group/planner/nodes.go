@@ -135,7 +135,8 @@ func (gr *group) noteBusy() {
 			e.staying = append(e.staying, fmt.Sprintf("%s stays: it was brought online by itself", sp.alone()))
 		case sp.want() == wantOffline && w.notClear(sp) != "", w.departing(sp),
 			sp.want() == wantOnline && (w.op != nil || w.book.GetParting() != "" || !sp.confirmed()),
-			w.book.GetMigratesTo() != "" && sp.want() == wantOnline, w.keepsCopy(sp):
+			w.book.GetMigratesTo() != "" && sp.want() == wantOnline, w.keepsCopy(sp),
+			sp.member && sp.takes(await) && gr.frozen() == "" && w.held == "": // it is about to come
 			e.moving = append(e.moving, gr.g.GetName())
 		}
 	}

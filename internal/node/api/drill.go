@@ -73,7 +73,7 @@ func (s *groupServer) Drill(ctx context.Context, req *connect.Request[v1.DrillGr
 	if err := d.probed(); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		active := d.askActive(ctx)
+		active := d.askActive(ctx, limit/2)
 		if err := d.resources(ctx, limit); err != nil {
 			return nil, err
 		}
@@ -109,7 +109,9 @@ func (d *drill) isGuest(r *v1.Resource) bool {
 
 // askActive drills the group's guests where they run, and returns that node; empty: there is no other. The checks of
 // the standby build on what that finds.
-func (d *drill) askActive(ctx context.Context) (active string) {
+func (d *drill) askActive(ctx context.Context, limit time.Duration) (active string) {
+	ctx, cancel := context.WithTimeout(ctx, limit) // a guest that is busy must leave time for those
+	defer cancel()
 	group := d.g.GetName()
 	if active = d.orderedOn(group); active == "" || active == d.node || !d.anyMember([]string{active}) {
 		return ""

@@ -226,8 +226,7 @@ func TestLibvirt(t *testing.T) {
 	a.isHealthy()
 	a.virsh("define", dir+"/other.xml")
 	a.Host.Cluster = members{}
-	if r := a.ask(agent.Call{Entry: agent.Action, Name: agent.DrillAction, Nodes: []string{"n2"}}); !strings.Contains(
-		r.Unready, "it can't migrate to n2: it runs with "+disk) {
+	if r := a.ask(drill); !slices.Contains(strings.Split(r.Disks[state.MediaKey], "\n"), disk) {
 		t.Errorf("the drill misses a file that only the running domain has: %+v", r)
 	}
 	a.virsh("define", dir+"/bare.xml")
