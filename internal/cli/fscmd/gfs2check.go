@@ -62,6 +62,9 @@ func (k gfs2Check) check(ctx context.Context) error {
 
 // keepMountsAway runs fsck on a disk, which other nodes reach without asking anybody.
 func (k gfs2Check) keepMountsAway(ctx context.Context, disk string, fsck func() error) error {
+	if _, err := gfs2.Head(disk); err != nil { // the superblock may be whole, and another node may mount it
+		return conflict("%s can't be read: %v", disk, err).Then("repair this node's path to it, or use another node")
+	}
 	sb, err := gfs2.ReadSuperblock(disk)
 	if err != nil {
 		return fsck() // nobody can mount it, and fsck.gfs2 may rebuild the superblock
