@@ -271,9 +271,9 @@ func (c *Core) settle() {
 	}
 	c.watchEngine()
 	c.endGoodbye()
-	c.seed()
 	c.countTime()
 	c.updateLease()
+	c.seed()
 	c.finishChange()
 	if c.leaveWanted && c.lease.state != leaseHeld && !c.stop.leaving {
 		c.leave(0, "guard is told to end, and the lease is over before this node has left the cluster")
@@ -497,7 +497,8 @@ func (c *Core) seed() {
 			return
 		}
 	}
-	if heard >= int(c.conf.GetSeedNodes()) {
+	// Without a lease the configuration may be an old one, and a cluster that runs may not have been heard yet.
+	if heard >= int(c.conf.GetSeedNodes()) && c.lease.state == leaseHeld {
 		c.seeded, c.cold, c.saveDue, c.peersDirty = true, true, true, true
 	}
 }

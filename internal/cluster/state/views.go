@@ -134,11 +134,8 @@ func (a *applier) clusterStarted(c *pb.ClusterStarted) *Refused {
 		return refuse(CodeStale, "%s has said so already", c.GetNode())
 	}
 	st.ColdGuard = c.GetGuardIncarnation()
-	if by := a.s.StartedBy; by != nil {
-		now := MemberOf(a.s, by.GetNode())
-		if now != nil && now.GetRaftId() == by.GetRaftId() && now.GetGuardIncarnation() == by.GetGuardIncarnation() {
-			return nil // another node was first to say so of the same start
-		}
+	if StarterRuns(a.s) {
+		return nil // another node was first to say so of the same start
 	}
 	a.s.StartedBy = &pb.Member{Node: m.GetNode(), RaftId: m.GetRaftId(), GuardIncarnation: m.GetGuardIncarnation()}
 	for _, name := range SortedKeys(a.s.GroupStatus) {
@@ -160,6 +157,13 @@ func (a *applier) clusterStarted(c *pb.ClusterStarted) *Refused {
 	a.nodeEvent(v1.Severity_SEVERITY_INFORMATION, "cluster.started", "", "the cluster has started: enough nodes have seen each other")
 	a.nodeTrigger("sysup", c.GetNode(), "RUNNING")
 	return nil
+}
+
+// StarterRuns says whether the guard that has last started the cluster is still that of a member.
+func StarterRuns(s *pb.State) bool {
+	by := s.GetStartedBy()
+	now := MemberOf(s, by.GetNode())
+	return now != nil && now.GetRaftId() == by.GetRaftId() && now.GetGuardIncarnation() == by.GetGuardIncarnation()
 }
 
 // endsWithTheCluster: what holds a group until the last node has ended.

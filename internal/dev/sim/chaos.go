@@ -25,6 +25,7 @@ type Options struct {
 	Rich              bool // groups are of all kinds, and depend on each other
 	Guests            bool // every other group can be moved while it runs, and is, again and again
 	HandOver          bool // guests arrive paused, and are handed over
+	SeedAlone         bool // seedNodes is 1
 	Leaders           bool // the first two groups are a promotable database and its leader group
 	// Which side of a split should win.
 	Preferred     v1.PreferredFencing
@@ -124,6 +125,7 @@ func Swarm(seed uint64) Options {
 	o.Schedule = append(o.Schedule, o.moves()...)
 	o.Schedule = append(o.Schedule, o.people()...)
 	o.retimed()
+	o.SeedAlone = newRand(o.Seed, "seedNodes").IntN(4) == 0
 	slices.SortStableFunc(o.Schedule, func(a, b Fault) int { return int(a.At - b.At) })
 	return o
 }

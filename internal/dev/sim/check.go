@@ -90,6 +90,9 @@ func (k *checker) proofs(s *pb.State) {
 		if e.GetNumber() > k.events {
 			k.events = e.GetNumber()
 			left[e.GetNode()] = left[e.GetNode()] || e.GetCode() == "node.left"
+			if e.GetCode() == "cluster.started" {
+				k.coldStart(s.GetStartedBy().GetNode())
+			}
 		}
 	}
 	for _, n := range k.c.nodes {
@@ -127,12 +130,25 @@ func (k *checker) proofs(s *pb.State) {
 	}
 }
 
+// coldStart looks whether the cluster has really stopped, as a node says.
+func (k *checker) coldStart(by string) {
+	booted := k.c.nodes[slices.IndexFunc(k.c.nodes, func(n *node) bool { return n.name == by })].bootedAt
+	for _, n := range k.c.nodes {
+		if n.hadLease && n.servesSince < booted && n.guard != nil && n.guard.LeaseHeld(n.local()) {
+			k.c.fail("N13", "%s says that the cluster has started, but %s has served since before its boot", by, n.name)
+		}
+	}
+}
+
 // lease looks whether a node holds one as an incarnation that is proven to have
 // stopped. A paused node's clock counts, so that nothing excuses it.
 func (k *checker) lease(n *node) {
 	if n.guard == nil || !n.guard.LeaseHeld(n.local()) {
 		n.hadLease = false
 		return
+	}
+	if !n.hadLease || !n.saved.GetSeeded() {
+		n.servesSince = k.c.now
 	}
 	if !n.hadLease {
 		n.hadLease = true

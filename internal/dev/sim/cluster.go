@@ -154,6 +154,9 @@ func configuration(o Options, r interface {
 				Agent: &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: "sim", Agent: "guest"}}},
 		},
 	}
+	if o.SeedAlone {
+		cfg.Cluster.SeedNodes = 1
+	}
 	var names []string
 	for i := range o.Nodes {
 		n := &v1.Node{Name: o.node(i)}

@@ -29,6 +29,9 @@ type node struct {
 	store   *store
 	paused  map[string]int // reasons by "", "engine", "guard"
 
+	// Since when it is up, and since when it is seeded and has a lease.
+	bootedAt, servesSince time.Duration
+
 	// On disk, beside the log.
 	incarnation uint64
 	record      *guard.Record
@@ -125,6 +128,7 @@ func (n *node) boot() error {
 	}
 	n.up, n.left = true, false
 	n.boots++
+	n.bootedAt = n.c.now
 	n.machine = n.c.newProcess()
 	n.paused = map[string]int{}
 	ppm := int64(0)

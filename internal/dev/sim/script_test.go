@@ -67,7 +67,7 @@ func newScript(t *testing.T, d *datadriven.TestData) *script {
 		}
 	}
 	o.Guests, o.Auto = d.HasArg("guests"), d.HasArg("auto")
-	o.HandOver = d.HasArg("handover")
+	o.HandOver, o.SeedAlone = d.HasArg("handover"), d.HasArg("seedalone")
 	s := &script{c: newClusterOf(o, scriptConfiguration(o))}
 	s.c.runUntil(3 * time.Second)
 	s.where()

@@ -195,11 +195,9 @@ func (s *clusterServer) Seed(ctx context.Context, _ *connect.Request[v1.SeedClus
 	if !l.local.Lease.Held && !l.expectsLease() {
 		return nil, noQuorum(l.local) // What it knows of the start may be old.
 	}
-	if by := l.GetStartedBy(); by != nil {
-		now := state.MemberOf(l.State, by.GetNode())
-		if now != nil && now.GetRaftId() == by.GetRaftId() && now.GetGuardIncarnation() == by.GetGuardIncarnation() {
-			return nil, fail(CodeConflict, "holdfast explain group GROUP says why a group does not run", "the cluster has started already")
-		}
+	if l.local.Peers.GetSeeded() || state.StarterRuns(l.State) {
+		return nil, fail(CodeConflict, "holdfast explain group GROUP says why a group does not run",
+			"the cluster has started already")
 	}
 	m := state.MemberOf(l.State, l.local.Node)
 	if m.GetGuardIncarnation() == 0 {
