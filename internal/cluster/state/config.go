@@ -84,6 +84,9 @@ func (a *applier) mayReplace(nodes map[string]*v1.Node, types map[string]*v1.Res
 		}
 	}
 	for _, name := range SortedKeys(s.Groups) {
+		if err := a.mayHold(name); err != nil && groups[name].GetFrozen() {
+			return err
+		}
 		gs := s.GroupStatus[name]
 		for _, node := range SortedKeys(gs.GetNodes()) {
 			on := gs.Nodes[node]

@@ -188,7 +188,7 @@ func (a *applier) mayMaintain(g *v1.Group, gs *pb.GroupStatus, node string) *Ref
 			return refuse(CodeConflict, "group %s depends on %s and still starts and moves by itself: holdfast group switching off %s comes first", name, g.GetName(), name)
 		}
 	}
-	return nil
+	return a.mayHold(g.GetName())
 }
 
 // dependsOn: parent needs child to be online.

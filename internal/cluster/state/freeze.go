@@ -36,6 +36,9 @@ func (a *applier) freezeGroup(c *pb.SetFrozen) *Refused {
 	if c.GetEvacuate() {
 		return refuse(CodeInvalid, "a node can be evacuated, a group is switched: holdfast group switch %s", c.GetGroup())
 	}
+	if err := a.mayHold(c.GetGroup()); err != nil && c.GetFrozen() {
+		return err
+	}
 	gs := a.s.GroupStatus[c.GetGroup()]
 	if a.freeze(c, &g.Frozen, &g.FrozenReason, &gs.Freeze) {
 		code, verb := frozen(c, "group.frozen", "group.unfrozen")
