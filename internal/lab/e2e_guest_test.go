@@ -153,6 +153,12 @@ func TestMigrationIsRefused(t *testing.T) {
 		f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", to))
 	}
 
+	t.Log("neither does a new emulator that could not take the guest")
+	f.apply("Disks: "+shared+", ISO: "+iso+", Emulator: "+old, "", "a")
+	for _, to := range []string{"n2", "n1"} {
+		f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", to))
+	}
+
 	t.Log("a migration whose target never answers is cancelled")
 	slow := f.Dir() + "/slow-qemu"
 	script := "#!/bin/sh\ncase \"$*\" in *-incoming*) touch $0.begun; exec sleep 600; esac\nexec " + emulator + ` "$@"`
@@ -161,11 +167,17 @@ func TestMigrationIsRefused(t *testing.T) {
 	before := f.processes("n1", "a")
 	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2", "--no-wait"))
 	f.must(f.awaitOutput(f.ctx, "n2", "begun", 1, "ls", f.Dir()))
+	if err := f.holdfast(f.ctx, "n1", "group", "freeze", "a"); !strings.Contains(fmt.Sprint(err), "is migrating") {
+		t.Errorf("a freeze during the migration: %v", err)
+	}
 	f.awaitCLI("n1", "a stays on n1", "group", "cancel-migration", "a")
 	f.awaitCLI("n1", "an administrator has cancelled it", "events")
 	if after := f.processes("n1", "a"); !slices.Equal(after, before) {
 		t.Fatalf("after the cancel, n1 has %v instead of %v", after, before)
 	}
+
+	f.must(f.holdfast(f.ctx, "n1", "group", "freeze", "a"))
+	f.must(f.holdfast(f.ctx, "n1", "group", "unfreeze", "a"))
 
 	f.apply("Disks: "+shared+", ISO: "+iso, "", "a")
 	plan, err := f.Output(f.ctx, "n1", f.rec.Binary, "group", "migrate", "a", "--to", "n2", "--dry-run")

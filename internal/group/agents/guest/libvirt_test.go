@@ -280,6 +280,14 @@ func TestLibvirt(t *testing.T) {
 	moves(b, a, "running")
 	a.isHealthy()
 
+	t.Log("a local file that only the running domain writes keeps it from migrating")
+	extra := makeImage(t, "raw", "extra")
+	a.virsh("attach-disk", "web", extra, "vdz", "--live")
+	drill.Nodes = []string{"n2"}
+	if r := a.ask(drill); !strings.Contains(r.Unready, state.CannotMigrateTo("n2")+": it runs with "+extra) {
+		t.Errorf("the drill misses it: %+v", r)
+	}
+
 	t.Log("what guard would kill is the domain, and not libvirt")
 	a.check(unix.Kill(-int(a.protected()[0]), unix.SIGKILL))
 	if r := a.becomes(agent.Call{}, agenttest.Offline, 0, "crashed"); r.Intentional {

@@ -176,7 +176,7 @@ func (m machine) await(ctx context.Context, call agent.Call) agent.Result {
 
 // admit returns the machine that an arriving guest gets, or what this node lacks for it. The drill asks the same.
 func (m machine) admit(ctx context.Context, offer *peerpb.GuestOffer) (machine, error) {
-	m, err := m.asOffered(offer)
+	m, err := m.asOffered(ctx, offer)
 	if err != nil {
 		return m, err
 	}

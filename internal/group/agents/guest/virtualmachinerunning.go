@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -68,7 +69,7 @@ func (m machine) with(has hardware) machine {
 
 // asOffered is the machine with the hardware of a guest that arrives. Paths and bridges may differ between nodes, so it
 // takes only the attributes by which the guest would see a difference.
-func (m machine) asOffered(offer *peerpb.GuestOffer) (machine, error) {
+func (m machine) asOffered(ctx context.Context, offer *peerpb.GuestOffer) (machine, error) {
 	theirs, attributes := offer.GetHardware(), offer.GetAttributes()
 	has := hardware{Kept: map[string]string{}, ISO: m.config.ISO, CDDrive: theirs["ISO"] == "set"}
 	// It must find a CD if it has one, and none if not. The next monitor applies the configuration.
@@ -80,8 +81,8 @@ func (m machine) asOffered(offer *peerpb.GuestOffer) (machine, error) {
 			has.Kept[name] = attributes[name]
 		}
 	}
-	for _, name := range []string{"Emulator", "Kernel", "Initrd"} { // a mistyped path must not cost the guest its life
-		if path := m.a[name]; path != "" && host.Missing(path) && len(attributes) > 0 {
+	for _, name := range []string{"Emulator", "Kernel", "Initrd"} {
+		if len(attributes) > 0 && m.keepsPath(ctx, name, attributes[name]) {
 			has.Kept[name] = attributes[name]
 		}
 	}
@@ -94,6 +95,35 @@ func (m machine) asOffered(offer *peerpb.GuestOffer) (machine, error) {
 		}
 	}
 	return m, nil
+}
+
+// keepsPath says whether an arriving guest goes on with the file that it runs with, although another is configured.
+// The new one may be mistyped or unfit, and that must not cost the guest its life.
+func (m machine) keepsPath(ctx context.Context, attribute, runsWith string) bool {
+	missing := func(path string) bool { return path != "" && host.Missing(path) }
+	switch configured := m.a[attribute]; {
+	case configured == runsWith:
+		return false
+	case missing(configured):
+		return true
+	}
+	return !missing(runsWith) && !m.differsByNode(ctx, attribute)
+}
+
+// differsByNode says whether some node has its own value of an attribute.
+func (m machine) differsByNode(ctx context.Context, attribute string) (differs bool) {
+	if m.Host.Cluster == nil {
+		return true
+	}
+	err := m.Host.Cluster.Read(ctx, func(s *statepb.State) {
+		for _, r := range s.GetGroups()[m.Group].GetResources() {
+			for _, own := range r.GetNodeAttributes() {
+				_, set := own.GetValues()[attribute]
+				differs = differs || set && r.GetName() == m.Resource
+			}
+		}
+	})
+	return differs || err != nil
 }
 
 // running is what the drills of other nodes need to know of a guest.
