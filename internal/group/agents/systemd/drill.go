@@ -47,6 +47,7 @@ func drillSystemdUnit(ctx context.Context, a map[string]string, d *host.Findings
 			continue
 		}
 		x.settings(ctx)
+		x.triggered(ctx)
 		started = append(started, x)
 		for _, required := range x.requirements(ctx) {
 			if !slices.ContainsFunc(units, func(o *drilled) bool { return o.name == required.name }) {
@@ -102,6 +103,15 @@ func (x *drilled) requirements(ctx context.Context) (toStart []*drilled) {
 		}
 	}
 	return toStart
+}
+
+// triggered checks the service of a timer, socket or path unit. systemd does not start those without it.
+func (x *drilled) triggered(ctx context.Context) {
+	for _, name := range x.state.related("Triggers") {
+		if o, s, err := x.other(ctx, name); err == nil && word(s.unit, "LoadState") != "loaded" {
+			x.Fails("%sit starts another unit, but %v", x.of, o.notLoaded(word(s.unit, "LoadState")))
+		}
+	}
 }
 
 // requisites have to be active, since systemd does not start them for this unit's sake.

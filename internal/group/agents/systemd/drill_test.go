@@ -15,7 +15,8 @@ func TestDrillOfUnits(t *testing.T) {
 	none := filepath.Join(t.TempDir(), "none")
 	h := newSystemdRig(t, newFakeSystemd(t, map[string]*fakeUnit{
 		"web.service": {program: agenttest.Script(t)}, "own.service": {restart: "always"},
-		"bare.service": {program: none},
+		"bare.service": {program: none}, "lone.timer": {related: map[string][]string{"Triggers": {"none.service"}}},
+		"kept.service": {more: map[string]any{"RefuseManualStop": true}},
 	})).Host
 	type attributes = map[string]string
 	agenttest.WantDrills(t, h, map[string]agenttest.DrillCase{
@@ -23,6 +24,10 @@ func TestDrillOfUnits(t *testing.T) {
 		"no unit": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "none"},
 			Bad: "there is no unit none.service"},
 		"a unit that restarts": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "own"}, Bad: "has Restart=always"},
+		"a unit that can't be stopped": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "kept"},
+			Bad: "has RefuseManualStop=yes"},
+		"a timer without its service": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "lone.timer"},
+			Bad: "there is no unit none.service"},
 		"no ExecStart": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "bare"},
 			Bad: "ExecStart: there is no " + none},
 	})

@@ -34,12 +34,13 @@ var systemdUnitKind = host.Kind{
 	},
 	Notes: "It is online while systemd calls it active or reloading. While systemd starts or stops it, or has a job " +
 		"for it, nothing is concluded. " +
-		"The agent refuses to start four kinds of units. An enabled unit would start at boot: run systemctl disable " +
+		"The agent refuses to start five kinds of units. An enabled unit would start at boot: run systemctl disable " +
 		"UNIT. With Restart= other than no, systemd would restart it after the node's lease has ended: set " +
 		"Restart=no in a drop-in, and the cluster restarts it within RestartLimit. A socket, path or timer unit " +
 		"could activate it, if that is enabled, is active or would outlive it: disable that, or make it a resource " +
 		"of the same group. Each node's monitor reports such a unit with the event resource.unguarded. A unit with " +
 		"Type=oneshot is never active without RemainAfterExit=yes. " +
+		"With RefuseManualStart= or RefuseManualStop=, systemd would refuse the cluster's orders. " +
 		"A target or oneshot service includes the services that it starts and that have PartOf= or BindsTo= on it: " +
 		"the cluster monitors, stops and fences them with it, and refuses one that is enabled or has Restart=. " +
 		"It does not guard other units that the unit starts: make them resources of the group. " +
@@ -326,6 +327,12 @@ func (u unit) fit(ctx context.Context, s unitState) error {
 		return err
 	} else if why != "" {
 		return errors.New(why)
+	}
+	for _, setting := range []string{"RefuseManualStart", "RefuseManualStop"} {
+		if refuses, _ := s.unit[setting].Value().(bool); refuses {
+			return fmt.Errorf("%s has %s=yes, so systemd would refuse the cluster's order: set %[2]s=no in a drop-in",
+				u.name, setting)
+		}
 	}
 	stays, _ := s.own["RemainAfterExit"].Value().(bool)
 	restart := word(s.own, "Restart")

@@ -485,6 +485,7 @@ func TestSystemdOnline(t *testing.T) {
 		{fakeUnit{load: "bad-setting"}, "could not load u.service: bad-setting"},
 		{fakeUnit{kind: "oneshot"}, "RemainAfterExit=yes"},
 		{fakeUnit{restart: "on-failure"}, "set Restart=no in a drop-in"},
+		{fakeUnit{more: map[string]any{"RefuseManualStart": true}}, "set RefuseManualStart=no"},
 		{fakeUnit{start: "failed"}, "u.service has failed: exit-code"},
 		{fakeUnit{start: "timeout"}, "systemd did not start u.service: timeout"},
 		{fakeUnit{start: "dependency"}, "systemd did not start u.service: dependency"},
