@@ -30,6 +30,7 @@ var gfs2Steps = []struct {
 	{"locks exclude, and killed waiters get none", lockAgainstEachOther},
 	{"a repair and a mount exclude each other", repairApart},
 	{"mounts outlive clusterd, and leave and return", leaveAndReturn},
+	{"a lazy unmount is a fault, and ends its users", unmountLazily},
 	{"writers outlive vold, iod, a move of the master and a snapshot", disturbVolume},
 	{"both lose their power", killBoth},
 	{"n2 loses its power", killNode},
@@ -157,6 +158,16 @@ func leaveAndReturn(n1, n2 *directed) {
 	awaitMounts(n1, n2)
 }
 
+func unmountLazily(n1, n2 *directed) {
+	holding := background(n2, "hold", onSAN+"/lock", "lingerer")
+	n2.awaitLine("lingerer holds")
+	n2.run("umount -l " + onSAN)
+	n2.await("! grep -s '^State:.[RSD]' /proc/" + holding + "/task/*/status")
+	n1.await("holdfast group list | grep 'faulted .*n2'")
+	n1.run("holdfast fs mount " + sanDisk)
+	awaitMounts(n1, n2)
+}
+
 // lastSynced returns the number of the last record that a load has acknowledged.
 func lastSynced(d *directed, tag string) (last int) {
 	for _, match := range regexp.MustCompile(`(?m)`+tag+` synced (\d+)`).FindAllStringSubmatch(d.console(), -1) {
@@ -214,6 +225,7 @@ func (f *fault) awaitRecovery(dir string) {
 // requireWait checks that the disk's file system has not recovered: nothing has fenced the victim.
 func (f *fault) requireWait() {
 	f.survivor.await("holdfast fs show "+sanDisk, f.victim.name+" is lost, and is not fenced yet")
+	f.survivor.refuses("holdfast fs check "+sanDisk, "may still have", "confirm-down")
 	if strings.Contains(f.survivor.console(), f.tag(f.survivor, onSAN)+" holds") {
 		f.survivor.failf("UNSAFE: it has got the lock of a node that is not fenced")
 	}

@@ -389,6 +389,31 @@ func TestMountLingers(t *testing.T) {
 	r.Do("Mount", agent.Offline, a)
 }
 
+// After umount -l, a program could go on writing while another node mounts the device.
+func TestCleanEndsUsersOfADetachedMount(t *testing.T) {
+	if !agenttest.WithMounts(t) {
+		return
+	}
+	r := newRig(t, "sessions")
+	point := t.TempDir()
+	a := map[string]string{"MountPoint": point, "BlockDevice": agenttest.Disk(t), "FSType": "ext4"}
+	r.Do("Mount", agent.Online, a)
+	holder := exec.CommandContext(t.Context(), "sleep", "1000")
+	holder.Dir = point
+	if err := errors.Join(holder.Start(), unix.Unmount(point, unix.MNT_DETACH)); err != nil {
+		t.Fatal(err)
+	}
+	go holder.Wait()
+	a["KillUsers"] = "false"
+	r.WantErr(agent.Call{Type: "Mount", Entry: agent.Offline, Attributes: a}, "sleep: works in it")
+	r.Do("Mount", agent.Clean, a)
+	device, err := os.OpenFile(a["BlockDevice"], os.O_RDONLY|os.O_EXCL, 0)
+	if err != nil {
+		t.Fatalf("the kernel still has the file system: %v", err)
+	}
+	device.Close()
+}
+
 // An export or a chroot that somebody has made of the file system would keep its device mounted on two nodes.
 func TestOfflineUnmountsBindMounts(t *testing.T) {
 	if !agenttest.WithMounts(t) {

@@ -39,7 +39,33 @@ func (m fileSystem) offline(ctx context.Context, kill bool, termWait time.Durati
 	if where != "" {
 		return errors.Join(errors.New(where), m.Save(host.Record{Stage: lingering}))
 	}
+	if !did {
+		if err := m.freeDetached(ctx, kill, termWait); err != nil {
+			return err
+		}
+	}
 	return m.ForgetRecord()
+}
+
+// freeDetached ends the processes that keep the file system after somebody's lazy unmount. No table shows it then, but
+// the kernel goes on writing to its device.
+func (m fileSystem) freeDetached(ctx context.Context, kill bool, termWait time.Duration) error {
+	f, err := m.look()
+	var device unix.Stat_t
+	if err != nil || !f.block || len(f.other) > 0 || m.fstype == cfsType || unix.Stat(m.device, &device) != nil {
+		return err
+	}
+	search := mountSearch{point: m.point, devices: [][2]uint32{{unix.Major(device.Rdev), unix.Minor(device.Rdev)}}}
+	for try := 0; ; try++ {
+		users, err := m.find(search)
+		if err != nil || len(users) == 0 {
+			return err
+		}
+		if err := m.end(ctx, users, kill && try < m.retries, termWait); err != nil {
+			return err
+		}
+		termWait = 0
+	}
 }
 
 // unmountAll unmounts until nothing of it is left at the mount point, and says whether anything was.
@@ -294,7 +320,7 @@ func (s mountSearch) maps(dir string) bool {
 		major, err1 := strconv.ParseUint(ma, 16, 32)
 		minor, err2 := strconv.ParseUint(mi, 16, 32)
 		if err1 == nil && err2 == nil && slices.Contains(s.devices, [2]uint32{uint32(major), uint32(minor)}) ||
-			ns == own && strings.HasPrefix(f[5], s.point+"/") {
+			s.id != 0 && ns == own && strings.HasPrefix(f[5], s.point+"/") {
 			return true
 		}
 	}
