@@ -246,6 +246,8 @@ func problemOf(st *v1.ResourceStatus) string {
 		return "can't be taken offline" + why
 	case st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED:
 		return "faulted" + why
+	case failing(st):
+		return "has failed, and is being cleaned" + why
 	case st.GetMonitorTimedOut():
 		return "does not answer its monitor" + why
 	case st.GetMonitorUnsure():
@@ -254,6 +256,12 @@ func problemOf(st *v1.ResourceStatus) string {
 		return cmp.Or(st.GetMessage(), fmt.Sprintf("online with a confidence of %d%%", st.GetConfidence()))
 	}
 	return ""
+}
+
+// failing: the resource counts as online until its clean has ended, so that it starts nowhere else. It serves nobody.
+func failing(st *v1.ResourceStatus) bool {
+	return st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE &&
+		st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_CLEAN
 }
 
 // placesOf a group: its system list, then other nodes that know something of it.
