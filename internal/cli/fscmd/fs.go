@@ -90,6 +90,9 @@ func nodes(fs *v1.ClusterFS, wanted func(*v1.ClusterFSMount) bool) (names []stri
 
 // requireUnmounted refuses while any node has a session.
 func (r run) requireUnmounted() error {
+	if err := r.requireNoLostMount(nil); err != nil {
+		return err
+	}
 	using := nodes(r.fs, func(m *v1.ClusterFSMount) bool { return m.GetSession() != 0 })
 	if len(using) > 0 {
 		return conflict("%s is mounted on %s", r.fs.GetVolume(), strings.Join(using, ", ")).

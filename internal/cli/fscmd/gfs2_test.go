@@ -3,7 +3,26 @@ package fscmd
 import (
 	"strings"
 	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
+
+// A script may hand the disk to another cluster as soon as the unmount has succeeded.
+func TestLostNodeMayStillMount(t *testing.T) {
+	lost := &v1.ClusterFSMount{Node: "n2", State: "away", Session: 2}
+	r := run{fs: &v1.ClusterFS{Volume: "/dev/sdb", Type: "gfs2"}}
+	r.fs.Mounts = []*v1.ClusterFSMount{{Node: "n1", State: "offline"}, lost}
+	if err := r.requireNoLostMount(nil); err == nil || !strings.Contains(err.Error(), "n2 is away") {
+		t.Errorf("n2 is not fenced: %v", err)
+	}
+	if err := r.requireNoLostMount([]string{"n1"}); err != nil {
+		t.Errorf("only n1 is meant: %v", err)
+	}
+	lost.Session = 0
+	if err := r.requireNoLostMount(nil); err != nil {
+		t.Errorf("n2 is fenced: %v", err)
+	}
+}
 
 // make test-vm-gfs2 runs the commands themselves.
 func TestFlagsOfGFS2(t *testing.T) {

@@ -1,6 +1,7 @@
 package fscmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -32,6 +33,12 @@ The command ends the programs that still use it. It refuses while groups that de
 		if err := r.unmount(ctx, only); err != nil {
 			return err
 		}
+		if err := r.find(ctx, r.fs.GetVolume()); err != nil {
+			return err
+		}
+		if err := r.requireNoLostMount(only); err != nil {
+			return err
+		}
 		return r.Did(r.fs.GetVolume(), fmt.Sprintf("%s is unmounted on %s", r.fs.GetVolume(), where))
 	})
 }
@@ -55,6 +62,17 @@ func (r run) unmount(ctx context.Context, only []string) error {
 		answer, err := kit.Call(ctx, r.cluster, r.cluster.Groups.Offline, offline)
 		return answer.GetOperation(), err
 	})
+}
+
+// requireNoLostMount fails while a chosen node that is away may still write to a GFS2.
+func (r run) requireNoLostMount(only []string) error {
+	for _, m := range r.chosen(only) {
+		if isGFS2(r.fs) && m.GetState() == "away" && m.GetSession() != 0 {
+			return conflict("%s is away, and may still have %s mounted", m.GetNode(), r.fs.GetVolume()).
+				Then(cmp.Or(r.fs.GetTrouble(), "wait until it is fenced or back"))
+		}
+	}
+	return nil
 }
 
 // groupsOfOthers are those that mount other file systems. An unmount must not take them offline as a whole.

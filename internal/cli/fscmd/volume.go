@@ -129,7 +129,8 @@ func (v volume) use(ctx context.Context, do func(device string) error) error {
 	case len(there.GetUsers()) > 0:
 		node := there.Users[0].GetNode()
 		return conflict("%s has attached %s", node, v.name).
-			Then(fmt.Sprintf("unmount it on %s, and run there: holdfast volume detach %s --here", node, v.name))
+			Then(fmt.Sprintf("unmount it on %s, and run there: holdfast volume detach %s --here; "+
+				"if that node is lost, try again in a minute", node, v.name))
 	}
 	attached, err := kit.Call(ctx, v.Client, v.Volumes.Attach, &v1.AttachVolumeRequest{Volume: v.name, Here: true})
 	if err != nil {

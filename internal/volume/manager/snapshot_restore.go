@@ -30,7 +30,7 @@ func (s snapshotService) Restore(
 			return refused("%s, and must not change during the restore; unmount and detach first", shortList(uses))
 		}
 		for _, use := range g.openUses(ctx, r.sources) {
-			m.Risks = append(m.Risks, use+", where all reads and writes would fail")
+			m.Risks = append(m.Risks, use+", where all reads and writes would fail (a node with GFS2 then resets)")
 		}
 		r.undo = &snapshotBatch{
 			CreateSnapshotsRequest: &v1.CreateSnapshotsRequest{ReadOnly: true, Comment: "the state before a restore"},
