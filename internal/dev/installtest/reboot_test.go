@@ -14,12 +14,15 @@ import (
 var reboots = flag.Int("reboots", 2, "how often TestReboots reboots the active node")
 
 // slowUnits take a moment to stop, and note that they were given the time. One has an order of the user's own.
+// Only systemd knows that plain needs ordered through middle, which is no resource.
 const slowUnits = `cd /etc/systemd/system
-	for unit in plain ordered; do
+	for unit in plain middle ordered; do
 		printf '[Service]\nExecStart=/usr/bin/sleep 3d\nExecStop=/bin/sh -c "sleep 1; echo %%N >>/root/stopped"\n' \
 			>$unit.service
 	done
 	printf '[Unit]\nBefore=holdfast.service\n' >>ordered.service
+	printf '[Unit]\nBefore=holdfast.service\nRequires=ordered.service\nAfter=ordered.service\n' >>middle.service
+	printf '[Unit]\nRequires=middle.service\nAfter=middle.service\n' >>plain.service
 	systemctl daemon-reload`
 
 func unitsGroup(nodes string) string {
@@ -31,7 +34,7 @@ func unitsGroup(nodes string) string {
 // shutDownCleanly checks the last boot of a machine: the cluster has stopped the units, and nobody has killed anything.
 func (m *machine) shutDownCleanly() {
 	m.t.Helper()
-	m.run("sort stopped; rm stopped", "ordered", "plain")
+	m.run("paste -s -d ' ' stopped; rm stopped", "plain middle ordered")
 	m.run(`journalctl -b -1 -o cat >last-boot; grep 'Stopped holdfast.service' last-boot
 		! grep -E 'holdfast.*(SIGKILL|timed out)|not left the cluster in time|ordering cycle' last-boot`)
 }

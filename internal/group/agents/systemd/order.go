@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/godbus/dbus/v5"
 
@@ -17,10 +16,7 @@ import (
 
 // At a shutdown systemd queues a stop job for each unit. A unit of the cluster must keep running until the cluster has
 // stopped what needs it, so its job is ordered after that of the cluster's own unit. That job in turn waits for the
-// cluster to stop the unit. The cluster therefore frees the unit's job from its order when its turn has come.
-
-// deadlockCheck is how often a stop job that has not ended is looked at.
-const deadlockCheck = 100 * time.Millisecond
+// cluster to stop the unit. stopjobs.go resolves that.
 
 // ownService is the name of the service in which this process runs; empty: it runs in none.
 func (b *systemBus) ownService(ctx context.Context) string {
@@ -141,46 +137,3 @@ func (u unit) startsAfter(ctx context.Context, first string) (bool, error) {
 	return slices.Contains(later, u.name), nil
 }
 
-// queuedJob is how systemd lists a job.
-type queuedJob struct {
-	Number            uint32
-	Unit, Type, State string
-	Path, UnitPath    dbus.ObjectPath
-}
-
-// awaitedJobs are the jobs that a job waits for. One that has ended waits for none.
-func (b *systemBus) awaitedJobs(ctx context.Context, job dbus.ObjectPath) (jobs []queuedJob) {
-	conn, err := b.connection(ctx)
-	if err == nil {
-		_ = conn.Object(systemdName, job).CallWithContext(ctx, systemdName+".Job.GetBefore", 0).Store(&jobs)
-	}
-	return jobs
-}
-
-// waitsForOwnStop says that a job can only run after this process has ended: all that it still waits for is the job of
-// this process's service, or waits for that in turn.
-func (b *systemBus) waitsForOwnStop(ctx context.Context, job dbus.ObjectPath) bool {
-	awaited := b.awaitedJobs(ctx, job)
-	for _, other := range awaited {
-		if !b.leadsTo(ctx, other, b.ownService(ctx)) {
-			return false
-		}
-	}
-	return len(awaited) > 0
-}
-
-// leadsTo says whether a job is that of a unit, or waits for it, directly or not.
-func (b *systemBus) leadsTo(ctx context.Context, job queuedJob, unit string) bool {
-	seen := map[uint32]bool{}
-	for queue := []queuedJob{job}; len(queue) > 0; queue = queue[1:] {
-		next := queue[0]
-		if next.Unit == unit {
-			return true
-		}
-		if !seen[next.Number] {
-			seen[next.Number] = true
-			queue = append(queue, b.awaitedJobs(ctx, next.Path)...)
-		}
-	}
-	return false
-}

@@ -48,6 +48,8 @@ type systemBus struct {
 	conn   *dbus.Conn
 	// units that resources are, whatever their types are called.
 	units map[host.Key]string
+	// stopping are the units whose stop jobs this process waits for.
+	stopping []string
 	// watched units by resource, with the state that was last told of each.
 	watched map[host.Key]dbus.ObjectPath
 	states  map[dbus.ObjectPath]string
@@ -320,6 +322,9 @@ func (b *systemBus) job(ctx context.Context, method, unit string) (result string
 			clear(b.ended)
 		}
 	}()
+	if method == "StopUnit" {
+		defer b.noteStop(unit)()
+	}
 	var job dbus.ObjectPath
 	if err := conn.Object(systemdName, systemdPath).CallWithContext(ctx, systemdManager+"."+method, 0, unit,
 		"replace").Store(&job); err != nil {
@@ -341,9 +346,8 @@ func (b *systemBus) job(ctx context.Context, method, unit string) (result string
 		select {
 		case <-news:
 		case <-slow.C:
-			if method == "StopUnit" && b.waitsForOwnStop(ctx, job) {
-				// This merges into the job that is there, and frees it from its order.
-				_ = b.manager(ctx, method, unit, "ignore-dependencies")
+			if method == "StopUnit" {
+				b.freeStop(ctx, unit, job)
 			}
 		case <-ctx.Done():
 			back, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTime)
