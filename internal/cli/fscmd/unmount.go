@@ -52,7 +52,7 @@ func (r run) unmount(ctx context.Context, only []string) error {
 	if err := r.rehearseUnmount(ctx, only, shared); err != nil {
 		return err
 	}
-	return r.onEach(ctx, only, "unmounted", func(m *v1.ClusterFSMount) (*v1.Operation, error) {
+	begin := func(m *v1.ClusterFSMount) (*v1.Operation, error) {
 		if shared[m.GetGroup()] {
 			offline := &v1.OfflineResourceRequest{Resource: m.GetResource(), Node: m.GetNode()}
 			answer, err := kit.Call(ctx, r.cluster, r.cluster.Resources.Offline, offline)
@@ -61,6 +61,19 @@ func (r run) unmount(ctx context.Context, only []string) error {
 		offline := &v1.OfflineGroupRequest{Group: m.GetGroup(), Node: m.GetNode()}
 		answer, err := kit.Call(ctx, r.cluster, r.cluster.Groups.Offline, offline)
 		return answer.GetOperation(), err
+	}
+	if !isGFS2(r.fs) {
+		return r.onEach(ctx, only, "unmounted", begin)
+	}
+	// All nodes begin at once: a program that waits for a flock ends only after its holder on another node.
+	begun, failures := map[string]*v1.Operation{}, map[string]error{}
+	for _, m := range r.chosen(only) {
+		if !isLeftOut(m, only) {
+			begun[m.GetNode()], failures[m.GetNode()] = begin(m)
+		}
+	}
+	return r.onEach(ctx, only, "unmounted", func(m *v1.ClusterFSMount) (*v1.Operation, error) {
+		return begun[m.GetNode()], failures[m.GetNode()]
 	})
 }
 

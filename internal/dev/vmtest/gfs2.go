@@ -31,6 +31,7 @@ var gfs2Steps = []struct {
 	{"a repair and a mount exclude each other", repairApart},
 	{"mounts outlive clusterd, and leave and return", leaveAndReturn},
 	{"a lazy unmount is a fault, and ends its users", unmountLazily},
+	{"an unmount ends a program that waits for a flock", unmountWithWaiter},
 	{"writers outlive vold, iod, a move of the master and a snapshot", disturbVolume},
 	{"both lose their power", killBoth},
 	{"n2 loses its power", killNode},
@@ -155,6 +156,17 @@ func leaveAndReturn(n1, n2 *directed) {
 	n1.run("holdfast fs mount " + sanDisk)
 	n1.refuses("holdfast node stop n1 --detach", "GFS2")
 	kill(n2, holding)
+	awaitMounts(n1, n2)
+}
+
+// unmountWithWaiter: the program on n1 can't be killed before the one on n2.
+func unmountWithWaiter(n1, n2 *directed) {
+	background(n2, "hold", onSAN+"/lock", "flocker")
+	n2.awaitLine("flocker holds")
+	waiting := background(n1, "flock", onSAN+"/lock")
+	n1.await("cat /proc/"+waiting+"/task/*/stack", "gfs2_flock")
+	n1.run("holdfast fs unmount "+sanDisk, "is unmounted on all nodes")
+	n1.run("holdfast fs mount " + sanDisk)
 	awaitMounts(n1, n2)
 }
 

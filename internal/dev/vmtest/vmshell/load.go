@@ -17,6 +17,7 @@ import (
 //
 //	try FILE         prints what fcntl and flock say to a lock that does not wait
 //	hold FILE TAG    waits for both kinds of locks, prints "TAG holds", and keeps them
+//	flock FILE       waits for its flock
 //	count FILE N     adds 1 to the file's number N times, under a lock
 //	append FILE TAG  appends "TAG N" under a lock, and prints "TAG synced N" after each fsync
 func load(args []string) error {
@@ -33,6 +34,8 @@ func load(args []string) error {
 		return try(f)
 	case "hold":
 		return hold(f, last)
+	case "flock":
+		return unix.Flock(int(f.Fd()), unix.LOCK_EX)
 	case "count":
 		return count(f, last)
 	case "append":

@@ -250,7 +250,11 @@ func hasClusterLocks(x mounts.Mount) bool {
 
 func (m gfs2Mount) offline(ctx context.Context, kill bool, termWait time.Duration) error {
 	ours := m.Record().Stage != ""
-	if err := m.fileSystem.offline(ctx, kill, termWait); err != nil || !ours {
+	err := m.fileSystem.offline(ctx, kill, termWait)
+	if kill && errors.Is(err, errUsed) {
+		return fmt.Errorf("%w; no signal ends a wait for a flock: end its holder, which may be on another node", err)
+	}
+	if err != nil || !ours {
 		return err
 	}
 	if err := m.Save(host.Record{Stage: host.Started}); err != nil { // until the rest is done too

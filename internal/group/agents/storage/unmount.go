@@ -20,6 +20,9 @@ import (
 // lingering: it is unmounted here, but another mount namespace held it when it was last looked at.
 const lingering host.Stage = "lingering"
 
+// errUsed follows the mount point in a message.
+var errUsed = errors.New("is busy: used")
+
 // offline unmounts; afterwards nothing on this node uses the device any more, or there is an error.
 func (m fileSystem) offline(ctx context.Context, kill bool, termWait time.Duration) error {
 	did, err := m.unmountAll(ctx, kill, termWait)
@@ -198,7 +201,7 @@ func (m fileSystem) end(ctx context.Context, users []mountUser, kill bool, termW
 	who := strings.Join(names, ", ")
 	switch {
 	case !kill:
-		return fmt.Errorf("%s is busy: used by %d processes: %s", m.point, len(users), who)
+		return fmt.Errorf("%s %w by %d processes: %s", m.point, errUsed, len(users), who)
 	case slices.ContainsFunc(users, func(u mountUser) bool { return u.spared }):
 		return fmt.Errorf("%s is busy, and may not be freed: used by %s", m.point, who)
 	}
