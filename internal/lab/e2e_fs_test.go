@@ -83,7 +83,7 @@ func TestClusterFSIsPOSIX(t *testing.T) {
 		t.Run(name, func(t *testing.T) { posixtest.All[name](t, s.on("n2", name)) })
 	}
 	for _, check := range []func(){
-		s.rights, s.manyFiles, s.oddNames, s.hotNames, s.locks, s.openFiles, s.outsideJudges,
+		s.rights, s.manyFiles, s.oddNames, s.hotNames, s.locks, s.openFiles, s.longReads, s.outsideJudges,
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		s.ctx = ctx
@@ -105,6 +105,16 @@ func (s fsSite) rights() {
 	if !strings.HasPrefix(got, "777 0\n666 65534\n") || !strings.Contains(got, "user:7:rwx") {
 		s.t.Errorf("setuid after a write, and the owner and ACL of a new file:\n%s", got)
 	}
+}
+
+// longReads bypass the server's cache. They must see what only that has, up to an odd end.
+func (s fsSite) longReads() {
+	// An append leaves nothing in its node's cache.
+	got := s.sh("n2", "seq 1500000 >>long; seq 1500000 | cmp - long; wc -c <long")
+	if got != "10888896\n" {
+		s.t.Errorf("the file has %s bytes", got)
+	}
+	s.sh("n3", "seq 1500000 | cmp - long; rm long")
 }
 
 // manyFiles are made from spares, and must look like any others.

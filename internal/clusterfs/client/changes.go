@@ -282,6 +282,12 @@ func (f *file) keepsOnlyWrites() bool {
 
 // flush has the server make files durable, and forgets the changes that it had answered before.
 func (c *Client) flush(files []*file, flush *fspb.Flush) fs.Errno {
+	k := c.beginFlush(files, flush)
+	c.Until(func() bool { return k.reply != nil })
+	return k.reply.GetErrno()
+}
+
+func (c *Client) beginFlush(files []*file, flush *fspb.Flush) *call {
 	covered := changesOf(files, func(ch *change) bool { return ch.outcome != nil })
 	k := &call{request: &fspb.Request{Op: &fspb.Request_Flush{Flush: flush}}}
 	k.then = func(r *fspb.Reply) {
@@ -293,6 +299,5 @@ func (c *Client) flush(files []*file, flush *fspb.Flush) fs.Errno {
 		c.forgetAll(covered)
 	}
 	c.start(k)
-	c.Until(func() bool { return k.reply != nil })
-	return k.reply.GetErrno()
+	return k
 }

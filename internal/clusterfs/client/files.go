@@ -151,11 +151,16 @@ func (c *Client) Write(w Write) (written int, _ fs.Errno) {
 		}
 		f.paged = f.paged || !w.Append
 		write := &fspb.Change{File: w.File, Flush: w.Sync, Kind: &fspb.Change_Write{Write: w.Offset}}
-		if f.wrote() && !w.Sync {
+		syncFollows := f.wrote() && !w.Sync
+		unlockFollows := syncFollows && f.takesTurns && f.lockedForWriting()
+		if syncFollows && !unlockFollows {
 			write.Flush, w.DataOnly = true, true
 		}
 		write.DataOnly = w.DataOnly && f.keepsOnlyWrites()
 		o := c.change(w.Request, write, data)
+		if unlockFollows {
+			c.flushAhead(f)
+		}
 		written = int(o.GetCount()) + len(w.Data) - len(data)
 		return o.GetErrno()
 	})
@@ -260,6 +265,7 @@ func (c *Client) Fsync(h fs.Handle, dataOnly bool) fs.Errno {
 	}
 	if dataOnly {
 		f.synced()
+		c.awaitFlushAhead(f)
 		if len(f.kept) == 0 && f.token >= fs.Read && c.Lease() > 0 { // others have flushed it before it came here
 			return f.errno()
 		}

@@ -151,6 +151,7 @@ func (c *Client) weaken(f *file, o *owner, l *fspb.Lock) {
 			c.dropPages(f)
 		}
 		f.synced()
+		c.awaitFlushAhead(f)
 		if len(f.kept) > 0 {
 			c.flushFile(f, true)
 		}

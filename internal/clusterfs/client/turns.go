@@ -24,6 +24,8 @@ type turns struct {
 	hasRead   bool
 	// early has the bytes of firstRead as they came with the token. A change drops them, as the token's end does.
 	early []byte
+	// ahead is the flush that the last write has begun for the unlock; nil: none.
+	ahead *call
 }
 
 // noteTurn follows a grant that has brought the attributes.
@@ -51,6 +53,19 @@ func (c *Client) beginTurn(f *file, l *fspb.Lock) {
 		f.acquiring = false
 		c.done(f)
 	}})
+}
+
+// flushAhead begins the flush that the unlock will need. It runs while the program comes to its unlock.
+func (c *Client) flushAhead(f *file) {
+	f.ahead = c.beginFlush([]*file{f}, &fspb.Flush{Files: []fs.Handle{f.handle}, DataOnly: f.keepsOnlyWrites()})
+}
+
+// awaitFlushAhead only saves a second flush: the caller flushes whatever is still kept.
+func (c *Client) awaitFlushAhead(f *file) {
+	if k := f.ahead; k != nil {
+		f.ahead = nil
+		c.Until(func() bool { return k.reply != nil })
+	}
 }
 
 // readEarly returns the answer to a read, if that has come with the token. The caller has pinned the token.

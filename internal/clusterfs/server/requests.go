@@ -39,6 +39,9 @@ func (s *Server) Receive(c *Conn, q *fspb.Request) {
 // IsQuick says whether a request is likely to be done before another thread would have woken for it.
 func (s *Server) IsQuick(q *fspb.Request) bool {
 	const small = 16 << 10
+	if q.GetIfFree() { // it waits for no recall, and the file's last user has just left it in the cache
+		return true
+	}
 	_, writes := q.GetChange().GetKind().(*fspb.Change_Write)
 	return writes && !q.GetChange().GetFlush() && len(q.GetData()) <= small && s.holds == 0
 }

@@ -113,7 +113,7 @@ func (d *Disk) queryFile(f *openFile, q *fspb.Request, r *fspb.Reply) (err error
 	switch op := q.GetOp().(type) {
 	case *fspb.Request_Read:
 		return fill(int(min(op.Read.GetLength(), fs.MaxData)), func(b []byte) (int, error) {
-			return readFully(f.fd, b, int64(op.Read.GetOffset()))
+			return f.read(b, int64(op.Read.GetOffset()))
 		})
 	case *fspb.Request_List:
 		r.Entries, err = d.list(f, q.GetFile(), op.List)
@@ -134,19 +134,6 @@ func (d *Disk) queryFile(f *openFile, q *fspb.Request, r *fspb.Reply) (err error
 		return err
 	}
 	return unix.ENOSYS
-}
-
-// readFully stops early only at the end of the file. A client takes a short read for that.
-func readFully(fd int, b []byte, offset int64) (int, error) {
-	done := 0
-	for done < len(b) {
-		n, err := unix.Pread(fd, b[done:], offset+int64(done))
-		if err != nil || n == 0 {
-			return done, err
-		}
-		done += n
-	}
-	return done, nil
 }
 
 // list reads entries of a directory. XFS's offsets are the cookies, so they hold on every server.
