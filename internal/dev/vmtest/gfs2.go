@@ -164,7 +164,7 @@ func unmountWithWaiter(n1, n2 *directed) {
 	background(n2, "hold", onSAN+"/lock", "flocker")
 	n2.awaitLine("flocker holds")
 	waiting := background(n1, "flock", onSAN+"/lock")
-	n1.await("cat /proc/"+waiting+"/task/*/stack", "gfs2_flock")
+	n1.await("cat /proc/"+waiting+"/task/*/stack", "gfs2_glock_wait")
 	n1.run("holdfast fs unmount "+sanDisk, "is unmounted on all nodes")
 	n1.run("holdfast fs mount " + sanDisk)
 	awaitMounts(n1, n2)
