@@ -136,4 +136,3 @@ func (u unit) startsAfter(ctx context.Context, first string) (bool, error) {
 	}
 	return slices.Contains(later, u.name), nil
 }
-
