@@ -95,6 +95,8 @@ type work struct {
 	claims string
 	// It may go back to a node that is being evacuated: no other one can take it.
 	mayReturn bool
+	// judged: this pass has decided whether an evacuation moves it.
+	judged bool
 	// It has just left its node, after those that depend on it.
 	parted bool
 	// What it requires will be brought online with it, so that this does not count yet.

@@ -39,6 +39,7 @@ func (w *work) departing(h *spot) bool {
 // evacuate moves the instance off a node that stays, if another one can take it.
 func (w *work) evacuate(h *spot) {
 	g := w.g.GetName()
+	w.judged = true
 	stays := func(why string) {
 		w.evacuations[h.node].staying = append(w.evacuations[h.node].staying, fmt.Sprintf("%s stays: %s", g, why))
 	}

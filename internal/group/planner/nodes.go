@@ -138,6 +138,8 @@ func (gr *group) noteBusy() {
 			w.book.GetMigratesTo() != "" && sp.want() == wantOnline, w.keepsCopy(sp),
 			sp.member && sp.takes(await) && gr.frozen() == "" && w.held == "": // it is about to come
 			e.moving = append(e.moving, gr.g.GetName())
+		case sp.want() == wantOnline && !gr.g.GetParallel() && !w.judged: // as while a failed migration is cleaned up
+			e.moving = append(e.moving, gr.g.GetName())
 		}
 	}
 }
