@@ -195,13 +195,13 @@ func (s *clusterServer) Seed(ctx context.Context, _ *connect.Request[v1.SeedClus
 	if !l.local.Lease.Held && !l.expectsLease() {
 		return nil, noQuorum(l.local) // What it knows of the start may be old.
 	}
-	if l.local.Peers.GetSeeded() || state.StarterRuns(l.State) {
-		return nil, fail(CodeConflict, "holdfast explain group GROUP says why a group does not run",
-			"the cluster has started already")
-	}
 	m := state.MemberOf(l.State, l.local.Node)
 	if m.GetGuardIncarnation() == 0 {
 		return nil, fail(CodeConflict, "ask a member", "%s is not a member", l.local.Node)
+	}
+	if l.local.Peers.GetSeeded() || state.StarterRuns(l.State) {
+		return nil, fail(CodeConflict, "holdfast explain group GROUP says why a group does not run",
+			"the cluster has started already")
 	}
 	c := &statepb.ClusterStarted{Node: m.GetNode(), RaftId: m.GetRaftId(), GuardIncarnation: m.GetGuardIncarnation()}
 	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_ClusterStarted{ClusterStarted: c}}); err != nil {
