@@ -99,10 +99,22 @@ func (e *Engine) tellLeaveProgress() {
 		return
 	}
 	g.shutdown.nextProgress = e.now + progressEvery
-	if work := leaveWork(e.s, e.node); work != "" {
+	if work := shutdownWork(e.s, e.node); work != "" {
 		progress := &guardpb.LeaveProgress{Work: work}
 		e.toGuard(&guardpb.ToGuard{Body: &guardpb.ToGuard_LeaveProgress{LeaveProgress: progress}})
 	}
+}
+
+// shutdownWork also counts the work of other members that leave. When all leave, the leader goes last, and the others
+// need its vote for their leases until they have stopped.
+func shutdownWork(s *statepb.State, node string) string {
+	work := leaveWork(s, node)
+	for _, m := range s.GetView().GetMembers() {
+		if work == "" && s.GetNodeStatus()[m.GetNode()].GetPhase() == statepb.NodePhase_NODE_PHASE_LEAVING {
+			work = leaveWork(s, m.GetNode())
+		}
+	}
+	return work
 }
 
 // activities are those in which an agent works. The others wait for something else, perhaps for ever.

@@ -5,7 +5,21 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
+
+// n2 runs nothing. If it gave up, n1 could lose its lease in the middle of a stop.
+func TestShutdownWaitsForOthersThatLeave(t *testing.T) {
+	s := settledSolo(t).e.State()
+	s.GroupStatus["web"].Nodes["n1"].Resources["r"].Activity = v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE
+	if work := shutdownWork(s, "n2"); work != "" {
+		t.Errorf("n1 stays, but n2 waits for it: %s", work)
+	}
+	s.NodeStatus["n1"].Phase = statepb.NodePhase_NODE_PHASE_LEAVING
+	if work := shutdownWork(s, "n2"); work != "r stops on n1" {
+		t.Errorf("n1 leaves too, and n2 waits for %q", work)
+	}
+}
 
 func TestLeaveWaitsForEachWorkOfAnAgent(t *testing.T) {
 	s := settledSolo(t).e.State()
