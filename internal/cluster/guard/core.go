@@ -483,12 +483,13 @@ func (c *Core) seed() {
 	if c.seeded || c.conf == nil {
 		return
 	}
-	heard := 1
+	heard, awaited := 1, false
 	for _, p := range c.peers {
 		if p == c.self {
 			continue
 		}
 		if p.state != guardpb.LinkState_LINK_STATE_UP && p.state != guardpb.LinkState_LINK_STATE_JEOPARDY {
+			awaited = awaited || p.raftID != 0 && !p.suspicion.raised
 			continue
 		}
 		heard++
@@ -498,7 +499,8 @@ func (c *Core) seed() {
 		}
 	}
 	// Without a lease the configuration may be an old one, and a cluster that runs may not have been heard yet.
-	if heard >= int(c.conf.GetSeedNodes()) && c.lease.state == leaseHeld {
+	// A lease may come from the coordination points alone, so each member also gets its time to answer.
+	if heard >= int(c.conf.GetSeedNodes()) && c.lease.state == leaseHeld && !awaited {
 		c.seeded, c.cold, c.saveDue, c.peersDirty = true, true, true, true
 	}
 }
