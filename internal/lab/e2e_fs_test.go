@@ -75,6 +75,9 @@ var leftOut = map[string]string{
 
 func TestClusterFSIsPOSIX(t *testing.T) {
 	s := newFSSite(t)
+	// A move of the server repeats writes, which changes their times. FstatDeleted compares those.
+	s.holdfast("n1", "dg master data --to n1")
+	s.eventually("the server follows the master", func() bool { return s.whole() == "n1" })
 	for _, name := range slices.Sorted(maps.Keys(posixtest.All)) {
 		if leftOut[name] != "" {
 			continue
