@@ -109,7 +109,7 @@ group files ( SystemList = { n1, n2, n3 } AutoStartList = { n1, n2, n3 } Paralle
 	CVMVolDg disks ( CVMDiskGroup = data CVMVolume = { home } CVMActivation = sw )
 	requires group cvm online local firm
 	home requires disks
-group app ( SystemList = { n1, n2, n3 } AutoStartList = { n1, n2, n3 } )
+group app ( SystemList = { n1, n2, n3 } AutoStartList = { n1 } )
 	// Each node has its own, or all would find the resource online.
 	FileOnOff flag ( PathName @n1 = "%[1]s/flag" PathName @n2 = "%[1]s/flag2" PathName @n3 = "%[1]s/flag3" )
 	requires group files online local firm
