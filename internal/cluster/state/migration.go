@@ -31,7 +31,7 @@ func Migrates(gs *pb.GroupStatus) bool {
 	return false
 }
 
-// inTransit says that a member still has its part in a migration to do. Unlike [Migrates], it ends without lost nodes.
+// inTransit says that a member still has its part in a migration to do. Unlike [Migrates], it ignores lost nodes.
 func inTransit(s *pb.State, gs *pb.GroupStatus) bool {
 	for _, book := range gs.GetInstances() {
 		if book.GetMigratesTo() != "" {

@@ -67,7 +67,7 @@
 //	N11 a paused copy of a guest goes on although the guest has run since it was paused
 //	N12 a copy is promoted that lacks more acknowledged writes than its replication allows, or in a generation that
 //	    was used before; no recorded holder has an acknowledged write; or a copy is called while its Leader is
-//	N13 a node that has rebooted says that the cluster has started, which ends temporary freezes, though it never stopped
+//	N13 a node says that the cluster has started, although another one has served since before that node booted
 //
 // And at the end of the second phase:
 //

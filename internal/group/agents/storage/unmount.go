@@ -20,7 +20,7 @@ import (
 // lingering: it is unmounted here, but another mount namespace held it when it was last looked at.
 const lingering host.Stage = "lingering"
 
-// errUsed follows the mount point in a message.
+// errUsed marks the error for a file system that processes still use. Its text is the middle of that message.
 var errUsed = errors.New("is busy: used")
 
 // offline unmounts; afterwards nothing on this node uses the device any more, or there is an error.
