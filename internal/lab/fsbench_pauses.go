@@ -50,7 +50,7 @@ func (b *fsBench) measurePauses(ctx context.Context, out io.Writer) error {
 
 // longestWrites makes synced writes to some files around an event, and returns the longest for each.
 func longestWrites(ctx context.Context, paths []string, happen func() error) ([]time.Duration, error) {
-	const settle = 4 * time.Second // the server follows the master within a second
+	const settle = 5 * time.Second // the server follows the master within two seconds
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	longest, errs := make([]time.Duration, len(paths)), make([]error, len(paths))

@@ -265,11 +265,17 @@ func (s *serverDaemon) followSessions(ctx context.Context, number uint64) {
 }
 
 // awaitOtherMaster returns the session of the disk group's master, once that is another one. XFS is fastest there.
+// It must see that master twice. Otherwise the server could follow at once, and the two pauses would add up.
 func (s *serverDaemon) awaitOtherMaster(ctx context.Context) (session uint64) {
-	for pause(ctx, time.Second) {
+	for seen := uint64(0); pause(ctx, time.Second); {
 		other := state.SessionOf(s.current(), s.volume.master(ctx))
-		if other != nil && other.GetId() != s.order.Session && !other.GetFailed() && other.GetEnding() == "" {
-			return other.GetId()
+		switch {
+		case other == nil, other.GetId() == s.order.Session, other.GetFailed(), other.GetEnding() != "":
+			seen = 0
+		case other.GetId() == seen:
+			return seen
+		default:
+			seen = other.GetId()
 		}
 	}
 	return 0
