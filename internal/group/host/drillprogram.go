@@ -155,7 +155,7 @@ func (d *Findings) executable(what, name string, in Invocation) bool {
 		d.lacks(name, in, "%s: %s is a directory", what, name)
 	case !st.Mode().IsRegular() || st.Mode()&0o111 == 0:
 		d.lacks(name, in, "%s: %s is not executable", what, name)
-	case mountedNoexec(name):
+	case MountedNoexec(name):
 		d.lacks(name, in, "%s: %s is on a file system that is mounted with noexec", what, name)
 	default:
 		return true
@@ -163,7 +163,8 @@ func (d *Findings) executable(what, name string, in Invocation) bool {
 	return false
 }
 
-func mountedNoexec(name string) bool {
+// MountedNoexec says whether the mount of a file forbids running programs.
+func MountedNoexec(name string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(name, &st) == nil && st.Flags&unix.ST_NOEXEC != 0
 }

@@ -60,6 +60,12 @@ func Open(ctx context.Context, dir, name string) (*Domain, error) {
 	return nil, err
 }
 
+// UUID of the domain, as virsh prints it.
+func (d *Domain) UUID() string {
+	u := d.id.UUID
+	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+}
+
 // Close the connection. The daemon would log one that just breaks off.
 func (d *Domain) Close() {
 	_ = d.l.Disconnect()

@@ -226,5 +226,7 @@ func drillCommand(what, program, dir string, config oci.Config, d *host.Findings
 		d.Missing("%s: there is no %s", what, filepath.Join(dir, program))
 	case err == nil && info.Mode()&0o111 == 0:
 		d.Missing("%s: %s is not executable", what, filepath.Join(dir, program))
+	case err == nil && host.MountedNoexec(dir):
+		d.Missing("%s: %s is on a file system that is mounted with noexec", what, filepath.Join(dir, program))
 	}
 }

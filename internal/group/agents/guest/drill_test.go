@@ -120,6 +120,18 @@ func TestDrillFindsBackingFiles(t *testing.T) {
 	}
 }
 
+func TestDrillComparesUUIDs(t *testing.T) {
+	h := &host.Host{}
+	h.Node, h.Cluster = "n2", runsOnN1{disks: map[string]string{state.HardwareKey: "first"}}
+	for uuid, refused := range map[string]bool{"first": false, "second": true} {
+		d := &host.Findings{Host: h, Key: host.Key{Group: "g", Resource: "vm"}, Disks: map[string]string{}}
+		drillUUID(t.Context(), uuid, d)
+		if why := d.Disks[state.ArrivalKey]; (why != "") != refused {
+			t.Errorf("%s: %q", uuid, why)
+		}
+	}
+}
+
 // members is a cluster in which n2 and n4 run.
 type members struct{ host.Cluster }
 

@@ -177,6 +177,9 @@ func TestLibvirt(t *testing.T) {
 	if r := a.ask(drill); r.Disks[disk] != "" || r.Disks[state.MediaKey] != disk {
 		t.Errorf("each node may have its own copy of a read-only disk, but must have one: %+v", r)
 	}
+	if r := a.ask(drill); r.Disks[state.HardwareKey] != "11111111-1111-4111-8111-111111111111" {
+		t.Errorf("the drill does not note the UUID: %+v", r)
+	}
 	b.virsh("autostart", "web")
 	if r := b.becomes(agent.Call{}, agenttest.Offline, 0, "shut off"); !strings.Contains(r.Unguarded, "autostart") {
 		t.Errorf("autostart is not warned of: %+v", r)

@@ -39,6 +39,7 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		}
 		drillDisks(ctx, a, paths, f)
 		drillBackingFiles(ctx, a, c.Layered(), f)
+		drillUUID(ctx, c.UUID(), f)
 		media, err := c.Media()
 		if err != nil {
 			return err
@@ -76,6 +77,16 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		return
 	}
 	drillTargets(ctx, a, local, f)
+}
+
+// drillUUID notes the domain's UUID, and compares it with the running one's. libvirt refuses to migrate to another.
+func drillUUID(ctx context.Context, uuid string, f *host.Findings) {
+	f.Disks[state.HardwareKey] = uuid
+	status, _ := runningElsewhere(ctx, f)
+	if running := status.GetDisks()[state.HardwareKey]; running != "" && running != uuid {
+		f.Disks[state.ArrivalKey] = fmt.Sprintf("it runs with the UUID %s, but is defined with %s there: "+
+			"undefine it there, and copy the definition with virsh dumpxml", running, uuid)
+	}
 }
 
 // drillAccess checks that QEMU's user gets to the domain's files.
