@@ -32,6 +32,7 @@ var gfs2Steps = []struct {
 	{"mounts outlive clusterd, and leave and return", leaveAndReturn},
 	{"a lazy unmount is a fault, and ends its users", unmountLazily},
 	{"an unmount ends a program that waits for a flock", unmountWithWaiter},
+	{"an unmount thaws, and a read-only mount is refused", unmountFrozen},
 	{"writers outlive vold, iod, a move of the master and a snapshot", disturbVolume},
 	{"both lose their power", killBoth},
 	{"n2 loses its power", killNode},
@@ -167,6 +168,19 @@ func unmountWithWaiter(n1, n2 *directed) {
 	n1.await("cat /proc/"+waiting+"/task/*/stack", "gfs2_glock_wait")
 	n1.run("holdfast fs unmount "+sanDisk, "is unmounted on all nodes")
 	n1.run("holdfast fs mount " + sanDisk)
+	awaitMounts(n1, n2)
+}
+
+func unmountFrozen(n1, n2 *directed) {
+	for _, d := range []*directed{n1, n2} {
+		d.run("fsfreeze --freeze " + onSAN)
+		d.run("holdfast fs unmount "+sanDisk+" --nodes "+d.name, "unmounted")
+		d.refuses("holdfast fs mount "+sanDisk+" --options ro --nodes "+d.name, "can't replay the journal")
+		d.run("holdfast fs mount " + sanDisk)
+	}
+	n2.run("mount -o remount,ro " + onSAN)
+	n1.await("holdfast status", "mount -o remount,rw "+onSAN)
+	n2.run("mount -o remount,rw " + onSAN)
 	awaitMounts(n1, n2)
 }
 

@@ -8,9 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
-// Call makes one system call for the agent, and returns its errno:
+// Call mounts or unmounts for the agent, and returns the errno:
 //
 //	mount DEVICE POINT FLAGS OPTIONS
 //	unmount POINT
@@ -22,6 +23,7 @@ func Call(args []string) int {
 			err = unix.Mount(args[1], args[2], gfs2.Type, uintptr(flags), args[4])
 		}
 	case len(args) == 2 && args[0] == "unmount":
+		mounts.Thaw(args[1])
 		err = unix.Unmount(args[1], unix.UMOUNT_NOFOLLOW)
 	}
 	errno, _ := err.(unix.Errno) // these calls have no other errors

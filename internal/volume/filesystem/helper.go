@@ -15,13 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
-)
-
-// linux/fs.h
-const (
-	ioctlFreeze = 0xc0045877
-	ioctlThaw   = 0xc0045878
 )
 
 // PrepareLimit is how long hooks and the writing of caches may take before a freeze.
@@ -192,7 +187,7 @@ func (f *freezer) freeze(m *mount) (func() error, error) {
 	if err := f.journal.note(entry{Frozen: m.device}); err != nil {
 		return nil, err
 	}
-	err := unix.IoctlSetInt(int(m.dir.Fd()), ioctlFreeze, 0)
+	err := unix.IoctlSetInt(int(m.dir.Fd()), mounts.IoctlFreeze, 0)
 	if err == nil {
 		return func() error {
 			return errors.Join(m.failed(thaw(m.dir)), f.journal.note(entry{Thawed: m.device}))
@@ -206,7 +201,7 @@ func (f *freezer) freeze(m *mount) (func() error, error) {
 }
 
 func thaw(dir *os.File) error {
-	err := unix.IoctlSetInt(int(dir.Fd()), ioctlThaw, 0)
+	err := unix.IoctlSetInt(int(dir.Fd()), mounts.IoctlThaw, 0)
 	if errors.Is(err, unix.EINVAL) { // it is not frozen
 		return nil
 	}

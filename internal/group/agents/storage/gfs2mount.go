@@ -52,6 +52,8 @@ var gfs2Reserved = []string{
 	"nobarrier",
 }
 
+const readOnlyHarm = "a read-only GFS2 can't replay the journal of a lost node, so all programs would wait"
+
 func checkGFS2Mount(a map[string]string) []error {
 	errs := checkClusterMountPoint(a)
 	device := a["BlockDevice"]
@@ -64,6 +66,10 @@ func checkGFS2Mount(a map[string]string) []error {
 	options, err := parseMountOptions(a["MountOpt"])
 	if err != nil {
 		errs = append(errs, attr.FaultOf("MountOpt", "%w", err))
+	}
+	if options.flags&unix.MS_RDONLY != 0 {
+		errs = append(errs, attr.FaultOf("MountOpt", "%s: leave ro out, and give programs a read-only bind mount",
+			readOnlyHarm))
 	}
 	for option := range strings.SplitSeq(options.data, ",") {
 		if name, _, _ := strings.Cut(option, "="); slices.Contains(gfs2Reserved, name) {
@@ -232,6 +238,9 @@ func (m gfs2Mount) monitor(ctx context.Context, watch bool) agent.Result {
 	}
 	m.Watch(watch, m.daemon())
 	r := host.Found(true, false, "")
+	if slices.Contains(strings.Split(f.stack[f.own].Super, ","), "ro") {
+		r.Warning = fmt.Sprintf("%s: run mount -o remount,rw %s", readOnlyHarm, m.point)
+	}
 	if seen.trouble != "" {
 		r.Confidence, r.Message = 50, "programs wait: "+seen.trouble
 	}

@@ -15,7 +15,8 @@ import (
 func TestGFS2MountRefusesWhatIsNotSafe(t *testing.T) {
 	for _, c := range []struct{ device, options, refusal string }{
 		{"/dev/holdfast/data/home", "noatime,acl,quota=on", ""},
-		{"/dev/mapper/lun1", "ro", ""},
+		{"/dev/mapper/lun1", "nosuid", ""},
+		{"/dev/mapper/lun1", "ro", "can't replay the journal"},
 		{"/dev/holdfast/data", "", "neither a volume nor a disk"},
 		{"/dev/holdfast/../sdb", "", "neither a volume nor a disk"},
 		{"/srv/image", "", "neither a volume nor a disk"},

@@ -414,6 +414,26 @@ func TestCleanEndsUsersOfADetachedMount(t *testing.T) {
 	device.Close()
 }
 
+// A backup program that dies leaves its freeze behind.
+func TestOfflineThawsAFrozenMount(t *testing.T) {
+	if !agenttest.WithMounts(t) {
+		return
+	}
+	r := newRig(t, "sessions")
+	point := t.TempDir()
+	a := map[string]string{"MountPoint": point, "BlockDevice": agenttest.Disk(t), "FSType": "ext4"}
+	r.Do("Mount", agent.Online, a)
+	if out, err := exec.Command("fsfreeze", "--freeze", point).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	r.Do("Mount", agent.Offline, a)
+	device, err := os.OpenFile(a["BlockDevice"], os.O_RDONLY|os.O_EXCL, 0)
+	if err != nil {
+		t.Fatalf("the kernel still has the file system: %v", err)
+	}
+	device.Close()
+}
+
 // An export or a chroot that somebody has made of the file system would keep its device mounted on two nodes.
 func TestOfflineUnmountsBindMounts(t *testing.T) {
 	if !agenttest.WithMounts(t) {

@@ -96,6 +96,9 @@ func (m fileSystem) unmountAll(ctx context.Context, kill bool, termWait time.Dur
 		if m.unmount != nil {
 			err = m.unmount(ctx, next.point)
 		} else {
+			if f.block && mounts.Thaw(next.point) {
+				m.Host.Log.Warn("a frozen file system was thawed for its unmount", "mountpoint", next.point)
+			}
 			err = unix.Unmount(next.point, flags)
 		}
 		switch {
