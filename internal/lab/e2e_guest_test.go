@@ -188,7 +188,7 @@ func TestMigrationIsRefused(t *testing.T) {
 	f.apply("Disks: "+shared, "Memory: 64M, Networks: bridge=no", "a")
 	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2", "--dry-run"))
 	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n2"))
-	f.awaitCLI("n1", "is started again", "status", "-o", "yaml")
+	f.awaitCLI("n1", `Memory "32M" (configured is "64M")`, "explain", "resource", "a-vm")
 	f.must(f.holdfast(f.ctx, "n1", "group", "migrate", "a", "--to", "n1"))
 
 	t.Log("its CD changes while another change waits for a start")

@@ -202,6 +202,7 @@ func (r *Runtime) monitored(x *resource, now time.Duration, res Result) {
 		x.warning = fit(res.Warning, maxMessage)
 		x.soleCopies = fit(res.SoleCopies, maxMessage)
 		x.copying = res.Copying
+		x.keepBrought(res.Brought)
 		r.warnUnguarded(x, now, res.Unguarded)
 		r.noteAttached(x, now, res.Attached)
 	}

@@ -324,6 +324,26 @@ func (r *Runtime) adapt(now time.Duration, x *resource, c *v1.Resource) {
 	r.mark(x)
 }
 
+// keepBrought makes the attributes count with which a guest has arrived.
+func (x *resource) keepBrought(brought map[string]string) {
+	if len(brought) == 0 {
+		return
+	}
+	now := maps.Clone(x.attributes)
+	for name, value := range brought {
+		if now[name] = value; value == "" {
+			delete(now, name)
+		}
+	}
+	switch {
+	case maps.Equal(now, x.attributes):
+	case maps.Equal(now, x.configured):
+		x.attributes, x.kept = x.configured, nil
+	default:
+		x.attributes, x.kept = now, &info{now}
+	}
+}
+
 // renew: what has gone, or is started anew, has the attributes that it is configured with.
 func (x *resource) renew() {
 	if x.kept != nil {

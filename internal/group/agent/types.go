@@ -236,6 +236,9 @@ type Result struct {
 	Unguarded string
 	// Warning, of a monitor that finds it online, stands in the status until a monitor has none.
 	Warning string
+	// Brought, of such a monitor, are the attributes that it has brought from another node, where it was started. They
+	// count until it is offline. An empty value is an attribute that was not set.
+	Brought map[string]string
 	// SoleCopies and Copying, of such a monitor, stand there likewise. See v1.ResourceStatus.
 	SoleCopies string
 	Copying    bool

@@ -154,6 +154,12 @@ func (d *Domain) Autostarts() bool {
 	return on != 0
 }
 
+// IsTransient says whether it has no definition here, so that it is gone when it stops.
+func (d *Domain) IsTransient() bool {
+	persistent, err := d.l.DomainIsPersistent(d.id)
+	return err == nil && persistent == 0
+}
+
 // Migrate moves it to the daemon at uri, where it stays paused. bandwidth is in bytes per second; 0: no limit.
 func (d *Domain) Migrate(ctx context.Context, uri string, bandwidth uint64) error {
 	before, err := d.State()

@@ -92,8 +92,10 @@ func (s *groupServer) Offline(ctx context.Context, req *connect.Request[v1.Offli
 
 func (s *groupServer) Switch(ctx context.Context, req *connect.Request[v1.SwitchGroupRequest]) (*connect.Response[v1.SwitchGroupResponse], error) {
 	m := req.Msg
-	if err := s.checkGuests(ctx, m); err != nil {
-		return nil, err
+	if !m.GetPropagate() { // a guest must not be shut down for nothing
+		if err := s.checkGuests(ctx, m.GetGroup(), m.GetNode(), "VirtualMachine", "Libvirt"); err != nil {
+			return nil, err
+		}
 	}
 	op, err := s.begin(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_SWITCH, Group: m.GetGroup(), Node: m.GetNode(), Propagate: m.GetPropagate()})
 	if err != nil {
@@ -108,6 +110,10 @@ func (s *groupServer) Migrate(ctx context.Context, req *connect.Request[v1.Migra
 		return nil, fail(CodeBadRequest, "", "name the node to move group %s to", m.GetGroup())
 	}
 	if err := checkBandwidth(m.GetBandwidth()); err != nil {
+		return nil, err
+	}
+	// The dry run goes by this drill too. A VirtualMachine has a check of the hardware that it runs with instead.
+	if err := s.checkGuests(ctx, m.GetGroup(), m.GetNode(), "Libvirt"); err != nil {
 		return nil, err
 	}
 	op, err := s.begin(ctx, &v1.Operation{

@@ -12,22 +12,22 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 )
 
-// guestDrill is how long a switch waits for its check. Without a result it goes ahead.
+// guestDrill is how long a move waits for its check. Without a result it goes ahead.
 const guestDrill = 15 * time.Second
 
-// checkGuests refuses a switch whose target lacks what a virtual machine of the group needs, since the guest would be
-// shut down for nothing. What a guest gets from other resources is not there yet, so such a guest is not checked.
-func (s *groupServer) checkGuests(ctx context.Context, m *v1.SwitchGroupRequest) error {
+// checkGuests refuses a move to a node that could not start the group's guests of these types. What a guest gets from
+// other resources is not there yet, so such a guest is not checked. Without a node, the planner chooses.
+func (s *groupServer) checkGuests(ctx context.Context, group, node string, types ...string) error {
 	l, err := s.look(ctx)
 	if err != nil {
 		return err
 	}
-	g := proto.CloneOf(l.GetGroups()[m.GetGroup()])
-	if g == nil || m.GetPropagate() {
+	g := proto.CloneOf(l.GetGroups()[group])
+	if g == nil {
 		return nil
 	}
 	g.Resources = slices.DeleteFunc(g.Resources, func(r *v1.Resource) bool {
-		return r.Type != "VirtualMachine" && r.Type != "Libvirt" || len(r.Requires)+len(r.RequiresAtLeast) > 0
+		return !slices.Contains(types, r.Type) || len(r.Requires)+len(r.RequiresAtLeast) > 0
 	})
 	if len(g.Resources) == 0 {
 		return nil
@@ -35,7 +35,7 @@ func (s *groupServer) checkGuests(ctx context.Context, m *v1.SwitchGroupRequest)
 	// Where the planner would refuse, it says why.
 	nodes := planner.Forecast(l.State, s.env(l), g.Name).GetNodes()
 	i := slices.IndexFunc(nodes, func(n *v1.RankedNode) bool {
-		return n.Rejected == "" && (m.GetNode() == "" || n.Node == m.GetNode())
+		return n.Rejected == "" && (node == "" || n.Node == node)
 	})
 	if i < 0 {
 		return nil
@@ -43,7 +43,7 @@ func (s *groupServer) checkGuests(ctx context.Context, m *v1.SwitchGroupRequest)
 	d := &drill{server: s.server, look: l, g: g, node: nodes[i].Node}
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, auditKey{}, nil), guestDrill)
 	defer cancel()
-	_ = d.resources(ctx, guestDrill) // what keeps a drill from running keeps the switch from running too
+	_ = d.resources(ctx, guestDrill) // what keeps a drill from running keeps the move from running too
 	var lacks []string
 	for _, c := range d.checks {
 		if c.Result == v1.DrillResult_DRILL_RESULT_FAILED {

@@ -255,7 +255,7 @@ func (d domain) migrate(ctx context.Context, call agent.Call) error {
 
 func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 	var state string
-	var autostarts bool
+	var autostarts, transient bool
 	var attached []string
 	var p host.Process
 	var err error
@@ -263,7 +263,7 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 	for end := time.Now().Add(answerTime); ; {
 		err = d.briefly(ctx, func(c *virt.Domain) (err error) {
 			state, err = c.State()
-			autostarts = c.Autostarts()
+			autostarts, transient = c.Autostarts(), c.IsTransient()
 			if state == "running" { // the drill reports failures of these
 				live, _ := c.AttachedLive()
 				media, _ := c.Media()
@@ -291,6 +291,9 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 		links.Of(d.Host).of(d.Key()).follow(d.Host.Context(), d.open, func() { d.Host.Notice(d.Key(), "") })
 	}
 	r.Attached = strings.Join(attached, "\n")
+	if transient && state == "running" {
+		r.Warning = "the domain is not defined on this node, so it could not start here again: run virsh define"
+	}
 	if autostarts {
 		r.Unguarded = autostartAdvice(d.a)
 	}

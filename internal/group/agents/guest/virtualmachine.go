@@ -282,6 +282,9 @@ func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
 		r = m.guest().paused(state)
 		r.Attached = state
 	}
+	if has, _ := m.hardware(); !moving {
+		r.Brought = has.Kept
+	}
 	if !main.Alive() {
 		return m.ended(ctx)
 	}

@@ -183,11 +183,6 @@ func (m machine) tendHardware(ctx context.Context, call agent.Call) (warning str
 		warnings = append(warnings, "the guest is emulated, which is many times slower than KVM: enable "+
 			"virtualisation on this node and restart the guest, or accept that with Accelerator: tcg")
 	}
-	for _, name := range slices.Sorted(maps.Keys(has.Kept)) {
-		if has.Kept[name] != call.Attributes[name] {
-			warnings = append(warnings, fmt.Sprintf("%s is %q until the guest is started again", name, has.Kept[name]))
-		}
-	}
 	return strings.Join(warnings, "; ")
 }
 
