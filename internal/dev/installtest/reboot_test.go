@@ -13,28 +13,35 @@ import (
 
 var reboots = flag.Int("reboots", 2, "how often TestReboots reboots the active node")
 
-// slowUnits take a moment to stop, and note that they were given the time. One has an order of the user's own.
-// Only systemd knows that plain needs ordered through middle, which is no resource.
+// slowUnits take a moment to stop, and note when they begin and end. One has an order of the user's own. Only systemd
+// knows that plain needs ordered through middle, which is no resource. Each member of pair.target ends only when the
+// other has begun to stop.
 const slowUnits = `cd /etc/systemd/system
 	for unit in plain middle ordered; do
-		printf '[Service]\nExecStart=/usr/bin/sleep 3d\nExecStop=/bin/sh -c "sleep 1; echo %%N >>/root/stopped"\n' \
-			>$unit.service
+		printf '[Service]\nExecStart=/usr/bin/sleep 3d\n' >$unit.service
+		printf 'ExecStop=/bin/sh -c "echo %%N >>/root/stopped; sleep 1; echo %%N >>/root/stopped"\n' >>$unit.service
 	done
 	printf '[Unit]\nBefore=holdfast.service\n' >>ordered.service
 	printf '[Unit]\nBefore=holdfast.service\nRequires=ordered.service\nAfter=ordered.service\n' >>middle.service
 	printf '[Unit]\nRequires=middle.service\nAfter=middle.service\n' >>plain.service
+	printf '[Unit]\nWants=pair@a.service pair@b.service\n' >pair.target
+	printf '[Unit]\nPartOf=pair.target\n[Service]\nExecStart=/usr/bin/sleep 3d\nTimeoutStopSec=10\n' >pair@.service
+	printf 'ExecStop=/bin/sh -c "touch /run/%%i; until ls /run/a /run/b; do sleep .1; done; echo %%i >>/root/pair"\n' \
+		>>pair@.service
 	systemctl daemon-reload`
 
 func unitsGroup(nodes string) string {
 	return `holdfast apply -f - <<<'{kind: Group, name: units, systemList: [` + nodes + `], resources: [
   {name: plain, type: SystemdUnit, attributes: {Unit: plain}},
+  {name: pair, type: SystemdUnit, attributes: {Unit: pair.target}},
   {name: ordered, type: SystemdUnit, attributes: {Unit: ordered}}]}'`
 }
 
 // shutDownCleanly checks the last boot of a machine: the cluster has stopped the units, and nobody has killed anything.
 func (m *machine) shutDownCleanly() {
 	m.t.Helper()
-	m.run("paste -s -d ' ' stopped; rm stopped", "plain middle ordered")
+	m.run("paste -s -d ' ' stopped; rm stopped", "plain plain middle middle ordered ordered")
+	m.run("sort pair | paste -s -d ' '; rm pair", "a b")
 	m.run(`journalctl -b -1 -o cat >last-boot; grep 'Stopped holdfast.service' last-boot
 		! grep -E 'holdfast.*(SIGKILL|timed out)|not left the cluster in time|ordering cycle' last-boot`)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
@@ -143,4 +144,20 @@ func (u unit) withMembers(ctx context.Context, do func(unit, context.Context) er
 		}
 	}
 	return err
+}
+
+// stopWithMembers asks for the stops of all members at once, so that only systemd's order makes one wait for another.
+// At a shutdown, none of them begins before it is asked for.
+func (u unit) stopWithMembers(ctx context.Context, stop func(unit, context.Context) error) error {
+	if err := stop(u, ctx); err != nil {
+		return err
+	}
+	members, err := u.members(ctx)
+	errs := make([]error, len(members))
+	var stops sync.WaitGroup
+	for i, m := range members {
+		stops.Go(func() { errs[i] = stop(m.unit, ctx) })
+	}
+	stops.Wait()
+	return errors.Join(append(errs, err)...)
 }

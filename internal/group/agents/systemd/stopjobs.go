@@ -9,8 +9,8 @@ import (
 )
 
 // At a shutdown, the stop job of a unit waits for the cluster's own end (order.go), and the cluster waits for that job.
-// So the cluster frees the job from its order when the unit's turn has come. A freed job waits for nothing at all, so
-// the cluster keeps the order that systemd would keep at a switch.
+// So the cluster frees the job from its order when the unit's turn has come. A freed job waits for nothing, and
+// nothing waits for it. So the cluster keeps the order that systemd would keep at a switch.
 
 // deadlockCheck is how often a stop job that has not ended is looked at.
 const deadlockCheck = 100 * time.Millisecond
@@ -68,23 +68,41 @@ func (b *systemBus) freeStop(ctx context.Context, unit string, job dbus.ObjectPa
 				free = false
 			}
 		}
-		if free { // this merges into the job that is there
+		if free && !b.followsFreedStop(ctx, queue[i].Unit, awaited) { // this merges into the job that is there
 			_ = b.manager(ctx, "StopUnit", queue[i].Unit, "ignore-dependencies") // else the next call does it
 		}
 	}
+}
+
+// followsFreedStop says whether a unit is ordered to stop after one whose stop job systemd no longer counts as awaited.
+func (b *systemBus) followsFreedStop(ctx context.Context, unit string, awaited []queuedJob) bool {
+	var jobs []queuedJob
+	if b.manager(ctx, "ListJobs").Store(&jobs) != nil {
+		return true // the next call asks again
+	}
+	earlier := b.related(ctx, unit, "Before")
+	return slices.ContainsFunc(jobs, func(job queuedJob) bool {
+		isAwaited := slices.ContainsFunc(awaited, func(other queuedJob) bool { return other.Number == job.Number })
+		return job.Type == "stop" && !isAwaited && slices.Contains(earlier, job.Unit)
+	})
+}
+
+// related returns the units that some of a unit's properties name. Without the bus, nothing is freed either.
+func (b *systemBus) related(ctx context.Context, unit string, relations ...string) []string {
+	var path dbus.ObjectPath
+	if b.manager(ctx, "LoadUnit", unit).Store(&path) != nil {
+		return nil
+	}
+	properties, _ := b.properties(ctx, path, systemdUnit)
+	return unitState{unit: properties}.related(relations...)
 }
 
 // stopsWith returns a unit and all that systemd stops with it, but for the cluster's own.
 func (b *systemBus) stopsWith(ctx context.Context, unit, own string) []string {
 	all := []string{unit}
 	for i := 0; i < len(all); i++ {
-		var path dbus.ObjectPath
-		if b.manager(ctx, "LoadUnit", all[i]).Store(&path) != nil {
-			continue
-		}
-		properties, _ := b.properties(ctx, path, systemdUnit) // without the bus, nothing is freed either
-		s := unitState{unit: properties}
-		for _, name := range s.related("RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo") {
+		with := b.related(ctx, all[i], "RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo")
+		for _, name := range with {
 			if name != own && !slices.Contains(all, name) {
 				all = append(all, name)
 			}

@@ -144,7 +144,7 @@ func (u unit) endWhole(ctx context.Context, stop func(unit, context.Context) err
 		}
 		return u.guardLogins(ctx)
 	})
-	if err := u.withMembers(ctx, stop); err != nil {
+	if err := u.stopWithMembers(ctx, stop); err != nil {
 		return err
 	}
 	for _, dir := range slices.Concat(dirs, u.h.Place(u.key).Logins()) {
