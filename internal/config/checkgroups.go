@@ -33,6 +33,7 @@ func (c *checker) groups() {
 		count += len(g.GetResources())
 	}
 	c.packagesTogether()
+	c.globalGroups()
 	limit := ResourceLimit(c.cfg.GetCluster())
 	if count > limit {
 		c.fault(objectPath(KindCluster, "", 0).Field("resourceLimit"), fmt.Sprintf("the configuration has %d resources, more than %d", count, limit), "raise it, or remove resources")

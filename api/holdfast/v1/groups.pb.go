@@ -2103,8 +2103,13 @@ type Group struct {
 	PreOnlineVeto *bool `protobuf:"varint,46,opt,name=pre_online_veto,json=preOnlineVeto,proto3,oneof" json:"pre_online_veto,omitempty"`
 	// Which arguments its trigger programs get: Holdfast's, or those of Veritas Cluster Server. Unset: the cluster's.
 	TriggerArguments *string `protobuf:"bytes,47,opt,name=trigger_arguments,json=triggerArguments,proto3,oneof" json:"trigger_arguments,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The clusters that have this group, this one included. It then runs only in the one that has its ticket.
+	ClusterList []string `protobuf:"bytes,48,rep,name=cluster_list,json=clusterList,proto3" json:"cluster_list,omitempty"`
+	// With connected, a group that has failed on all its nodes here moves to the first cluster of cluster_list that is
+	// ready. The loss of a whole cluster always waits for a person.
+	ClusterFailOverPolicy *string `protobuf:"bytes,49,opt,name=cluster_fail_over_policy,json=clusterFailOverPolicy,proto3,oneof" json:"cluster_fail_over_policy,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -2455,6 +2460,20 @@ func (x *Group) GetPreOnlineVeto() bool {
 func (x *Group) GetTriggerArguments() string {
 	if x != nil && x.TriggerArguments != nil {
 		return *x.TriggerArguments
+	}
+	return ""
+}
+
+func (x *Group) GetClusterList() []string {
+	if x != nil {
+		return x.ClusterList
+	}
+	return nil
+}
+
+func (x *Group) GetClusterFailOverPolicy() string {
+	if x != nil && x.ClusterFailOverPolicy != nil {
+		return *x.ClusterFailOverPolicy
 	}
 	return ""
 }
@@ -3338,7 +3357,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x14RIGIDITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04SOFT\x10\x01\x12\b\n" +
 	"\x04FIRM\x10\x02\x12\b\n" +
-	"\x04HARD\x10\x03\"\xac!\n" +
+	"\x04HARD\x10\x03\"\x83#\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\vsystem_list\x18\x02 \x03(\tB\x1b\xa2\xbb\x18\x17\n" +
@@ -3437,7 +3456,11 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x0fpre_online_veto\x18. \x01(\bB\x1c\xa2\xbb\x18\x18\n" +
 	"\tPreOnline\x12\x0412.3\x1a\x05falseH\n" +
 	"R\rpreOnlineVeto\x88\x01\x01\x12K\n" +
-	"\x11trigger_arguments\x18/ \x01(\tB\x19\xa2\xbb\x18\x15\x12\x0412.32\bholdfast2\x03vcsH\vR\x10triggerArguments\x88\x01\x01\x1a>\n" +
+	"\x11trigger_arguments\x18/ \x01(\tB\x19\xa2\xbb\x18\x15\x12\x0412.32\bholdfast2\x03vcsH\vR\x10triggerArguments\x88\x01\x01\x12<\n" +
+	"\fcluster_list\x180 \x03(\tB\x19\xa2\xbb\x18\x15\n" +
+	"\vClusterList\x12\x0416.7X\bR\vclusterList\x12z\n" +
+	"\x18cluster_fail_over_policy\x181 \x01(\tB<\xa2\xbb\x188\n" +
+	"\x15ClusterFailOverPolicy\x12\x0416.7\x1a\x06manual2\x06manual2\tconnectedH\fR\x15clusterFailOverPolicy\x88\x01\x01\x1a>\n" +
 	"\x10SystemZonesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a@\n" +
@@ -3461,7 +3484,8 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\v_manual_opsB\x13\n" +
 	"\x11_auto_clear_limitB\x12\n" +
 	"\x10_pre_online_vetoB\x14\n" +
-	"\x12_trigger_argumentsJ\x04\b\x04\x10\x05\"\xa6\x12\n" +
+	"\x12_trigger_argumentsB\x1b\n" +
+	"\x19_cluster_fail_over_policyJ\x04\b\x04\x10\x05\"\xa6\x12\n" +
 	"\aPackage\x12-\n" +
 	"\x04name\x18\x01 \x01(\tB\x19\xa2\xbb\x18\x15\n" +
 	"\fpackage_name\x12\x05SG-79R\x04name\x12S\n" +

@@ -750,21 +750,24 @@ const (
 	OperationKind_OPERATION_KIND_NODE_EVACUATE OperationKind = 8
 	// Moves what runs to the node without stopping it.
 	OperationKind_OPERATION_KIND_GROUP_MIGRATE OperationKind = 9
+	// Moves a global group to another site.
+	OperationKind_OPERATION_KIND_SITE_SWITCH OperationKind = 10
 )
 
 // Enum value maps for OperationKind.
 var (
 	OperationKind_name = map[int32]string{
-		0: "OPERATION_KIND_UNSPECIFIED",
-		1: "OPERATION_KIND_GROUP_ONLINE",
-		2: "OPERATION_KIND_GROUP_OFFLINE",
-		3: "OPERATION_KIND_GROUP_SWITCH",
-		4: "OPERATION_KIND_RESOURCE_ONLINE",
-		5: "OPERATION_KIND_RESOURCE_OFFLINE",
-		6: "OPERATION_KIND_NODE_STOP",
-		7: "OPERATION_KIND_RESOURCE_ACTION",
-		8: "OPERATION_KIND_NODE_EVACUATE",
-		9: "OPERATION_KIND_GROUP_MIGRATE",
+		0:  "OPERATION_KIND_UNSPECIFIED",
+		1:  "OPERATION_KIND_GROUP_ONLINE",
+		2:  "OPERATION_KIND_GROUP_OFFLINE",
+		3:  "OPERATION_KIND_GROUP_SWITCH",
+		4:  "OPERATION_KIND_RESOURCE_ONLINE",
+		5:  "OPERATION_KIND_RESOURCE_OFFLINE",
+		6:  "OPERATION_KIND_NODE_STOP",
+		7:  "OPERATION_KIND_RESOURCE_ACTION",
+		8:  "OPERATION_KIND_NODE_EVACUATE",
+		9:  "OPERATION_KIND_GROUP_MIGRATE",
+		10: "OPERATION_KIND_SITE_SWITCH",
 	}
 	OperationKind_value = map[string]int32{
 		"OPERATION_KIND_UNSPECIFIED":      0,
@@ -777,6 +780,7 @@ var (
 		"OPERATION_KIND_RESOURCE_ACTION":  7,
 		"OPERATION_KIND_NODE_EVACUATE":    8,
 		"OPERATION_KIND_GROUP_MIGRATE":    9,
+		"OPERATION_KIND_SITE_SWITCH":      10,
 	}
 )
 
@@ -3645,7 +3649,9 @@ type Operation struct {
 	// For online of a leader group: whatever data its copy lacks.
 	Force bool `protobuf:"varint,15,opt,name=force,proto3" json:"force,omitempty"`
 	// For GROUP_MIGRATE: most bytes per second. 0: as the resource says.
-	Bandwidth     uint64 `protobuf:"varint,80,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
+	Bandwidth uint64 `protobuf:"varint,80,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
+	// For SITE_SWITCH, and for the offline and the online that belong to one: the other site.
+	Site          string `protobuf:"bytes,81,opt,name=site,proto3" json:"site,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3790,6 +3796,13 @@ func (x *Operation) GetBandwidth() uint64 {
 		return x.Bandwidth
 	}
 	return 0
+}
+
+func (x *Operation) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
 }
 
 // FenceOperation is one attempt to switch a lost node off. The log keeps the last 256.
@@ -4228,7 +4241,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	" \x03(\tR\vwouldChange\"7\n" +
 	"\tRejection\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xd4\x03\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xe8\x03\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.holdfast.v1.OperationKindR\x04kind\x12\x14\n" +
@@ -4247,7 +4260,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\targuments\x18\r \x03(\tR\targuments\x12\x16\n" +
 	"\x06detach\x18\x0e \x01(\bR\x06detach\x12\x14\n" +
 	"\x05force\x18\x0f \x01(\bR\x05force\x12\x1c\n" +
-	"\tbandwidth\x18P \x01(\x04R\tbandwidth\"\x9f\x02\n" +
+	"\tbandwidth\x18P \x01(\x04R\tbandwidth\x12\x12\n" +
+	"\x04site\x18Q \x01(\tR\x04site\"\x9f\x02\n" +
 	"\x0eFenceOperation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +
@@ -4336,7 +4350,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x14SEVERITY_INFORMATION\x10\x01\x12\x14\n" +
 	"\x10SEVERITY_WARNING\x10\x02\x12\x12\n" +
 	"\x0eSEVERITY_ERROR\x10\x03\x12\x15\n" +
-	"\x11SEVERITY_CRITICAL\x10\x04*\xe2\x02\n" +
+	"\x11SEVERITY_CRITICAL\x10\x04*\x82\x03\n" +
 	"\rOperationKind\x12\x1e\n" +
 	"\x1aOPERATION_KIND_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bOPERATION_KIND_GROUP_ONLINE\x10\x01\x12 \n" +
@@ -4347,7 +4361,9 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x18OPERATION_KIND_NODE_STOP\x10\x06\x12\"\n" +
 	"\x1eOPERATION_KIND_RESOURCE_ACTION\x10\a\x12 \n" +
 	"\x1cOPERATION_KIND_NODE_EVACUATE\x10\b\x12 \n" +
-	"\x1cOPERATION_KIND_GROUP_MIGRATE\x10\t*\x84\x01\n" +
+	"\x1cOPERATION_KIND_GROUP_MIGRATE\x10\t\x12\x1e\n" +
+	"\x1aOPERATION_KIND_SITE_SWITCH\x10\n" +
+	"*\x84\x01\n" +
 	"\x0eOperationState\x12\x1f\n" +
 	"\x1bOPERATION_STATE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17OPERATION_STATE_RUNNING\x10\x01\x12\x18\n" +

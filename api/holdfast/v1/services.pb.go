@@ -2579,12 +2579,15 @@ type StatusResponse struct {
 	ConfigRevision uint64                 `protobuf:"varint,4,opt,name=config_revision,json=configRevision,proto3" json:"config_revision,omitempty"`
 	Health         Health                 `protobuf:"varint,5,opt,name=health,proto3,enum=holdfast.v1.Health" json:"health,omitempty"`
 	// One sentence.
-	Verdict       string            `protobuf:"bytes,6,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	Nodes         []*NodeInfo       `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	Groups        []*GroupInfo      `protobuf:"bytes,8,rep,name=groups,proto3" json:"groups,omitempty"`
-	Failed        []*FailedResource `protobuf:"bytes,9,rep,name=failed,proto3" json:"failed,omitempty"`
-	Conditions    []*Condition      `protobuf:"bytes,10,rep,name=conditions,proto3" json:"conditions,omitempty"`
-	Operations    []*Operation      `protobuf:"bytes,11,rep,name=operations,proto3" json:"operations,omitempty"`
+	Verdict    string            `protobuf:"bytes,6,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	Nodes      []*NodeInfo       `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Groups     []*GroupInfo      `protobuf:"bytes,8,rep,name=groups,proto3" json:"groups,omitempty"`
+	Failed     []*FailedResource `protobuf:"bytes,9,rep,name=failed,proto3" json:"failed,omitempty"`
+	Conditions []*Condition      `protobuf:"bytes,10,rep,name=conditions,proto3" json:"conditions,omitempty"`
+	Operations []*Operation      `protobuf:"bytes,11,rep,name=operations,proto3" json:"operations,omitempty"`
+	// Empty unless the cluster has joined another.
+	Sites         []*GlobalSite  `protobuf:"bytes,12,rep,name=sites,proto3" json:"sites,omitempty"`
+	GlobalGroups  []*GlobalGroup `protobuf:"bytes,13,rep,name=global_groups,json=globalGroups,proto3" json:"global_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2692,6 +2695,20 @@ func (x *StatusResponse) GetConditions() []*Condition {
 func (x *StatusResponse) GetOperations() []*Operation {
 	if x != nil {
 		return x.Operations
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetSites() []*GlobalSite {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetGlobalGroups() []*GlobalGroup {
+	if x != nil {
+		return x.GlobalGroups
 	}
 	return nil
 }
@@ -13450,7 +13467,7 @@ var File_api_holdfast_v1_services_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapi/holdfast/v1/services.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"S\n" +
+	"\x1eapi/holdfast/v1/services.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/global.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"S\n" +
 	"\x19RehearseOperationsRequest\x126\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x16.holdfast.v1.OperationR\n" +
@@ -13634,7 +13651,7 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\bseverity\x18\x02 \x01(\x0e2\x15.holdfast.v1.SeverityR\bseverity\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\"\x0f\n" +
-	"\rStatusRequest\"\xdf\x03\n" +
+	"\rStatusRequest\"\xcd\x04\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -13651,7 +13668,9 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"conditions\x126\n" +
 	"\n" +
 	"operations\x18\v \x03(\v2\x16.holdfast.v1.OperationR\n" +
-	"operations\"\x14\n" +
+	"operations\x12-\n" +
+	"\x05sites\x18\f \x03(\v2\x17.holdfast.v1.GlobalSiteR\x05sites\x12=\n" +
+	"\rglobal_groups\x18\r \x03(\v2\x18.holdfast.v1.GlobalGroupR\fglobalGroups\"\x14\n" +
 	"\x12ShowClusterRequest\"\xf5\x04\n" +
 	"\x13ShowClusterResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12.\n" +
@@ -14785,21 +14804,23 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Replication)(0),                    // 224: holdfast.v1.Replication
 	(*Follower)(nil),                    // 225: holdfast.v1.Follower
 	(Severity)(0),                       // 226: holdfast.v1.Severity
-	(*Cluster)(nil),                     // 227: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 228: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 229: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 230: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 231: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 232: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 233: holdfast.v1.Limits
-	(SignalState)(0),                    // 234: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 235: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 236: holdfast.v1.Configuration
-	(*Event)(nil),                       // 237: holdfast.v1.Event
-	(*Rejection)(nil),                   // 238: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 239: holdfast.v1.Decision
-	(*Node)(nil),                        // 240: holdfast.v1.Node
-	(*User)(nil),                        // 241: holdfast.v1.User
+	(*GlobalSite)(nil),                  // 227: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 228: holdfast.v1.GlobalGroup
+	(*Cluster)(nil),                     // 229: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 230: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 231: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 232: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 233: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 234: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 235: holdfast.v1.Limits
+	(SignalState)(0),                    // 236: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 237: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 238: holdfast.v1.Configuration
+	(*Event)(nil),                       // 239: holdfast.v1.Event
+	(*Rejection)(nil),                   // 240: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 241: holdfast.v1.Decision
+	(*Node)(nil),                        // 242: holdfast.v1.Node
+	(*User)(nil),                        // 243: holdfast.v1.User
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	217, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
@@ -14846,349 +14867,351 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	25,  // 41: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
 	26,  // 42: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
 	217, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
-	14,  // 44: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	227, // 45: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	228, // 46: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	219, // 47: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	219, // 48: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	219, // 49: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	219, // 50: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
-	31,  // 51: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	219, // 52: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	219, // 53: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	219, // 54: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	219, // 55: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	219, // 56: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	229, // 57: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	219, // 58: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
-	136, // 59: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
-	13,  // 60: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
-	14,  // 61: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
-	17,  // 62: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
-	14,  // 63: holdfast.v1.ShowNodeResponse.source:type_name -> holdfast.v1.Source
-	17,  // 64: holdfast.v1.ShowNodeResponse.node:type_name -> holdfast.v1.NodeInfo
-	18,  // 65: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
-	38,  // 66: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
-	21,  // 67: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	219, // 68: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	217, // 69: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 70: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 71: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	213, // 72: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	219, // 73: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	219, // 74: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
-	14,  // 75: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
-	18,  // 76: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
-	53,  // 77: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
-	2,   // 78: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	230, // 79: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	219, // 80: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	219, // 81: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	214, // 82: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
-	14,  // 83: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
-	54,  // 84: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	230, // 85: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	229, // 86: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	26,  // 87: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
-	58,  // 88: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	215, // 89: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
-	57,  // 90: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	230, // 91: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	216, // 92: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	230, // 93: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	230, // 94: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	230, // 95: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	219, // 96: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
-	14,  // 97: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
-	23,  // 98: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
-	14,  // 99: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
-	23,  // 100: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	231, // 101: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
-	20,  // 102: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	217, // 103: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 104: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 105: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 106: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	219, // 107: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
-	14,  // 108: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
-	101, // 109: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
-	16,  // 110: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
-	14,  // 111: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
-	104, // 112: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
-	23,  // 113: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	232, // 114: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	219, // 115: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
-	14,  // 116: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
-	107, // 117: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
-	7,   // 118: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
-	14,  // 119: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
-	20,  // 120: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	14,  // 121: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
-	20,  // 122: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	233, // 123: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	217, // 124: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 125: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 126: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
-	14,  // 127: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
-	126, // 128: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
-	127, // 129: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	234, // 130: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	219, // 131: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	234, // 132: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	219, // 133: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
-	14,  // 134: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	235, // 135: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
-	14,  // 136: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	235, // 137: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	233, // 138: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
-	8,   // 139: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	236, // 140: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
-	136, // 141: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
-	13,  // 142: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
-	14,  // 143: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	236, // 144: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
-	236, // 145: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
-	14,  // 146: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
-	136, // 147: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
-	13,  // 148: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	226, // 149: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
-	14,  // 150: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	237, // 151: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
-	145, // 152: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	143, // 153: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	237, // 154: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
-	145, // 155: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	14,  // 156: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	238, // 157: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	239, // 158: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
-	15,  // 159: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
-	14,  // 160: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
-	152, // 161: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	237, // 162: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	239, // 163: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	220, // 164: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	221, // 165: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
-	15,  // 166: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
-	14,  // 167: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
-	155, // 168: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
-	155, // 169: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
-	155, // 170: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
-	15,  // 171: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
-	16,  // 172: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	237, // 173: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
-	14,  // 174: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	237, // 175: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	239, // 176: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	237, // 177: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	237, // 178: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
-	159, // 179: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
-	165, // 180: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
-	166, // 181: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
-	166, // 182: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
-	166, // 183: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
-	167, // 184: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
-	163, // 185: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
-	164, // 186: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
-	166, // 187: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
-	137, // 188: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
-	160, // 189: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
-	161, // 190: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
-	166, // 191: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
-	162, // 192: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
-	47,  // 193: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
-	166, // 194: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
-	14,  // 195: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
-	169, // 196: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
-	170, // 197: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
-	239, // 198: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
-	170, // 199: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
-	14,  // 200: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	217, // 201: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
-	14,  // 202: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	217, // 203: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 204: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	240, // 205: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	240, // 206: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	219, // 207: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
-	14,  // 208: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
-	183, // 209: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
-	14,  // 210: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
-	190, // 211: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
-	190, // 212: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
-	191, // 213: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
-	9,   // 214: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	199, // 215: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
-	14,  // 216: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
-	14,  // 217: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
-	14,  // 218: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	241, // 219: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	241, // 220: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	241, // 221: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
-	14,  // 222: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	241, // 223: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
-	27,  // 224: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
-	29,  // 225: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
-	32,  // 226: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	188, // 227: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	192, // 228: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	196, // 229: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	194, // 230: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	198, // 231: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	201, // 232: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	203, // 233: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	205, // 234: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	207, // 235: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	209, // 236: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	211, // 237: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
-	34,  // 238: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
-	36,  // 239: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
-	39,  // 240: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
-	41,  // 241: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
-	43,  // 242: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
-	45,  // 243: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
-	47,  // 244: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
-	49,  // 245: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	177, // 246: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	179, // 247: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	181, // 248: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	184, // 249: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	186, // 250: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
-	51,  // 251: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
-	55,  // 252: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
-	59,  // 253: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
-	63,  // 254: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
-	61,  // 255: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
-	65,  // 256: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
-	67,  // 257: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
-	69,  // 258: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
-	71,  // 259: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
-	73,  // 260: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
-	75,  // 261: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
-	77,  // 262: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	79,  // 263: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
-	81,  // 264: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	83,  // 265: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	85,  // 266: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	87,  // 267: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	89,  // 268: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	91,  // 269: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	93,  // 270: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	95,  // 271: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	97,  // 272: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	99,  // 273: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	102, // 274: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	105, // 275: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	108, // 276: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	110, // 277: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	112, // 278: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	114, // 279: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	116, // 280: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	118, // 281: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	120, // 282: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	122, // 283: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	124, // 284: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	128, // 285: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	130, // 286: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	132, // 287: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	134, // 288: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	137, // 289: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	139, // 290: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	141, // 291: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	143, // 292: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	146, // 293: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	148, // 294: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	150, // 295: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	153, // 296: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	156, // 297: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	158, // 298: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	171, // 299: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	173, // 300: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	175, // 301: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	10,  // 302: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
-	28,  // 303: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	30,  // 304: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	33,  // 305: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	189, // 306: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	193, // 307: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	197, // 308: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	195, // 309: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	200, // 310: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	202, // 311: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	204, // 312: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	206, // 313: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	208, // 314: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	210, // 315: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	212, // 316: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	35,  // 317: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	37,  // 318: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	40,  // 319: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	42,  // 320: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	44,  // 321: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	46,  // 322: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	48,  // 323: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	50,  // 324: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	178, // 325: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	180, // 326: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	182, // 327: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	185, // 328: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	187, // 329: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	52,  // 330: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	56,  // 331: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	60,  // 332: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	64,  // 333: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	62,  // 334: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	66,  // 335: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	68,  // 336: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	70,  // 337: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	72,  // 338: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	74,  // 339: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	76,  // 340: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	78,  // 341: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	80,  // 342: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
-	82,  // 343: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	84,  // 344: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	86,  // 345: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	88,  // 346: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	90,  // 347: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	92,  // 348: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	94,  // 349: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	96,  // 350: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	98,  // 351: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	100, // 352: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	103, // 353: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	106, // 354: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	109, // 355: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	111, // 356: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	113, // 357: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	115, // 358: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	117, // 359: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	119, // 360: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	121, // 361: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	123, // 362: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	125, // 363: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	129, // 364: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	131, // 365: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	133, // 366: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	135, // 367: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	138, // 368: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	140, // 369: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	142, // 370: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	144, // 371: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	147, // 372: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	149, // 373: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	151, // 374: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	154, // 375: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	157, // 376: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	168, // 377: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	172, // 378: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	174, // 379: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	176, // 380: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	11,  // 381: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
-	303, // [303:382] is the sub-list for method output_type
-	224, // [224:303] is the sub-list for method input_type
-	224, // [224:224] is the sub-list for extension type_name
-	224, // [224:224] is the sub-list for extension extendee
-	0,   // [0:224] is the sub-list for field type_name
+	227, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
+	228, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
+	14,  // 46: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
+	229, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	230, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	219, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	219, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	219, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	219, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	31,  // 53: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
+	219, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	219, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	219, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	219, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	219, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	231, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	219, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	136, // 61: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
+	13,  // 62: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
+	14,  // 63: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
+	17,  // 64: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
+	14,  // 65: holdfast.v1.ShowNodeResponse.source:type_name -> holdfast.v1.Source
+	17,  // 66: holdfast.v1.ShowNodeResponse.node:type_name -> holdfast.v1.NodeInfo
+	18,  // 67: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
+	38,  // 68: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
+	21,  // 69: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
+	219, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	217, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	213, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	219, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	219, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	14,  // 77: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
+	18,  // 78: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
+	53,  // 79: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
+	2,   // 80: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
+	232, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	219, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	219, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	214, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	14,  // 85: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
+	54,  // 86: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
+	232, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	231, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	26,  // 89: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
+	58,  // 90: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
+	215, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	57,  // 92: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
+	232, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	216, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	232, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	232, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	232, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	219, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	14,  // 99: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
+	23,  // 100: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
+	14,  // 101: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
+	23,  // 102: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
+	233, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	20,  // 104: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
+	217, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	219, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	14,  // 110: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
+	101, // 111: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
+	16,  // 112: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
+	14,  // 113: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
+	104, // 114: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
+	23,  // 115: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
+	234, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	219, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	14,  // 118: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
+	107, // 119: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
+	7,   // 120: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
+	14,  // 121: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
+	20,  // 122: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
+	14,  // 123: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
+	20,  // 124: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
+	235, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	217, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	14,  // 129: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
+	126, // 130: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
+	127, // 131: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
+	236, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	219, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	236, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	219, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	14,  // 136: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
+	237, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	14,  // 138: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
+	237, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	235, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	8,   // 141: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
+	238, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	136, // 143: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
+	13,  // 144: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
+	14,  // 145: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
+	238, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	238, // 147: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	14,  // 148: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
+	136, // 149: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
+	13,  // 150: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
+	226, // 151: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	14,  // 152: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
+	239, // 153: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	145, // 154: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	143, // 155: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
+	239, // 156: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	145, // 157: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	14,  // 158: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
+	240, // 159: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	241, // 160: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	15,  // 161: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
+	14,  // 162: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
+	152, // 163: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
+	239, // 164: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	241, // 165: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	220, // 166: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	221, // 167: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	15,  // 168: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
+	14,  // 169: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
+	155, // 170: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
+	155, // 171: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
+	155, // 172: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
+	15,  // 173: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
+	16,  // 174: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
+	239, // 175: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	14,  // 176: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
+	239, // 177: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	241, // 178: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	239, // 179: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	239, // 180: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	159, // 181: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
+	165, // 182: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
+	166, // 183: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
+	166, // 184: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
+	166, // 185: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
+	167, // 186: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
+	163, // 187: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
+	164, // 188: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
+	166, // 189: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
+	137, // 190: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
+	160, // 191: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
+	161, // 192: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
+	166, // 193: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
+	162, // 194: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
+	47,  // 195: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
+	166, // 196: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
+	14,  // 197: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
+	169, // 198: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
+	170, // 199: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
+	241, // 200: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	170, // 201: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
+	14,  // 202: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
+	217, // 203: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	14,  // 204: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
+	217, // 205: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	217, // 206: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	242, // 207: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	242, // 208: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	219, // 209: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	14,  // 210: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
+	183, // 211: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
+	14,  // 212: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
+	190, // 213: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
+	190, // 214: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
+	191, // 215: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
+	9,   // 216: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
+	199, // 217: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	14,  // 218: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
+	14,  // 219: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
+	14,  // 220: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
+	243, // 221: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	243, // 222: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	243, // 223: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	14,  // 224: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
+	243, // 225: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	27,  // 226: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
+	29,  // 227: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
+	32,  // 228: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
+	188, // 229: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	192, // 230: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	196, // 231: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	194, // 232: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	198, // 233: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	201, // 234: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	203, // 235: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	205, // 236: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	207, // 237: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	209, // 238: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	211, // 239: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	34,  // 240: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
+	36,  // 241: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
+	39,  // 242: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
+	41,  // 243: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
+	43,  // 244: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
+	45,  // 245: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
+	47,  // 246: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
+	49,  // 247: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
+	177, // 248: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	179, // 249: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	181, // 250: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	184, // 251: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	186, // 252: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	51,  // 253: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
+	55,  // 254: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
+	59,  // 255: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
+	63,  // 256: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
+	61,  // 257: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
+	65,  // 258: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
+	67,  // 259: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
+	69,  // 260: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
+	71,  // 261: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
+	73,  // 262: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
+	75,  // 263: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
+	77,  // 264: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
+	79,  // 265: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	81,  // 266: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	83,  // 267: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	85,  // 268: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	87,  // 269: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	89,  // 270: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	91,  // 271: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	93,  // 272: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	95,  // 273: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	97,  // 274: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	99,  // 275: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	102, // 276: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	105, // 277: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	108, // 278: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	110, // 279: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	112, // 280: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	114, // 281: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	116, // 282: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	118, // 283: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	120, // 284: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	122, // 285: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	124, // 286: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	128, // 287: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	130, // 288: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	132, // 289: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	134, // 290: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	137, // 291: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	139, // 292: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	141, // 293: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	143, // 294: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	146, // 295: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	148, // 296: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	150, // 297: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	153, // 298: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	156, // 299: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	158, // 300: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	171, // 301: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	173, // 302: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	175, // 303: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	10,  // 304: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
+	28,  // 305: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	30,  // 306: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	33,  // 307: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	189, // 308: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	193, // 309: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	197, // 310: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	195, // 311: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	200, // 312: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	202, // 313: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	204, // 314: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	206, // 315: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	208, // 316: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	210, // 317: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	212, // 318: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	35,  // 319: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	37,  // 320: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	40,  // 321: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	42,  // 322: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	44,  // 323: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	46,  // 324: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	48,  // 325: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	50,  // 326: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	178, // 327: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	180, // 328: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	182, // 329: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	185, // 330: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	187, // 331: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	52,  // 332: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	56,  // 333: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	60,  // 334: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	64,  // 335: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	62,  // 336: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	66,  // 337: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	68,  // 338: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	70,  // 339: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	72,  // 340: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	74,  // 341: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	76,  // 342: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	78,  // 343: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	80,  // 344: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	82,  // 345: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	84,  // 346: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	86,  // 347: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	88,  // 348: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	90,  // 349: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	92,  // 350: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	94,  // 351: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	96,  // 352: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	98,  // 353: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	100, // 354: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	103, // 355: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	106, // 356: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	109, // 357: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	111, // 358: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	113, // 359: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	115, // 360: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	117, // 361: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	119, // 362: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	121, // 363: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	123, // 364: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	125, // 365: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	129, // 366: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	131, // 367: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	133, // 368: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	135, // 369: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	138, // 370: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	140, // 371: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	142, // 372: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	144, // 373: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	147, // 374: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	149, // 375: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	151, // 376: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	154, // 377: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	157, // 378: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	168, // 379: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	172, // 380: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	174, // 381: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	176, // 382: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	11,  // 383: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
+	305, // [305:384] is the sub-list for method output_type
+	226, // [226:305] is the sub-list for method input_type
+	226, // [226:226] is the sub-list for extension type_name
+	226, // [226:226] is the sub-list for extension extendee
+	0,   // [0:226] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_services_proto_init() }
@@ -15196,6 +15219,7 @@ func file_api_holdfast_v1_services_proto_init() {
 	if File_api_holdfast_v1_services_proto != nil {
 		return
 	}
+	file_api_holdfast_v1_global_proto_init()
 	file_api_holdfast_v1_groups_proto_init()
 	file_api_holdfast_v1_objects_proto_init()
 	file_api_holdfast_v1_services_proto_msgTypes[9].OneofWrappers = []any{}

@@ -39,7 +39,7 @@ var (
 	// shellWord may have escaped quotes, as it has in a log.
 	shellWord = regexp.MustCompile(`^(?:\\"[^"\n]*"|"(?:\\.|[^"\\\n])*"|'[^'\n]*'|(?:\\[^"\n]|[^\s"'\\])+)`)
 	userinfo  = regexp.MustCompile(`(://[^\s/:@]*:)[^\s/]+@`)
-	token     = regexp.MustCompile(`\b(?:hfa-|holdfast-join-\d+\.)[\w-]{40,}` +
+	token     = regexp.MustCompile(`\b(?:hfa-|holdfast-(?:join|site)-\d+\.)[\w-]{40,}` +
 		`|-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*(?:-----END [A-Z ]*PRIVATE KEY-----)?`)
 )
 

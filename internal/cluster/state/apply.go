@@ -178,6 +178,8 @@ func (a *applier) change() *Refused {
 		return a.changeMounted(c.ChangeMounted)
 	case *pb.Command_ChangeLockspace:
 		return a.changeLockspace(c.ChangeLockspace)
+	case *pb.Command_ChangeSites:
+		return a.changeSites(c.ChangeSites)
 	case *pb.Command_SetSignal:
 		return a.setSignal(c.SetSignal)
 	case *pb.Command_SetNodeAttribute:
@@ -241,7 +243,7 @@ func (a *applier) movesPlaces() bool {
 	case *pb.Command_Report, // fits what it is about
 		*pb.Command_Note, *pb.Command_Notified, *pb.Command_TriggerDone, *pb.Command_Steady, *pb.Command_SetSignal, *pb.Command_SetLoad, *pb.Command_WriteDiskGroup,
 		*pb.Command_Operate, *pb.Command_OperationDone, *pb.Command_FenceStarted, *pb.Command_SetNodeAttribute,
-		*pb.Command_TellClone, *pb.Command_ChangeMounted, *pb.Command_ChangeLockspace:
+		*pb.Command_TellClone, *pb.Command_ChangeMounted, *pb.Command_ChangeLockspace, *pb.Command_ChangeSites:
 		return false
 	case *pb.Command_Plan:
 		return len(c.Plan.GetPlaces()) > 0

@@ -26,6 +26,7 @@ var ErrBackup = errors.New("this is not a backup of a cluster")
 func Backup(s *pb.State, authority *pb.SealedAuthority) []byte {
 	b := proto.CloneOf(s)
 	b.Invitations, b.Requests, b.Standings, b.Events, b.Decisions, b.Operations, b.Triggers = nil, nil, nil, nil, nil, nil, nil
+	b.Sites = nil // it has a private key, and old votes must not count again
 	raw := Marshal(&pb.Backup{State: Marshal(b), Authority: authority})
 	sum := sha256.Sum256(raw)
 	return append(append([]byte(backupHeader), sum[:]...), raw...)
@@ -72,6 +73,7 @@ func Anew(s *pb.State, node, lineage string) (*pb.State, error) {
 	n.Learners, n.Standings, n.Requests, n.Invitations, n.StartedBy = map[string]*pb.Member{}, nil, map[string]*pb.Requests{}, nil, nil
 	n.Witness = nil  // its register belongs to the old lineage
 	n.Triggers = nil // nobody is left who waits for them
+	n.Sites = nil    // the lost nodes may have committed later votes
 	n.Clones, n.Mounted, n.Lockspaces = nil, nil, nil
 	for _, attributes := range n.NodeAttributes {
 		attributes.UntilReboot = nil

@@ -87,6 +87,9 @@ func (a *applier) mayReplace(nodes map[string]*v1.Node, types map[string]*v1.Res
 		if err := a.mayHold(name); err != nil && groups[name].GetFrozen() {
 			return err
 		}
+		if err := staysGlobal(s, s.Groups[name], groups[name]); err != nil {
+			return err
+		}
 		gs := s.GroupStatus[name]
 		for _, node := range SortedKeys(gs.GetNodes()) {
 			on := gs.Nodes[node]

@@ -90,6 +90,13 @@ func TestGoldenBytes(t *testing.T) {
 		{Change: &pb.Command_ChangeLockspace{ChangeLockspace: &v1.ChangeLockspaceRequest{
 			Kind: v1.ChangeLockspaceRequest_KIND_ANNOUNCE, Lockspace: "l", Member: 1, Round: 2, Boot: "b", Node: "n1",
 			Device: "/dev/d", NodeId: 3, Unheard: []string{"n2"}}}},
+		{Change: &pb.Command_ChangeSites{ChangeSites: &pb.ChangeSites{What: &pb.ChangeSites_Progress{
+			Progress: &pb.SitesProgress{BaseRevision: 1, Id: 2,
+				Peers: map[string]*pb.Site{"west": {Key: []byte{1}, Voter: "west/01", Connected: true}},
+				Tickets: map[string]*pb.Ticket{"web": {Doubts: 3, Record: &pb.TicketRecord{Serial: 4,
+					Accepted: &pb.TicketValue{Ballot: &pb.TicketBallot{Number: 5, Voter: "west/01"}, Term: 6,
+						State: pb.TicketValue_STATE_PINNED, Setup: &pb.TicketSetup{Voters: []string{"west/01"}}},
+					Grant: &pb.TicketGrant{Serial: 7, Basis: pb.TicketGrant_BASIS_PIN}}}}}}}}},
 	}
 	// Fields that came later: commands without them are stored as before.
 	more := []*pb.Command{

@@ -93,6 +93,9 @@ func (a *applier) mayOperate(op *v1.Operation) *Refused {
 	if op.GetKind() == v1.OperationKind_OPERATION_KIND_RESOURCE_ACTION {
 		return a.mayAct(op, g)
 	}
+	if move := MoveOf(a.s, g.GetName()); move != nil && op.GetKind() == move.GetKind() {
+		return refuseWhileMoving(move)
+	}
 	return nil
 }
 

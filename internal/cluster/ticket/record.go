@@ -72,7 +72,7 @@ func (r *Record) setBasis(basis Basis) {
 
 // accept takes a value, unless a promise forbids that or the record has a newer one.
 func (r *Record) accept(v Value) (accepted bool) {
-	if r.Promised.above(v.Ballot) || !v.newerThan(r.Accepted.Version) {
+	if r.Promised.above(v.Ballot) || !v.NewerThan(r.Accepted.Version) {
 		return false
 	}
 	if v.Term != r.Accepted.Term || v.Holder() != r.Accepted.Holder() {

@@ -78,7 +78,7 @@ func (s *Site) Poll(from Key, p Poll) {
 // Vote takes the answer to a poll.
 func (s *Site) Vote(from Key, v Vote) {
 	s.votes[from] = heardVote{v, s.machine.Now()}
-	if v.Accepted.newerThan(s.heard.Version) {
+	if v.Accepted.NewerThan(s.heard.Version) {
 		s.heard = v.Accepted
 	}
 	s.accept(v.Accepted)
@@ -158,7 +158,7 @@ func (s *Site) pollAll() {
 	if s.isPreparing() {
 		p.Prepare = s.preparing
 	}
-	voters := s.newestHeard().Setup.Voters.others(s.self)
+	voters := s.Newest().Setup.Voters.others(s.self)
 	s.whenDurable(func() {
 		for _, voter := range voters {
 			s.machine.Poll(voter, p)

@@ -23,7 +23,7 @@ func (s *Site) compete() {
 		return
 	}
 	// The newest value names the voters: this site may have missed a change (T14).
-	if newest := s.newestHeard(); newest.Setup.Voters.hasMajority(s.hasPromised) {
+	if newest := s.Newest(); newest.Setup.Voters.hasMajority(s.hasPromised) {
 		s.preparing = Ballot{}
 		s.prepared(newest)
 	}
@@ -38,16 +38,16 @@ func (s *Site) hasPromised(voter Key) bool {
 }
 
 func (s *Site) needsBallot() bool {
-	newest := s.newestHeard()
+	newest := s.Newest()
 	if s.holds() && newest.Holder() == s.self {
 		return !s.ownsBallot() || s.record.Highest.above(s.record.Promised)
 	}
 	return s.mayTake(newest)
 }
 
-// newestHeard returns the newest value that the site knows of. Its own promise may have kept it from accepting that.
-func (s *Site) newestHeard() Value {
-	if s.heard.newerThan(s.record.Accepted.Version) {
+// Newest returns the newest value that the site knows of. Its own promise may have kept it from accepting that.
+func (s *Site) Newest() Value {
+	if s.heard.NewerThan(s.record.Accepted.Version) {
 		return s.heard
 	}
 	return s.record.Accepted
@@ -61,7 +61,7 @@ func (s *Site) mayTake(v Value) bool {
 
 // wouldWin asks before the site raises any promise: a voter that has promised backs no renewal of the holder.
 func (s *Site) wouldWin() bool {
-	newest := s.newestHeard()
+	newest := s.Newest()
 	return s.isWilling(s.self) && newest.Setup.Voters.hasMajority(func(voter Key) bool {
 		willing := s.votes[voter].Willing || newest.State == Released // the poll brings the release along
 		return voter == s.self || willing && s.hears(voter)
@@ -107,9 +107,22 @@ func (s *Site) prepared(newest Value) {
 	}
 }
 
+// Insist is Force for a site that has the pin and can't have it confirmed. It keeps its ballot, so a takeover that it
+// has not heard of still wins, as it does with the replicas. It says whether the site has such a pin.
+func (s *Site) Insist() bool {
+	r := &s.record
+	if !s.ownsBallot() || r.Accepted.State != Pinned || r.Leaving {
+		return false
+	}
+	s.write(r.Accepted)
+	s.grant(ByPin)
+	s.save()
+	return true
+}
+
 // Force pins the ticket here without a majority. Until the old holder hears of that, both may serve (T13).
 func (s *Site) Force() error {
-	next := s.newestHeard()
+	next := s.Newest()
 	place := slices.Index(next.Setup.Voters.Sites, s.self)
 	if place < 0 {
 		return errors.New("this site is no voter of the ticket")

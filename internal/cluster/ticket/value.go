@@ -26,7 +26,8 @@ type Version struct {
 	Revision uint64
 }
 
-func (v Version) newerThan(other Version) bool {
+// NewerThan orders versions by ballot, and then by revision.
+func (v Version) NewerThan(other Version) bool {
 	return cmp.Or(v.Ballot.compare(other.Ballot), cmp.Compare(v.Revision, other.Revision)) > 0
 }
 

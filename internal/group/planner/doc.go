@@ -68,6 +68,8 @@
 //	    enough for the promise of the group's replication (lead.go, tally.go)
 //	P11 while the record of a leader names holders, each commit that it has acknowledged is on one of them; no two
 //	    promotions are ordered with the same generation (leadrecord.go)
+//	P12 a global group is ordered to start only while this site has its ticket, and is stopped while another has it
+//	    (global.go)
 //
 // One file per concern: model.go and facts.go (groups, instances, and what is
 // known of them on each node), attributes.go (what unset attributes stand for),

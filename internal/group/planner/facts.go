@@ -261,6 +261,9 @@ func (w *work) hindrance(sp *spot) string {
 // blocked returns the first reason for which no node may be ordered online,
 // not counting except.
 func (w *work) blocked(except *spot) string {
+	if w.permit.Lacks != "" { // P12
+		return w.permit.Lacks
+	}
 	for _, sp := range w.spots {
 		if sp == except {
 			continue
@@ -272,8 +275,11 @@ func (w *work) blocked(except *spot) string {
 	return ""
 }
 
-// rival says what is known to run of the group on another node than h.
+// rival says what is known to run of the group on another node than h, or may run at another site.
 func (w *work) rival(h *spot) string {
+	if w.permit.Lacks != "" { // P12
+		return w.permit.Lacks
+	}
 	for _, sp := range w.spots {
 		if sp == h || !sp.member && sp.fence == nil {
 			continue

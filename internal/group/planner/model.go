@@ -69,6 +69,8 @@ type group struct {
 	turn uint32
 	// What a leader group asks of a ballot; nil: it is another kind of group.
 	election *state.Election
+	// What its ticket allows, if it is global.
+	permit state.Permit
 	// Number within the plan of this group's latest decision.
 	decision uint64
 }
@@ -152,7 +154,7 @@ func (p *pass) newGroup(g *v1.Group) *group {
 	gr := &group{pass: p, g: g, attr: p.unset.attributes(g), st: p.s.GetGroupStatus()[g.GetName()]}
 	gr.off = gr.st.GetSwitchingOff()
 	gr.readResources()
-	gr.election = state.ElectionOf(g)
+	gr.election, gr.permit = state.ElectionOf(g), state.PermitOf(p.s, g)
 	byKey := map[string]*work{}
 	var w *work
 	add := func(sp *spot, node string, listed bool) {

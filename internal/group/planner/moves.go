@@ -26,7 +26,7 @@ func (w *work) moveAway(h *spot) {
 		if h.confirmed() {
 			w.evacuate(h)
 		}
-	} else if !leaving {
+	} else if !leaving && w.permit.Lacks == "" {
 		w.failBack(h)
 	}
 }
@@ -51,6 +51,9 @@ func (w *work) evacuate(h *spot) {
 		return
 	case w.switchedOff() != "":
 		stays(w.switchedOff())
+		return
+	case w.permit.Lacks != "":
+		stays(w.permit.Lacks)
 		return
 	}
 	c := w.choose(w.byFailOver(w.others(h), "system list"), false)

@@ -82,7 +82,7 @@ func (w *work) personWaits() bool {
 
 func (w *work) refuseOnline(op *v1.Operation) string {
 	g, h := w.g.GetName(), w.home()
-	if why := w.refuseManual(op); why != "" {
+	if why := or(w.refuseManual(op), w.refuseWithoutTicket()); why != "" {
 		return why
 	}
 	if h != nil && (op.GetNode() == "" || op.GetNode() == h.node) {
@@ -113,7 +113,7 @@ func (w *work) refuseOnline(op *v1.Operation) string {
 
 func (w *work) refuseSwitch(op *v1.Operation) string {
 	g, h := w.g.GetName(), w.home()
-	if why := w.refuseManual(op); why != "" {
+	if why := or(w.refuseManual(op), w.permit.Lacks); why != "" {
 		return why
 	}
 	switch {
@@ -474,7 +474,7 @@ func (w *work) operateOnline() bool {
 			return true
 		}
 	}
-	if why := w.waitsForPerson(); why != "" {
+	if why := or(w.waitsForPerson(), w.refuseWithoutTicket()); why != "" {
 		w.giveUp(why)
 		return true
 	}

@@ -189,6 +189,8 @@ func (p *pass) sortOperations() {
 		case op.GetState() != v1.OperationState_OPERATION_STATE_RUNNING:
 		case op.GetKind() == v1.OperationKind_OPERATION_KIND_RESOURCE_ACTION:
 			// Carried out by its node.
+		case op.GetKind() == v1.OperationKind_OPERATION_KIND_SITE_SWITCH:
+			// Carried out by package node/sites.
 		case op.GetKind() == v1.OperationKind_OPERATION_KIND_NODE_STOP:
 			p.stops = append(p.stops, &nodeStop{op: op})
 		case op.GetKind() == v1.OperationKind_OPERATION_KIND_NODE_EVACUATE:

@@ -57,6 +57,9 @@ func (w *work) refuseResource(op *v1.Operation) string {
 
 func (w *work) refuseResourceOnline(sp *spot, i int) string {
 	g, name := w.g.GetName(), w.res[i].name
+	if w.permit.Lacks != "" {
+		return w.permit.Lacks
+	}
 	if w.status(sp, i).GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED {
 		return fmt.Sprintf("%s is faulted on %s: clear it first: holdfast resource clear %s --node %s", name, sp.node, name, sp.node)
 	}

@@ -49,6 +49,8 @@ func (w *work) review() {
 		w.stopForShutdown()
 		return
 	}
+	w.yieldToSite()
+	h = w.home()
 	w.judgeElsewhere(h)
 	w.clearFaults()
 	w.recall(h)

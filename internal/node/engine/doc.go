@@ -28,4 +28,5 @@
 //	E6  what was left running by a detach is reported on only after guard has taken it up under a lease of this incarnation
 //	E7  the cluster's clock counts by CLOCK_BOOTTIME: no time of day has any effect on it
 //	E8  a trigger program runs only under a lease, and at least once; how it ended is told until the state knows
+//	E9  a leader that has been without its lease plans only after it has had the tickets of global groups doubted
 package engine

@@ -56,6 +56,7 @@ type groupsInfo struct {
 	// Configurations as the agents have them: the state may go on changing its own.
 	configs map[string]agentsConfig
 	silence *silence
+	doubt   doubt
 	actions actionsInfo
 	// Events that are to be told, in order.
 	events []*v1.Event
@@ -159,13 +160,14 @@ func (e *Engine) announce() {
 
 func (e *Engine) planOn(term uint64) {
 	g := &e.groups
+	ticketsJudged := e.settleDoubt()
 	if !e.raft.IsLeader() || e.appliedTerm != term || !e.seeded() {
 		g.planned, g.planWake = 0, 0
 		e.seedWithPoints(e.raft.IsLeader() && e.appliedTerm == term)
 		return
 	}
 	due := g.planWake != 0 && e.now >= g.planWake
-	if e.waiting.has("plan") || g.planned == e.s.GetPlanRevision() && !due {
+	if !ticketsJudged || e.waiting.has("plan") || g.planned == e.s.GetPlanRevision() && !due {
 		return
 	}
 	g.planned, g.planWake = e.s.GetPlanRevision(), 0

@@ -263,6 +263,17 @@ var Table = []Code{
 	{"rotation.started", one(information), "The next generation of a key or of the authority is handed out.", ""},
 	{"rotation.switching", one(information), "All nodes have the next generation and begin to use it.", ""},
 
+	{"site.connected", one(information), "Heartbeats pass between this cluster and another site.", ""},
+	{"site.failover", one(warning), "A global group has failed on all nodes of its site, and moves to another.",
+		"Repair it, and run `holdfast group clear GROUP`. Until then it can't move back."},
+	{"site.joined", one(information), "This cluster and another one trust each other from now on.", ""},
+	{"site.lost", one(warning), "Another site does not answer. No global group moves or stops because of that.",
+		"Find out whether it is down or only cut off. If it is down, run `holdfast site takeover GROUP`."},
+	{"site.removed", one(information), "This cluster no longer trusts another site.", ""},
+	{"site.takeover", one(warning), "An administrator has taken a global group's ticket without the other sites.",
+		"Make sure that the group no longer runs at its old site."},
+	{"site.ticket", one(information), "A site has got the ticket of a global group.", ""},
+
 	{"snapshot.broken", one(warning), "A snapshot has lost its content, so that its source could go on.",
 		"Delete or refresh it. `holdfast snapshot cache list` shows whether its cache needs more room."},
 	{"snapshot.cache-full", one(warning), "A cache of snapshots is filling up, and can't grow.",

@@ -510,7 +510,9 @@ type State struct {
 	// The last number that a session or a server of any of them has got.
 	LastFsNumber uint64 `protobuf:"varint,95,opt,name=last_fs_number,json=lastFsNumber,proto3" json:"last_fs_number,omitempty"`
 	// The lockspaces of GFS2. Unset: none was ever mounted.
-	Lockspaces    *v1.Lockspaces `protobuf:"bytes,96,opt,name=lockspaces,proto3" json:"lockspaces,omitempty"`
+	Lockspaces *v1.Lockspaces `protobuf:"bytes,96,opt,name=lockspaces,proto3" json:"lockspaces,omitempty"`
+	// Unset: the cluster has never invited or joined another.
+	Sites         *Sites `protobuf:"bytes,97,opt,name=sites,proto3" json:"sites,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -891,6 +893,13 @@ func (x *State) GetLastFsNumber() uint64 {
 func (x *State) GetLockspaces() *v1.Lockspaces {
 	if x != nil {
 		return x.Lockspaces
+	}
+	return nil
+}
+
+func (x *State) GetSites() *Sites {
+	if x != nil {
+		return x.Sites
 	}
 	return nil
 }
@@ -4201,6 +4210,7 @@ type Command struct {
 	//	*Command_TellClone
 	//	*Command_ChangeMounted
 	//	*Command_ChangeLockspace
+	//	*Command_ChangeSites
 	Change isCommand_Change `protobuf_oneof:"change"`
 	// Who asked for it, if a person did. Becomes an event if it is applied.
 	Audit         *Audit `protobuf:"bytes,49,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -4777,6 +4787,15 @@ func (x *Command) GetChangeLockspace() *v1.ChangeLockspaceRequest {
 	return nil
 }
 
+func (x *Command) GetChangeSites() *ChangeSites {
+	if x != nil {
+		if x, ok := x.Change.(*Command_ChangeSites); ok {
+			return x.ChangeSites
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *Audit {
 	if x != nil {
 		return x.Audit
@@ -5012,6 +5031,10 @@ type Command_ChangeLockspace struct {
 	ChangeLockspace *v1.ChangeLockspaceRequest `protobuf:"bytes,95,opt,name=change_lockspace,json=changeLockspace,proto3,oneof"`
 }
 
+type Command_ChangeSites struct {
+	ChangeSites *ChangeSites `protobuf:"bytes,96,opt,name=change_sites,json=changeSites,proto3,oneof"`
+}
+
 func (*Command_Configure) isCommand_Change() {}
 
 func (*Command_GuardStarted) isCommand_Change() {}
@@ -5123,6 +5146,8 @@ func (*Command_TellClone) isCommand_Change() {}
 func (*Command_ChangeMounted) isCommand_Change() {}
 
 func (*Command_ChangeLockspace) isCommand_Change() {}
+
+func (*Command_ChangeSites) isCommand_Change() {}
 
 // Steady forgets the evictions of a member that has been one for long enough.
 type Steady struct {
@@ -9234,7 +9259,7 @@ var File_internal_cluster_state_statepb_state_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a api/holdfast/v1/lockspaces.proto\x1a\x1dapi/holdfast/v1/objects.proto\"\xe6!\n" +
+	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a api/holdfast/v1/lockspaces.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a*internal/cluster/state/statepb/sites.proto\"\x96\"\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.holdfast.v1.ClusterR\acluster\x129\n" +
@@ -9296,7 +9321,8 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x0elast_fs_number\x18_ \x01(\x04R\flastFsNumber\x127\n" +
 	"\n" +
 	"lockspaces\x18` \x01(\v2\x17.holdfast.v1.LockspacesR\n" +
-	"lockspaces\x1aK\n" +
+	"lockspaces\x12.\n" +
+	"\x05sites\x18a \x01(\v2\x18.holdfast.state.v1.SitesR\x05sites\x1aK\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
@@ -9714,7 +9740,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x05value:\x028\x01\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xc9\x1c\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\x8e\x1d\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x1a\n" +
@@ -9785,7 +9811,8 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
 	"tell_clone\x18] \x01(\v2\x1c.holdfast.state.v1.TellCloneH\x00R\ttellClone\x12L\n" +
 	"\x0echange_mounted\x18^ \x01(\v2#.holdfast.v1.ChangeMountedFSRequestH\x00R\rchangeMounted\x12P\n" +
-	"\x10change_lockspace\x18_ \x01(\v2#.holdfast.v1.ChangeLockspaceRequestH\x00R\x0fchangeLockspace\x12.\n" +
+	"\x10change_lockspace\x18_ \x01(\v2#.holdfast.v1.ChangeLockspaceRequestH\x00R\x0fchangeLockspace\x12C\n" +
+	"\fchange_sites\x18` \x01(\v2\x1e.holdfast.state.v1.ChangeSitesH\x00R\vchangeSites\x12.\n" +
 	"\x05audit\x181 \x01(\v2\x18.holdfast.state.v1.AuditR\x05auditB\b\n" +
 	"\x06change\"5\n" +
 	"\x06Steady\x12\x12\n" +
@@ -10307,22 +10334,24 @@ var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(*durationpb.Duration)(nil),       // 149: google.protobuf.Duration
 	(*v1.FenceOperation)(nil),         // 150: holdfast.v1.FenceOperation
 	(*v1.Lockspaces)(nil),             // 151: holdfast.v1.Lockspaces
-	(v1.SignalState)(0),               // 152: holdfast.v1.SignalState
-	(*v1.CoordinationPoint)(nil),      // 153: holdfast.v1.CoordinationPoint
-	(*v1.Node)(nil),                   // 154: holdfast.v1.Node
-	(v1.Replication)(0),               // 155: holdfast.v1.Replication
-	(*v1.Follower)(nil),               // 156: holdfast.v1.Follower
-	(v1.Want)(0),                      // 157: holdfast.v1.Want
-	(*v1.ChangeMountedFSRequest)(nil), // 158: holdfast.v1.ChangeMountedFSRequest
-	(*v1.ChangeLockspaceRequest)(nil), // 159: holdfast.v1.ChangeLockspaceRequest
-	(*v1.Configuration)(nil),          // 160: holdfast.v1.Configuration
-	(v1.OperationState)(0),            // 161: holdfast.v1.OperationState
-	(*v1.User)(nil),                   // 162: holdfast.v1.User
-	(v1.FenceResult)(0),               // 163: holdfast.v1.FenceResult
-	(*v1.ResourceType)(nil),           // 164: holdfast.v1.ResourceType
-	(*v1.Group)(nil),                  // 165: holdfast.v1.Group
-	(*v1.MountedFS)(nil),              // 166: holdfast.v1.MountedFS
-	(*v1.ResourceStatus)(nil),         // 167: holdfast.v1.ResourceStatus
+	(*Sites)(nil),                     // 152: holdfast.state.v1.Sites
+	(v1.SignalState)(0),               // 153: holdfast.v1.SignalState
+	(*v1.CoordinationPoint)(nil),      // 154: holdfast.v1.CoordinationPoint
+	(*v1.Node)(nil),                   // 155: holdfast.v1.Node
+	(v1.Replication)(0),               // 156: holdfast.v1.Replication
+	(*v1.Follower)(nil),               // 157: holdfast.v1.Follower
+	(v1.Want)(0),                      // 158: holdfast.v1.Want
+	(*v1.ChangeMountedFSRequest)(nil), // 159: holdfast.v1.ChangeMountedFSRequest
+	(*v1.ChangeLockspaceRequest)(nil), // 160: holdfast.v1.ChangeLockspaceRequest
+	(*ChangeSites)(nil),               // 161: holdfast.state.v1.ChangeSites
+	(*v1.Configuration)(nil),          // 162: holdfast.v1.Configuration
+	(v1.OperationState)(0),            // 163: holdfast.v1.OperationState
+	(*v1.User)(nil),                   // 164: holdfast.v1.User
+	(v1.FenceResult)(0),               // 165: holdfast.v1.FenceResult
+	(*v1.ResourceType)(nil),           // 166: holdfast.v1.ResourceType
+	(*v1.Group)(nil),                  // 167: holdfast.v1.Group
+	(*v1.MountedFS)(nil),              // 168: holdfast.v1.MountedFS
+	(*v1.ResourceStatus)(nil),         // 169: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	145, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
@@ -10357,190 +10386,192 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	123, // 29: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
 	124, // 30: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
 	151, // 31: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
-	125, // 32: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
-	126, // 33: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	127, // 34: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
-	12,  // 35: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 36: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
-	12,  // 37: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 38: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
-	14,  // 39: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
-	128, // 40: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	129, // 41: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	152, // 42: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	149, // 43: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	130, // 44: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	149, // 45: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	153, // 46: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
-	24,  // 47: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
-	23,  // 48: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	131, // 49: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	153, // 50: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	153, // 51: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	154, // 52: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
-	0,   // 53: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
-	26,  // 54: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
-	26,  // 55: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
-	26,  // 56: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
-	29,  // 57: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
-	5,   // 58: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
-	32,  // 59: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	149, // 60: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
-	1,   // 61: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
-	35,  // 62: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
-	36,  // 63: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	132, // 64: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	21,  // 65: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	34,  // 66: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	149, // 67: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	149, // 68: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
-	2,   // 69: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	149, // 70: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	133, // 71: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	134, // 72: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
-	21,  // 73: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	135, // 74: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	136, // 75: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
-	39,  // 76: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
-	40,  // 77: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
-	155, // 78: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
-	156, // 79: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
-	157, // 80: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	137, // 81: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	138, // 82: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	63,  // 83: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	48,  // 84: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	49,  // 85: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	51,  // 86: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	53,  // 87: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	54,  // 88: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	55,  // 89: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	56,  // 90: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	57,  // 91: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	58,  // 92: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	60,  // 93: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	68,  // 94: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	69,  // 95: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	80,  // 96: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	83,  // 97: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	84,  // 98: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	85,  // 99: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	89,  // 100: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	81,  // 101: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	82,  // 102: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	88,  // 103: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	47,  // 104: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	45,  // 105: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	46,  // 106: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	86,  // 107: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	87,  // 108: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	43,  // 109: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	44,  // 110: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	91,  // 111: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	92,  // 112: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	93,  // 113: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	94,  // 114: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	95,  // 115: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	96,  // 116: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	97,  // 117: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	98,  // 118: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	99,  // 119: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	100, // 120: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	101, // 121: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	103, // 122: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	102, // 123: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	70,  // 124: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	71,  // 125: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	72,  // 126: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	74,  // 127: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	75,  // 128: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	76,  // 129: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	77,  // 130: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	78,  // 131: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	79,  // 132: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	73,  // 133: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	15,  // 134: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
-	16,  // 135: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
-	9,   // 136: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
-	13,  // 137: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
-	158, // 138: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
-	159, // 139: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
-	90,  // 140: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	153, // 141: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	139, // 142: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	160, // 143: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	149, // 144: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	149, // 145: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	52,  // 146: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	50,  // 147: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	149, // 148: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	149, // 149: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 150: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	59,  // 151: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	140, // 152: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	62,  // 153: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	64,  // 154: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	148, // 155: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	67,  // 156: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	147, // 157: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	20,  // 158: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	65,  // 159: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	66,  // 160: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	141, // 161: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	80,  // 162: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	61,  // 163: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	157, // 164: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	142, // 165: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	63,  // 166: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 167: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	38,  // 168: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	161, // 169: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	146, // 170: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	21,  // 171: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	19,  // 172: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	143, // 173: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	144, // 174: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	149, // 175: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	34,  // 176: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	149, // 177: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	147, // 178: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	25,  // 179: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	162, // 180: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	28,  // 181: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	6,   // 182: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	26,  // 183: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	163, // 184: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	105, // 185: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	154, // 186: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	164, // 187: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	165, // 188: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	32,  // 189: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	33,  // 190: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	37,  // 191: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	30,  // 192: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	25,  // 193: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	162, // 194: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	28,  // 195: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	18,  // 196: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	17,  // 197: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	14,  // 198: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
-	8,   // 199: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
-	10,  // 200: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
-	166, // 201: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
-	11,  // 202: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
-	19,  // 203: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	5,   // 204: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	41,  // 205: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	38,  // 206: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	167, // 207: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	157, // 208: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	167, // 209: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	157, // 210: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	211, // [211:211] is the sub-list for method output_type
-	211, // [211:211] is the sub-list for method input_type
-	211, // [211:211] is the sub-list for extension type_name
-	211, // [211:211] is the sub-list for extension extendee
-	0,   // [0:211] is the sub-list for field type_name
+	152, // 32: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
+	125, // 33: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
+	126, // 34: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	127, // 35: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
+	12,  // 36: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 37: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
+	12,  // 38: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 39: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
+	14,  // 40: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
+	128, // 41: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	129, // 42: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	153, // 43: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	149, // 44: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	130, // 45: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	149, // 46: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	154, // 47: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	24,  // 48: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
+	23,  // 49: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
+	131, // 50: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	154, // 51: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	154, // 52: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	155, // 53: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	0,   // 54: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
+	26,  // 55: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
+	26,  // 56: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
+	26,  // 57: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
+	29,  // 58: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
+	5,   // 59: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
+	32,  // 60: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
+	149, // 61: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	1,   // 62: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
+	35,  // 63: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
+	36,  // 64: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
+	132, // 65: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	21,  // 66: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	34,  // 67: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
+	149, // 68: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	149, // 69: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	2,   // 70: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
+	149, // 71: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	133, // 72: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	134, // 73: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	21,  // 74: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	135, // 75: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	136, // 76: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	39,  // 77: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
+	40,  // 78: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
+	156, // 79: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
+	157, // 80: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
+	158, // 81: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	137, // 82: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	138, // 83: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	63,  // 84: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	48,  // 85: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	49,  // 86: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	51,  // 87: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	53,  // 88: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	54,  // 89: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	55,  // 90: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	56,  // 91: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	57,  // 92: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	58,  // 93: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	60,  // 94: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	68,  // 95: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	69,  // 96: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	80,  // 97: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	83,  // 98: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	84,  // 99: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	85,  // 100: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	89,  // 101: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	81,  // 102: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	82,  // 103: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	88,  // 104: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	47,  // 105: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	45,  // 106: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	46,  // 107: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	86,  // 108: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	87,  // 109: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	43,  // 110: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	44,  // 111: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	91,  // 112: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	92,  // 113: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	93,  // 114: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	94,  // 115: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	95,  // 116: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	96,  // 117: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	97,  // 118: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	98,  // 119: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	99,  // 120: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	100, // 121: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	101, // 122: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	103, // 123: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	102, // 124: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	70,  // 125: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	71,  // 126: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	72,  // 127: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	74,  // 128: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	75,  // 129: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	76,  // 130: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	77,  // 131: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	78,  // 132: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	79,  // 133: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	73,  // 134: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	15,  // 135: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
+	16,  // 136: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
+	9,   // 137: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
+	13,  // 138: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
+	159, // 139: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
+	160, // 140: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
+	161, // 141: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
+	90,  // 142: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	154, // 143: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	139, // 144: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	162, // 145: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	149, // 146: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	149, // 147: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	52,  // 148: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	50,  // 149: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	149, // 150: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	149, // 151: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 152: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	59,  // 153: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	140, // 154: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	62,  // 155: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	64,  // 156: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	148, // 157: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	67,  // 158: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	147, // 159: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	20,  // 160: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	65,  // 161: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	66,  // 162: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	141, // 163: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	80,  // 164: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	61,  // 165: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	158, // 166: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	142, // 167: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	63,  // 168: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 169: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	38,  // 170: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	163, // 171: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	146, // 172: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	21,  // 173: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	19,  // 174: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	143, // 175: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	144, // 176: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	149, // 177: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	34,  // 178: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	149, // 179: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	147, // 180: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	25,  // 181: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	164, // 182: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	28,  // 183: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	6,   // 184: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	26,  // 185: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	165, // 186: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	105, // 187: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	155, // 188: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	166, // 189: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	167, // 190: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	32,  // 191: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	33,  // 192: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	37,  // 193: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	30,  // 194: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	25,  // 195: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	164, // 196: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	28,  // 197: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	18,  // 198: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	17,  // 199: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	14,  // 200: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	8,   // 201: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
+	10,  // 202: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
+	168, // 203: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
+	11,  // 204: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
+	19,  // 205: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	5,   // 206: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	41,  // 207: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	38,  // 208: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	169, // 209: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	158, // 210: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	169, // 211: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	158, // 212: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	213, // [213:213] is the sub-list for method output_type
+	213, // [213:213] is the sub-list for method input_type
+	213, // [213:213] is the sub-list for extension type_name
+	213, // [213:213] is the sub-list for extension extendee
+	0,   // [0:213] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -10548,6 +10579,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 	if File_internal_cluster_state_statepb_state_proto != nil {
 		return
 	}
+	file_internal_cluster_state_statepb_sites_proto_init()
 	file_internal_cluster_state_statepb_state_proto_msgTypes[6].OneofWrappers = []any{
 		(*TellClone_Announce)(nil),
 		(*TellClone_Role)(nil),
@@ -10610,6 +10642,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		(*Command_TellClone)(nil),
 		(*Command_ChangeMounted)(nil),
 		(*Command_ChangeLockspace)(nil),
+		(*Command_ChangeSites)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

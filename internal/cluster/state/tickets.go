@@ -1,0 +1,222 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+)
+
+// What its ticket allows a global group. The planner, status and the commands all go by the judgement here.
+
+// IsGlobal says whether a group needs a ticket.
+func IsGlobal(g *v1.Group) bool { return len(g.GetClusterList()) > 0 }
+
+// HolderOf a ticket is a site's name; empty: none has it.
+func HolderOf(v *pb.TicketValue) string {
+	if v.GetState() == pb.TicketValue_STATE_RELEASED {
+		return ""
+	}
+	name, _ := SplitVoter(v.GetBallot().GetVoter())
+	return name
+}
+
+// TicketValue is the newest value of a group's ticket that this site knows.
+func TicketValue(s *pb.State, group string) *pb.TicketValue {
+	return ValueOf(s.GetSites().GetTickets()[group])
+}
+
+// ValueOf is TicketValue for a ticket that need not be committed.
+func ValueOf(t *pb.Ticket) *pb.TicketValue { return cmp.Or(t.GetNewer(), t.GetRecord().GetAccepted()) }
+
+// HoldsTicket says whether a group's ticket is this site's, as far as it knows.
+func HoldsTicket(s *pb.State, group string) bool {
+	v := TicketValue(s, group)
+	return HolderOf(v) != "" && v.GetBallot().GetVoter() == s.GetSites().GetVoter()
+}
+
+// MoveOf returns the running operation that moves a group to another site; nil: none.
+func MoveOf(s *pb.State, group string) *v1.Operation {
+	for _, op := range s.GetOperations() {
+		moves := op.GetKind() == v1.OperationKind_OPERATION_KIND_SITE_SWITCH && op.GetGroup() == group
+		if moves && op.GetState() == v1.OperationState_OPERATION_STATE_RUNNING {
+			return op
+		}
+	}
+	return nil
+}
+
+func refuseWhileMoving(move *v1.Operation) *Refused {
+	return refuse(CodeConflict, "%s is moving to site %s: wait for operation %d", move.GetGroup(), move.GetSite(),
+		move.GetId())
+}
+
+// A Permit says whether a group may start at this site. The zero value allows it.
+type Permit struct {
+	// Lacks says why it may not, and what to do.
+	Lacks string
+	// Awaited: that will pass without a person, so an operation waits for it.
+	Awaited bool
+	// Gone: another site has the ticket, or this one is releasing it. So what runs here must stop.
+	Gone bool
+}
+
+// PermitOf a group.
+func PermitOf(s *pb.State, g *v1.Group) Permit {
+	if !IsGlobal(g) {
+		return Permit{}
+	}
+	group, here := g.GetName(), s.GetCluster().GetName()
+	t := s.GetSites().GetTickets()[group]
+	holder, holds := HolderOf(ValueOf(t)), HoldsTicket(s, group)
+	switch move := MoveOf(s, group); {
+	case t.GetForce():
+		return Permit{Lacks: "this site is taking its ticket over", Awaited: true}
+	case holder == here && !holds:
+		return Permit{Lacks: "this site had its ticket before it was restored" + takeoverHint(group), Gone: true}
+	case holder != "" && !holds:
+		return Permit{Lacks: "site " + holder + " has its ticket" + fetchHint(s, group, holder), Gone: true}
+	case holds && t.GetRecord().GetLeaving():
+		return Permit{Lacks: "this site is releasing its ticket", Awaited: move == nil, Gone: true}
+	case move != nil:
+		return Permit{Lacks: fmt.Sprintf("it is moving to site %s (operation %d)", move.GetSite(), move.GetId())}
+	case holds && activeElsewhere(s, group) != "":
+		return Permit{Lacks: "it has yet to stop at site " + activeElsewhere(s, group), Awaited: true}
+	case holds && isGranted(s, t):
+		return Permit{}
+	}
+	if why := WhyNoTicket(s, g); why != "" {
+		return Permit{Lacks: why}
+	}
+	if holds {
+		return Permit{Lacks: "it waits until the other sites have confirmed its ticket", Awaited: true}
+	}
+	return Permit{Lacks: "no site has its ticket yet; bringing it online takes that", Awaited: true}
+}
+
+func isGranted(s *pb.State, t *pb.Ticket) bool {
+	pinned := t.GetRecord().GetGrant().GetBasis() == pb.TicketGrant_BASIS_PIN
+	return pinned && t.GetDoubts() == s.GetSites().GetDoubts()
+}
+
+func takeoverHint(group string) string {
+	return "; if it runs at no other site: holdfast site takeover " + group
+}
+
+func fetchHint(s *pb.State, group, holder string) string {
+	if !s.GetSites().GetPeers()[holder].GetConnected() {
+		return ", and does not answer" + takeoverHint(group)
+	}
+	return fmt.Sprintf(": holdfast group switch %s --to-site %s", group, s.GetCluster().GetName())
+}
+
+// WhyNoTicket says why the sites can't give or confirm a group's ticket to this one now; empty: they can.
+func WhyNoTicket(s *pb.State, g *v1.Group) string {
+	group := g.GetName()
+	v := TicketValue(s, group)
+	if site := activeElsewhere(s, group); site != "" {
+		return "it runs at site " + site
+	}
+	if v.GetTerm() == 0 {
+		return whyNoFirstTicket(s, g)
+	}
+	if absent := AbsentVoters(s, group); absent != "" {
+		return "its ticket needs the vote of " + absent + takeoverHint(group)
+	}
+	return ""
+}
+
+func activeElsewhere(s *pb.State, group string) (site string) {
+	for _, name := range SortedKeys(s.GetSites().GetPeers()) {
+		if peer := s.Sites.Peers[name]; peer.GetConnected() && peer.GetNews().GetGroups()[group].GetActive() {
+			return name
+		}
+	}
+	return ""
+}
+
+// whyNoFirstTicket wants all sites to agree on the list. Otherwise two majorities could each begin a ticket.
+func whyNoFirstTicket(s *pb.State, g *v1.Group) string {
+	if s.GetSites() == nil {
+		return "this cluster has joined no site: run holdfast site join"
+	}
+	for _, site := range g.GetClusterList() {
+		peer := s.GetSites().GetPeers()[site]
+		news := peer.GetNews().GetGroups()[g.GetName()]
+		switch {
+		case site == s.GetCluster().GetName():
+		case peer == nil:
+			return fmt.Sprintf("site %s has not joined: run holdfast site join", site)
+		case !peer.GetConnected():
+			return fmt.Sprintf("site %s does not answer%s", site, takeoverHint(g.GetName()))
+		case !slices.Equal(news.GetClusterList(), g.GetClusterList()):
+			return fmt.Sprintf("site %s has no group %s with the same clusterList: apply it there", site, g.GetName())
+		case news.GetEverHeld():
+			return fmt.Sprintf("site %s has yet to tell who has its ticket", site)
+		}
+	}
+	return ""
+}
+
+// AbsentVoters names the sites without which this one has no majority for a group's ticket; empty: it has one.
+func AbsentVoters(s *pb.State, group string) string {
+	voters := TicketValue(s, group).GetSetup().GetVoters()
+	if !slices.Contains(voters, s.GetSites().GetVoter()) {
+		return "this site, which has a new key or is not on the clusterList at the ticket's last site"
+	}
+	var absent []string
+	for _, voter := range voters {
+		name, _ := SplitVoter(voter)
+		switch peer := s.GetSites().GetPeers()[name]; {
+		case voter == s.GetSites().GetVoter():
+		case peer.GetVoter() != voter:
+			absent = append(absent, "site "+name+", which was removed or has a new key")
+		case !peer.GetConnected():
+			absent = append(absent, "site "+name+", which does not answer")
+		}
+	}
+	if len(voters)-len(absent) >= Majority(len(voters)) {
+		return ""
+	}
+	return strings.Join(absent, ", or ")
+}
+
+// MayForce says why a person can't take a group's ticket over at this site; nil: they can.
+func MayForce(s *pb.State, group string) *Refused {
+	g := s.GetGroups()[group]
+	holder := s.GetSites().GetPeers()[HolderOf(TicketValue(s, group))]
+	switch move := MoveOf(s, group); {
+	case g == nil:
+		return noGroup(group)
+	case !IsGlobal(g):
+		return refuse(CodeConflict, "group %s has no clusterList, so it needs no ticket", group)
+	case move != nil:
+		return refuseWhileMoving(move)
+	case holder.GetConnected() && holder.GetVoter() == TicketValue(s, group).GetBallot().GetVoter():
+		return refuse(CodeConflict, "the site that has the ticket answers: holdfast group switch %s --to-site %s",
+			group, s.GetCluster().GetName())
+	case activeElsewhere(s, group) != "":
+		return refuse(CodeConflict, "%s runs at site %s: take it offline there first", group, activeElsewhere(s, group))
+	}
+	return nil
+}
+
+// staysGlobal refuses to take the clusterList off a group that another site serves. It could then start here too.
+func staysGlobal(s *pb.State, old, now *v1.Group) *Refused {
+	group := old.GetName()
+	if !IsGlobal(old) || IsGlobal(now) {
+		return nil
+	}
+	if move := MoveOf(s, group); move != nil {
+		return refuseWhileMoving(move)
+	}
+	holder := HolderOf(TicketValue(s, group))
+	if now != nil && s.GetSites().GetPeers()[holder].GetNews().GetGroups()[group] != nil {
+		return refuse(CodeConflict, "group %s needs its clusterList while site %s has its ticket: "+
+			"take the list off there first, or remove the group here", group, holder)
+	}
+	return nil
+}
