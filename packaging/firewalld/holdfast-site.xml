@@ -2,5 +2,5 @@
 <service>
   <short>Holdfast site</short>
   <description>Commands and replicated data between sites.</description>
-  <port protocol="tcp" port="7949-7950"/>
+  <port protocol="tcp" port="7949-7951"/>
 </service>

@@ -71,6 +71,7 @@ var plain = map[string]string{
 	"internal/cluster/lockdisk":  "one goroutine by design (rule A2)",
 	"internal/group/agent":       "one goroutine by design (rule A2)",
 	"internal/node/engine":       "one goroutine by design (rule A2)",
+	"internal/node/sites":        "one goroutine by design (rule A2)",
 	"internal/cluster/notify":    "one goroutine by design (rule A2)",
 	"internal/volume/layout":     "one goroutine by design (rule A2)",
 	"internal/config":            "parses and checks in one goroutine",

@@ -123,6 +123,14 @@ var permissions = map[string]permission{
 	"NodeService/Withdraw":        {administrator, cluster},
 	"NodeService/Remove":          {administrator, cluster},
 
+	"GlobalService/List":         {guest, someone},
+	"GlobalService/Invite":       {administrator, cluster},
+	"GlobalService/Join":         {administrator, cluster},
+	"GlobalService/Remove":       {administrator, cluster},
+	"GlobalService/SetAddresses": {administrator, cluster},
+	"GlobalService/Switch":       {operator, group},
+	"GlobalService/Takeover":     {administrator, group},
+
 	"LinkService/List": {guest, someone},
 
 	"QuorumService/Show":     {guest, someone},

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
 type clusterServer struct{ *server }
@@ -30,6 +31,7 @@ func (l *look) status() *v1.StatusResponse {
 		Source: l.source(), Cluster: l.GetCluster().GetName(), Epoch: l.GetView().GetEpoch(), ConfigRevision: l.GetConfigRevision(),
 		Nodes: l.nodeInfos(), Groups: l.groupInfos(), Failed: l.failed(),
 	}
+	resp.Sites, resp.GlobalGroups = sites.Sites(l.State, l.local.Version), sites.Groups(l.State)
 	resp.Conditions = l.conditions(resp.Nodes, resp.Groups)
 	for _, op := range l.GetOperations() {
 		if op.GetState() == v1.OperationState_OPERATION_STATE_RUNNING {

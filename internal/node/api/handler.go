@@ -61,6 +61,7 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(v1.NewHistoryServiceHandler(&historyServer{s}, opts...))
 	mux.Handle(v1.NewDocumentServiceHandler(documentServer{}, opts...))
 	mux.Handle(v1.NewSignInServiceHandler(&signInServer{s}, opts...))
+	mux.Handle(v1.NewGlobalServiceHandler(&globalServer{s}, opts...))
 	s.volumeQuestions(mux, opts)
 	return mux
 }

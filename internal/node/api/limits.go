@@ -48,6 +48,10 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !caller.Trusted || caller.Session {
 		caller.again = func() Caller { return d.who(r) }
 	}
+	if r.Header.Get(SiteHeader) != "" {
+		d.passOn(w, r, caller)
+		return
+	}
 	next := d.small
 	switch {
 	case caller.administrator:

@@ -27,7 +27,7 @@ func Snapshot(s *statepb.State) []byte {
 		Format: s.GetFormat(), Cluster: proto.CloneOf(s.GetCluster()), Nodes: s.GetNodes(), Types: s.GetTypes(), Groups: s.GetGroups(),
 		ConfigRevision: s.GetConfigRevision(), View: s.GetView(), NextRaftId: s.GetNextRaftId(), NodeStatus: s.GetNodeStatus(), GroupStatus: brief(s.GetGroupStatus()),
 		NextOperation: s.GetNextOperation(), NextIntent: s.GetNextIntent(), PlanRevision: s.GetPlanRevision(), ClockMs: s.GetClockMs(), Signals: s.GetSignals(),
-		Mounted: s.GetMounted(), Lockspaces: s.GetLockspaces(),
+		Mounted: s.GetMounted(), Lockspaces: s.GetLockspaces(), Sites: withoutKeys(s.GetSites()),
 	}
 	for _, d := range c.GetCluster().GetFenceDevices() {
 		d.Parameters = nil
@@ -41,6 +41,17 @@ func Snapshot(s *statepb.State) []byte {
 		}
 	}
 	return protoyaml.Options{First: []protoyaml.Pair{{Key: "schema", Value: snapshotSchema}}}.YAML(secret.Hide(c))
+}
+
+func withoutKeys(sites *statepb.Sites) *statepb.Sites {
+	if sites = proto.CloneOf(sites); sites == nil {
+		return nil
+	}
+	sites.Seed, sites.Invitations = nil, nil
+	for _, peer := range sites.GetPeers() {
+		peer.Key = nil
+	}
+	return sites
 }
 
 // brief leaves out of the statuses of resources what no decision is made from:

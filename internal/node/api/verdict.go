@@ -24,7 +24,7 @@ type finding struct {
 // judge returns the verdict over what a status shows.
 func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 	found := slices.Concat(l.judgeNodes(st.GetNodes()), l.judgeGroups(st.GetGroups()), judgeLeaders(st.GetGroups()),
-		judgeLinks(st.GetNodes()), l.judgePoints())
+		judgeLinks(st.GetNodes()), l.judgePoints(), l.judgeSites(st))
 	standbys := l.judgeStandbys()
 	found = slices.Concat(found, standbys, l.judgeUndrilled())
 	if !l.quorum() {
@@ -209,6 +209,8 @@ func (l *look) judgeInstance(g *v1.GroupInfo, i *v1.InstanceInfo) finding {
 			return finding{text: name + ", which an administrator took offline, is " + word(s) + why}
 		}
 		return finding{text: name + " is offline" + why}
+	case s == v1.GroupState_GROUP_STATE_FAULTED && state.PermitOf(l.State, l.GetGroups()[g.GetName()]).Gone:
+		return finding{text: name + " is faulted at this site, and belongs to another"}
 	case s == v1.GroupState_GROUP_STATE_STARTING, s == v1.GroupState_GROUP_STATE_STOPPING:
 		return finding{text: fmt.Sprintf("%s is %s on %s%s", name, word(s), i.GetNode(), why)}
 	case g.GetKind() == v1.GroupKind_GROUP_KIND_PARALLEL && !active(s) && !l.anyMember(i.GetNodes()):

@@ -140,6 +140,9 @@ func (n *node) conditions() []api.Condition {
 	if n.listenFault != "" {
 		cs = append(cs, api.Condition{Code: "not-listening", Warning: true, Message: n.listenFault})
 	}
+	if n.sites.fault != "" {
+		cs = append(cs, api.Condition{Code: "not-listening", Warning: true, Message: n.sites.fault})
+	}
 	if left := n.id.Expires().Sub(n.wall()); left < certificateWarning {
 		cs = append(cs, api.Condition{Code: "certificate-ends", Warning: true, Message: fmt.Sprintf("this node's certificate ends on %s: holdfast cluster rotate-certs renews those of all nodes", n.id.Expires().Format(time.DateOnly))})
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/console"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
+	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
 // What the driver needs of its parts; tests put others in their place.
@@ -124,6 +125,7 @@ type node struct {
 	fencing     fencing
 	unfencing   unfencing
 	notifying   notifying
+	sites       siteSide
 	inspection  inspection
 	points      pointsInUse
 	asking      int // requests under way at points
@@ -179,6 +181,7 @@ func (n *node) run(ctx context.Context) error {
 		n.addresses()
 		n.lifeOn()
 		n.fencingOn()
+		n.sitesOn(sites.Input{Changed: true})
 		n.eventsOn(true, nil)
 		n.carryOut()
 	}
@@ -216,7 +219,7 @@ func (n *node) untilWake() time.Duration {
 	}
 	wake := n.guard.wake
 	if n.ending == "" {
-		for _, w := range []time.Duration{n.wake, n.listenAt, n.life.wake, n.notifying.due()} {
+		for _, w := range []time.Duration{n.wake, n.listenAt, n.life.wake, n.notifying.due(), n.sites.wake} {
 			if w != 0 && (wake == 0 || w < wake) {
 				wake = w
 			}
@@ -236,6 +239,7 @@ func (n *node) tick() {
 	if n.ending == "" {
 		n.lifeTick()
 		n.notifyTick()
+		n.sitesTick()
 	}
 	if n.ending == "" && n.wake != 0 && n.now() >= n.wake {
 		n.step(engine.Tick{})
@@ -309,6 +313,7 @@ func (n *node) carryOut() {
 		n.proxiesOn()
 		n.lifeOn()
 		n.fencingOn()
+		n.sitesOn(sites.Input{Changed: true})
 		n.decisions()
 		n.notify()
 	}

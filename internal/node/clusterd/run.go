@@ -193,6 +193,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	n.notifying.log = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirEvents), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	n.notifying.decisions = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirDecisions), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	stops = append(stops, n.notifying.log.Close, n.notifying.decisions.Close)
+	stops = append(stops, n.openSites().Close)
 	handler, port := n.handlers()
 	transport = peer.New(peer.Options{
 		Identity: n.id, Handler: fromPeers{n}, API: port, Browsers: n.browsers.Load, Enroll: (&backend{n}).enroll,

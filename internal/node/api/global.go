@@ -1,0 +1,144 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/node/sites"
+)
+
+// Global groups: their moves between sites, and what status says of them.
+
+func (s *globalServer) List(
+	ctx context.Context, _ *connect.Request[v1.ListGlobalRequest],
+) (*connect.Response[v1.ListGlobalResponse], error) {
+	l, err := s.look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !l.quorum() {
+		return nil, noQuorum(l.local) // what it has heard of other sites may be days old
+	}
+	resp := &v1.ListGlobalResponse{Sites: sites.Sites(l.State, l.local.Version), Groups: sites.Groups(l.State)}
+	return connect.NewResponse(resp), nil
+}
+
+func (s *globalServer) Switch(
+	ctx context.Context, req *connect.Request[v1.SwitchSiteRequest],
+) (*connect.Response[v1.SwitchSiteResponse], error) {
+	group, site := req.Msg.GetGroup(), req.Msg.GetSite()
+	l, err := s.lookAtGroup(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	if why := sites.RefuseMove(l.State, group, site); why != "" {
+		return nil, fail(CodeConflict, "", "%s does not move: %s", group, why)
+	}
+	resp := &v1.SwitchSiteResponse{}
+	if !req.Msg.GetDryRun() {
+		move := &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_SITE_SWITCH, Group: group, Site: site}
+		if resp.Operation, err = s.operate(ctx, move); err != nil {
+			return nil, err
+		}
+	}
+	return connect.NewResponse(resp), nil
+}
+
+// lookAtGroup wants a lease even for a dry run, so that it answers as the action would.
+func (s *server) lookAtGroup(ctx context.Context, group string) (*look, error) {
+	if err := s.requireLease(ctx); err != nil {
+		return nil, err
+	}
+	l, err := s.look(ctx)
+	if err == nil {
+		_, err = l.group(group)
+	}
+	return l, err
+}
+
+func (s *globalServer) Takeover(
+	ctx context.Context, req *connect.Request[v1.TakeoverGroupRequest],
+) (*connect.Response[v1.TakeoverGroupResponse], error) {
+	group := req.Msg.GetGroup()
+	l, err := s.lookAtGroup(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	if refused := state.MayForce(l.State, group); refused != nil {
+		return nil, fail(refused.Code, "", "%v", refused)
+	}
+	if why := sites.RefuseStart(l.State, group); why != "" { // the old site would stop it for nothing
+		return nil, fail(CodeConflict, "", "%s could not start here: %s", group, why)
+	}
+	resp := &v1.TakeoverGroupResponse{Risk: sites.RiskOfForce(l.State, group)}
+	if req.Msg.GetDryRun() || resp.Risk == "" {
+		return connect.NewResponse(resp), nil
+	}
+	if _, err := s.becomeSite(ctx, nil); err != nil { // a cluster that was restored has no key
+		return nil, err
+	}
+	force := &statepb.ChangeSites_Force{Force: group}
+	if err := s.submit(ctx, sitesCommand(&statepb.ChangeSites{What: force})); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(resp), nil
+}
+
+// unknownGlobalGroups refuses them while a member would start them without their tickets.
+func (l *look) unknownGlobalGroups(cfg *v1.Configuration) (faults []config.Fault) {
+	for _, g := range cfg.GetGroups() {
+		if state.IsGlobal(g) && l.GetProtocol() < state.SitesProtocol {
+			faults = append(faults, config.Fault{Path: "group " + g.GetName() + ", clusterList",
+				Problem: "a member runs an older release without global groups",
+				Fix:     "upgrade all nodes; holdfast cluster security shows their versions"})
+		}
+	}
+	return faults
+}
+
+func (l *look) judgeSites(st *v1.StatusResponse) (found []finding) {
+	for _, site := range st.GetSites() {
+		if !site.GetConnected() {
+			found = append(found, finding{text: "site " + site.GetName() + " does not answer"})
+		}
+	}
+	for _, g := range st.GetGlobalGroups() {
+		found = append(found, l.judgeGlobal(g)...)
+	}
+	return found
+}
+
+func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
+	name := g.GetName()
+	var active []string
+	for _, at := range g.GetSites() {
+		if at.GetActive() && at.GetCurrent() {
+			active = append(active, at.GetSite())
+		}
+	}
+	switch permit := state.PermitOf(l.State, l.GetGroups()[name]); {
+	case len(active) > 1:
+		return []finding{{failed: true, text: name + " runs at the sites " + strings.Join(active, " and ")}}
+	case state.MoveOf(l.State, name) != nil:
+		return []finding{{text: name + " is moving to site " + state.MoveOf(l.State, name).GetSite()}}
+	case permit.Awaited && g.GetHolder() == "":
+		return []finding{{text: fmt.Sprintf("%s is at no site: holdfast group online %[1]s starts it here", name)}}
+	case permit.Lacks != "" && !permit.Gone:
+		return []finding{{text: fmt.Sprintf("%s can't start or fail over at this site: %s", name, permit.Lacks)}}
+	}
+	for _, at := range g.GetSites() {
+		silent := !at.GetCurrent() && !l.GetSites().GetPeers()[at.GetSite()].GetConnected() // which is told once
+		if at.GetUnready() != "" && !silent {
+			found = append(found, finding{text: fmt.Sprintf("%s can't move to site %s: %s", name, at.GetSite(),
+				at.GetUnready())})
+		}
+	}
+	return found
+}

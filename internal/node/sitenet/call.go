@@ -1,0 +1,186 @@
+package sitenet
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
+)
+
+const (
+	// heartbeatLimit is for one heartbeat, over all addresses.
+	heartbeatLimit = 2 * time.Second
+	joinLimit      = 15 * time.Second
+	dialLimit      = 5 * time.Second
+	queued         = 16
+)
+
+// peer is the way to one other site.
+type peer struct {
+	voter     string
+	key       []byte
+	addresses []string
+	transport *http.Transport
+	// leader is the index of the address that has taken the last heartbeat.
+	leader atomic.Int32
+	queue  chan *sitespb.Heartbeat
+	close  context.CancelFunc
+}
+
+func newPeer(own *sitelink.Identity, key []byte, addresses []string) *peer {
+	// A call that follows an operation is silent for long, and must still end when its node dies.
+	probes := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 3}
+	dialer := &net.Dialer{Timeout: dialLimit, KeepAliveConfig: probes}
+	return &peer{key: bytes.Clone(key), addresses: slices.Clone(addresses), transport: &http.Transport{
+		TLSClientConfig: own.ClientTLS(applicationProtocol, bytes.Clone(key)), TLSHandshakeTimeout: dialLimit,
+		DialContext: dialer.DialContext, IdleConnTimeout: 30 * time.Second,
+	}}
+}
+
+func startPeer(own *sitelink.Identity, site *statepb.Site, h Handler) *peer {
+	p := newPeer(own, site.GetKey(), site.GetAddresses())
+	ctx, cancel := context.WithCancel(context.Background())
+	p.voter, p.queue, p.close = site.GetVoter(), make(chan *sitespb.Heartbeat, queued), cancel
+	go p.sendHeartbeats(ctx, h)
+	return p
+}
+
+func (p *peer) sendHeartbeats(ctx context.Context, h Handler) {
+	defer p.transport.CloseIdleConnections()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case heartbeat := <-p.queue:
+			err := p.postToAny(ctx, heartbeatPath, heartbeat, heartbeatLimit)
+			if err == nil || ctx.Err() != nil {
+				continue
+			}
+			h.Unreached(p.voter, err.Error())
+			for len(p.queue) > 0 { // they are old by now
+				<-p.queue
+			}
+		}
+	}
+}
+
+// postToAny tries the addresses until one takes a message. The error is the most telling of all.
+func (p *peer) postToAny(ctx context.Context, path string, m proto.Message, limit time.Duration) error {
+	body, err := proto.Marshal(m)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var mu sync.Mutex
+	why := errors.New("no answer")
+	first := int(p.leader.Load())
+	_, index, err := remote.FirstToAnswer(ctx, p.addresses, first,
+		func(ctx context.Context, address string) (io.Closer, error) {
+			err := p.post(ctx, address, path, body)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil && !errors.As(why, new(refusal)) {
+				why = fmt.Errorf("%s: %w", address, err)
+			}
+			return http.NoBody, err
+		})
+	if err == nil {
+		p.leader.Store(int32(index))
+		return nil
+	}
+	p.leader.Store(int32((first + 1) % max(1, len(p.addresses)))) // the limit may end before the last address
+	mu.Lock()
+	defer mu.Unlock()
+	return why
+}
+
+// A refusal is the other site's own answer.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+func (p *peer) post(ctx context.Context, address, path string, body []byte) error {
+	target := url.URL{Scheme: "https", Host: Endpoint(address), Path: path}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	response, err := p.transport.RoundTrip(request)
+	if err != nil {
+		return sitelink.Plain(err)
+	}
+	defer response.Body.Close()
+	said, _ := io.ReadAll(io.LimitReader(response.Body, 1024)) // the status decides
+	text := strings.ToValidUTF8(strings.TrimSpace(string(said)), "?")
+	switch response.StatusCode {
+	case http.StatusOK:
+		return nil
+	case http.StatusServiceUnavailable:
+		return errors.New(text)
+	}
+	return refusal(text)
+}
+
+// Join asks the cluster that has made a token to admit this one. Asking again does no harm.
+func Join(ctx context.Context, seed []byte, token *sitespb.Token, j *sitespb.Join) error {
+	own, err := sitelink.NewIdentity(seed)
+	if err != nil {
+		return err
+	}
+	p := newPeer(own, token.GetKey(), token.GetAddresses())
+	defer p.transport.CloseIdleConnections()
+	return p.postToAny(ctx, joinPath, j, joinLimit)
+}
+
+// PassOn returns a handler that has a site answer calls of the API in a caller's name; nil: there is no such site.
+// fail answers a call that does not get there.
+func (n *Net) PassOn(site string, c Caller, fail func(http.ResponseWriter, *http.Request, error)) http.Handler {
+	p := n.peer(site)
+	if p == nil || len(p.addresses) == 0 {
+		return nil
+	}
+	return &httputil.ReverseProxy{
+		Transport: p.passOnTransport(), FlushInterval: -1, ErrorLog: quiet,
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) { fail(w, r, sitelink.Plain(err)) },
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "https", Host: "site"})
+			r.Out.Header.Set(userHeader, c.User)
+			r.Out.Header.Del(rootHeader)
+			if c.Root {
+				r.Out.Header.Set(rootHeader, "yes")
+			}
+		},
+	}
+}
+
+// passOnTransport connects to the first node that answers: any of them can take a command.
+func (p *peer) passOnTransport() http.RoundTripper {
+	t := p.transport.Clone()
+	t.DisableKeepAlives = true
+	t.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		conn, _, err := remote.FirstToAnswer(ctx, p.addresses, int(p.leader.Load()),
+			func(ctx context.Context, address string) (net.Conn, error) {
+				return p.transport.DialContext(ctx, network, Endpoint(address))
+			})
+		return conn, err
+	}
+	return t
+}

@@ -1,0 +1,101 @@
+package sitenet
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
+)
+
+const (
+	heartbeatPath = "/site/heartbeat"
+	joinPath      = "/site/join"
+	// maxHeartbeat has room for the polls and votes of all tickets, several times.
+	maxHeartbeat = 16 << 20
+	maxJoin      = 64 << 10
+
+	// A call that is passed on has one of these headers. The site that sends it has proved who has made it.
+	userHeader = "Holdfast-Site-User"
+	rootHeader = "Holdfast-Site-Root"
+
+	strangerText = "it has not joined this cluster, or knows it by an older key: run holdfast site join"
+)
+
+// A Caller is who has given a command at another site.
+type Caller struct {
+	// Site is empty if the connection is of no site that has joined.
+	Site string
+	// Root is an administrator of every site. Otherwise User has the rights of that name here.
+	Root bool
+	User string
+}
+
+// CallerOf a request that has come through this Net.
+func (n *Net) CallerOf(r *http.Request) Caller {
+	site, _ := n.siteOf(r)
+	if site == "" {
+		return Caller{}
+	}
+	return Caller{Site: site, Root: r.Header.Get(rootHeader) != "", User: r.Header.Get(userHeader)}
+}
+
+// siteOf asks for each request, since a site may be removed while its connection lasts.
+func (n *Net) siteOf(r *http.Request) (site, voter string) {
+	key := sitelink.PeerKey(*r.TLS)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for name, p := range n.peers {
+		if bytes.Equal(p.key, key) {
+			return name, p.voter
+		}
+	}
+	return "", ""
+}
+
+func (n *Net) routes() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch _, voter := n.siteOf(r); {
+		case r.URL.Path == joinPath:
+			n.serveJoin(w, r)
+		case voter == "":
+			http.Error(w, strangerText, http.StatusForbidden)
+		case r.URL.Path == heartbeatPath:
+			n.serveHeartbeat(w, r, voter)
+		default:
+			n.API.ServeHTTP(w, r)
+		}
+	})
+}
+
+func (n *Net) serveJoin(w http.ResponseWriter, r *http.Request) {
+	j := &sitespb.Join{}
+	if !read(w, r, j, maxJoin) {
+		return
+	}
+	if err := n.Handler.Admit(r.Context(), sitelink.PeerKey(*r.TLS), j); err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+	}
+}
+
+func (n *Net) serveHeartbeat(w http.ResponseWriter, r *http.Request, voter string) {
+	h := &sitespb.Heartbeat{}
+	if read(w, r, h, maxHeartbeat) && !n.Handler.Heard(r.Context(), voter, h) {
+		http.Error(w, "that node does not lead its cluster", http.StatusServiceUnavailable)
+	}
+}
+
+// read the body of a request, or answer why not.
+func read(w http.ResponseWriter, r *http.Request, m proto.Message, limit int64) bool {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	if err == nil {
+		err = proto.Unmarshal(body, m)
+	}
+	if err != nil {
+		http.Error(w, "it can't read the request: "+err.Error(), http.StatusBadRequest)
+	}
+	return err == nil
+}

@@ -1,0 +1,13 @@
+// Package sites is a cluster's side of its dealings with other clusters (docs/design/sites.md). A [Connector] runs on
+// the leader. It exchanges heartbeats, drives the tickets of global groups, and moves groups between sites. All that
+// outlasts a leader is in the replicated state.
+//
+// What must never happen:
+//
+//	G1  a global group is ordered online at two sites, unless a person has forced its ticket
+//	G2  a site tells of a vote that it has not committed
+//	G3  a site releases a ticket while one of its nodes may run the group
+//	G4  a move neither ends nor says what it waits for
+//
+// Tickets here are always pinned: no site takes one from a holder that is silent. So nodes need no deadlines.
+package sites

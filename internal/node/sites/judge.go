@@ -1,0 +1,248 @@
+package sites
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/link"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner"
+)
+
+// Whether a group can move. Status, dry run and the move itself all go by the judgement here.
+
+// Addresses at which other sites reach this one.
+func Addresses(s *statepb.State) []string {
+	if chosen := s.GetSites().GetAddresses(); len(chosen) > 0 {
+		return slices.Clone(chosen)
+	}
+	var all []string
+	for _, node := range state.SortedKeys(s.GetNodes()) {
+		for _, l := range s.Nodes[node].GetLinks() {
+			if endpoint, err := link.Parse(l.GetAddress()); err == nil {
+				all = append(all, endpoint.Addr().String())
+			}
+		}
+	}
+	return all
+}
+
+func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupNews {
+	return &statepb.GroupNews{
+		ClusterList: slices.Clone(s.GetGroups()[group].GetClusterList()),
+		EverHeld:    state.TicketValue(s, group).GetTerm() > 0,
+		Active:      g.Active,
+		Nodes:       g.Nodes,
+		Stays:       g.CannotStop,
+		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group])),
+	}
+}
+
+// whyNoData says why the role of one of the group's replicas could not come to this site; empty: nothing is known.
+func whyNoData(s *statepb.State, g *v1.Group) string {
+	for _, role := range g.GetResources() {
+		if role.GetType() != "ReplicaPrimary" {
+			continue
+		}
+		if why := replicaTrouble(s, role.GetAttributes()["DiskGroup"], role.GetAttributes()["Replica"]); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// replicaTrouble goes by the monitor of the Replica resource.
+func replicaTrouble(s *statepb.State, diskGroup, replica string) string {
+	for _, group := range state.SortedKeys(s.GetGroups()) {
+		for _, r := range s.Groups[group].GetResources() {
+			name := r.GetAttributes()["Replica"]
+			same := r.GetAttributes()["DiskGroup"] == diskGroup && (name == replica || name == "" || replica == "")
+			if r.GetType() != "Replica" || !same {
+				continue
+			}
+			nodes := s.GetGroupStatus()[group].GetNodes()
+			for _, node := range state.SortedKeys(nodes) {
+				status := nodes[node].GetResources()[r.GetName()]
+				if status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE {
+					return impairment(r.GetName(), status)
+				}
+			}
+			return r.GetName() + " is not online"
+		}
+	}
+	return ""
+}
+
+func impairment(resource string, status *v1.ResourceStatus) string {
+	if confidence := status.GetConfidence(); confidence == 0 || confidence == 100 {
+		return ""
+	}
+	return resource + ": " + status.GetMessage()
+}
+
+// whyUnreachable says why a site could not get a group's ticket from this one; empty: it could.
+func whyUnreachable(s *statepb.State, group, site string) string {
+	peer := s.GetSites().GetPeers()[site]
+	switch {
+	case peer == nil:
+		return fmt.Sprintf("site %s has not joined", site)
+	case !peer.GetConnected():
+		return fmt.Sprintf("site %s does not answer", site)
+	case peer.GetNews().GetGroups()[group] == nil:
+		return fmt.Sprintf("site %s has no global group %s", site, group)
+	case !slices.Contains(state.TicketValue(s, group).GetSetup().GetVoters(), peer.GetVoter()):
+		return fmt.Sprintf("site %s has no vote on the ticket; if that lasts, run holdfast site takeover %s at the "+
+			"site that has the ticket", site, group)
+	}
+	if absent := state.AbsentVoters(s, group); absent != "" {
+		return "the ticket needs the vote of " + absent
+	}
+	return ""
+}
+
+// RefuseMove says why this site would not move a group to another; empty: it would.
+func RefuseMove(s *statepb.State, group, site string) string {
+	g, holder := s.GetGroups()[group], state.HolderOf(state.TicketValue(s, group))
+	switch {
+	case !state.IsGlobal(g):
+		return fmt.Sprintf("%s has no clusterList", group)
+	case !slices.Contains(g.GetClusterList(), site):
+		return fmt.Sprintf("the clusterList of %s has only %s", group, strings.Join(g.GetClusterList(), ", "))
+	case holder == "":
+		return fmt.Sprintf("no site has the ticket of %s: run holdfast group online %[1]s at site %s", group, site)
+	case !state.HoldsTicket(s, group):
+		return state.PermitOf(s, g).Lacks
+	case holder == site:
+		return fmt.Sprintf("site %s has the ticket of %s already", site, group)
+	}
+	return refuseMove(s, group, site, globalsOf(s)[group])
+}
+
+// refuseMove is for the site that has the ticket.
+func refuseMove(s *statepb.State, group, site string, here planner.Global) string {
+	if why := cmp.Or(whyUnreachable(s, group, site), here.CannotStop); why != "" {
+		return why
+	}
+	// A group that runs nowhere loses nothing. It must be able to go back to its data after a failed move.
+	if why := s.GetSites().GetPeers()[site].GetNews().GetGroups()[group].GetUnready(); why != "" && here.Active {
+		return fmt.Sprintf("site %s is not ready: %s", site, why)
+	}
+	return ""
+}
+
+// Sites describes this cluster and those that it has joined; nil: it has no key yet.
+func Sites(s *statepb.State, version string) []*v1.GlobalSite {
+	if s.GetSites() == nil {
+		return nil
+	}
+	name, fingerprint := state.SplitVoter(s.GetSites().GetVoter())
+	all := []*v1.GlobalSite{
+		{Name: name, Local: true, Connected: true, Addresses: Addresses(s), Fingerprint: fingerprint, Version: version},
+	}
+	for _, name := range state.SortedKeys(s.GetSites().GetPeers()) {
+		peer := s.Sites.Peers[name]
+		_, fingerprint := state.SplitVoter(peer.GetVoter())
+		all = append(all, &v1.GlobalSite{
+			Name: name, Connected: peer.GetConnected(), ChangedMs: peer.GetChangedMs(), Fault: peer.GetFault(),
+			Addresses: peer.GetAddresses(), Fingerprint: fingerprint, Version: peer.GetNews().GetVersion(),
+		})
+	}
+	return all
+}
+
+// Groups describes the global groups at all their sites.
+func Groups(s *statepb.State) (all []*v1.GlobalGroup) {
+	globals := globalsOf(s)
+	for _, group := range state.SortedKeys(globals) {
+		value := state.TicketValue(s, group)
+		g := &v1.GlobalGroup{Name: group, Holder: state.HolderOf(value), Term: value.GetTerm()}
+		for _, site := range s.Groups[group].GetClusterList() {
+			g.Sites = append(g.Sites, groupAtSite(s, group, site, globals[group]))
+		}
+		all = append(all, g)
+	}
+	return all
+}
+
+func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.GroupAtSite {
+	peer, isHere := s.GetSites().GetPeers()[site], site == s.GetCluster().GetName()
+	news := peer.GetNews().GetGroups()[group]
+	if isHere {
+		news = groupNews(s, group, here)
+	}
+	at := &v1.GroupAtSite{
+		Site: site, Current: isHere || peer.GetConnected() && news != nil, Active: news.GetActive(),
+		Nodes: news.GetNodes(),
+	}
+	switch holder := state.HolderOf(state.TicketValue(s, group)); {
+	case holder == site:
+	case holder == "":
+		at.Unready = cmp.Or(state.WhyNoTicket(s, s.GetGroups()[group]), news.GetUnready())
+	case isHere:
+		at.Unready = cmp.Or(whyHolderKeeps(s, group, here), state.AbsentVoters(s, group), news.GetUnready())
+	default:
+		at.Unready = cmp.Or(whyUnreachable(s, group, site), whyHolderKeeps(s, group, here), news.GetUnready())
+	}
+	return at
+}
+
+// whyHolderKeeps says why the site that has a group's ticket would move it nowhere; empty: it would.
+func whyHolderKeeps(s *statepb.State, group string, here planner.Global) string {
+	value := state.TicketValue(s, group)
+	holder := state.HolderOf(value)
+	peer := s.GetSites().GetPeers()[holder]
+	switch news := peer.GetNews().GetGroups()[group]; {
+	case state.HoldsTicket(s, group):
+		return here.CannotStop
+	case !peer.GetConnected():
+		return state.PermitOf(s, s.GetGroups()[group]).Lacks
+	case peer.GetVoter() != value.GetBallot().GetVoter():
+		return fmt.Sprintf("site %s had the ticket before it was restored: run holdfast site takeover %s",
+			holder, group)
+	case news == nil:
+		return fmt.Sprintf("site %s has the ticket, but the group has no clusterList there", holder)
+	case news.GetStays() != "":
+		return fmt.Sprintf("at site %s, %s", holder, news.GetStays())
+	}
+	return ""
+}
+
+// RefuseStart says why the planner would not start a global group here even with its ticket; empty: it would.
+func RefuseStart(s *statepb.State, group string) string { return globalsOf(s)[group].Refusal }
+
+// RiskOfForce says what a person must make sure of before this site takes a ticket over; empty: it needs no force.
+func RiskOfForce(s *statepb.State, group string) string {
+	g := s.GetGroups()[group]
+	permit := state.PermitOf(s, g)
+	if permit.Awaited || permit.Lacks == "" && !hasLostVoters(s, group) {
+		return ""
+	}
+	var silent []string
+	for _, site := range g.GetClusterList() {
+		if site != s.GetCluster().GetName() && !s.GetSites().GetPeers()[site].GetConnected() {
+			silent = append(silent, site)
+		}
+	}
+	if len(silent) == 0 {
+		return fmt.Sprintf("The sites can't agree on the ticket of %s. Make sure that it runs at no other site.", group)
+	}
+	if state.HoldsTicket(s, group) {
+		return fmt.Sprintf("%s may have taken %s over while this site was down. If so, that site wins when the two "+
+			"meet: the group then stops here, and only snapshots keep what it has written.",
+			strings.Join(silent, " or "), group)
+	}
+	return fmt.Sprintf("%s may still run at %s, which does not answer. Make sure that it has stopped there: "+
+		"a site that is only cut off goes on serving.", group, strings.Join(silent, " or "))
+}
+
+// hasLostVoters: the ticket names keys that no site has any more. Only a majority of those could replace them.
+func hasLostVoters(s *statepb.State, group string) bool {
+	return slices.ContainsFunc(state.TicketValue(s, group).GetSetup().GetVoters(), func(voter string) bool {
+		name, _ := state.SplitVoter(voter)
+		return voter != s.GetSites().GetVoter() && voter != s.GetSites().GetPeers()[name].GetVoter()
+	})
+}

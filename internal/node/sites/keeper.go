@@ -1,0 +1,194 @@
+package sites
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/ticket"
+	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
+)
+
+// A keeper drives one ticket. It is the machine of the ticket's core.
+type keeper struct {
+	c     *Connector
+	group string
+	site  *ticket.Site
+	// draft is the ticket as the next command will have it.
+	draft *statepb.Ticket
+	// failOverAfter is the earliest time for the next move that no person has asked for.
+	failOverAfter time.Duration
+}
+
+func (c *Connector) keepTickets(tick bool, progress *statepb.SitesProgress) {
+	groups := slices.AppendSeq(state.SortedKeys(c.s.GetSites().GetTickets()), maps.Keys(c.globals))
+	slices.Sort(groups)
+	for _, group := range slices.Compact(groups) {
+		g := c.s.GetGroups()[group]
+		stored := c.s.GetSites().GetTickets()[group]
+		isNew := stored.GetRecord() == nil && !stored.GetForce()
+		if isNew && (!state.IsGlobal(g) || state.WhyNoTicket(c.s, g) != "") {
+			continue
+		}
+		k := c.keeperOf(group, c.votersFor(g))
+		if k == nil {
+			continue
+		}
+		if c.pending == nil { // else the state lacks what the last step has begun
+			k.send(progress)
+			k.receive(progress)
+		}
+		k.tend()
+		if tick {
+			k.site.Tick()
+		}
+	}
+}
+
+// votersFor a group are the sites of its list, as far as they have joined.
+func (c *Connector) votersFor(g *v1.Group) (voters []string) {
+	for _, site := range g.GetClusterList() {
+		if site == c.s.GetCluster().GetName() {
+			voters = append(voters, c.s.GetSites().GetVoter())
+		} else if peer := c.s.GetSites().GetPeers()[site]; peer != nil {
+			voters = append(voters, peer.GetVoter())
+		}
+	}
+	slices.Sort(voters)
+	return voters
+}
+
+// keeperOf a ticket, which begins with these voters if it is new; nil: there are too many tickets.
+func (c *Connector) keeperOf(group string, voters []string) *keeper {
+	if k := c.tickets[group]; k != nil {
+		return k
+	}
+	sites := c.s.GetSites()
+	k := &keeper{c: c, group: group, draft: proto.CloneOf(sites.GetTickets()[group])}
+	if k.draft == nil {
+		// Tickets outlive their groups, since a site must not forget its votes.
+		if max(len(sites.GetTickets()), len(c.tickets)) >= 2*state.MostTickets {
+			return nil
+		}
+		k.draft = &statepb.Ticket{Doubts: sites.GetDoubts()}
+	}
+	if k.draft.Record == nil {
+		// All sites begin with the same value, so the first holder is chosen like any other.
+		unheld := &statepb.TicketValue{State: released, Setup: &statepb.TicketSetup{Voters: voters}}
+		k.draft.Record = recordMessage(ticket.Record{Accepted: valueOf(unheld)})
+	}
+	c.tickets[group] = k
+	if k.draft.Force {
+		k.force()
+		return k
+	}
+	k.site = ticket.NewSite(ticket.Key(sites.GetVoter()), recordOf(k.draft.Record), k.wish(), k)
+	return k
+}
+
+// force also replaces the voters, since the old ones may be gone for good.
+func (k *keeper) force() {
+	sites := k.c.s.GetSites()
+	setup := k.draft.Record.Accepted.Setup
+	if voters := k.c.votersFor(k.c.s.GetGroups()[k.group]); voters != nil && !slices.Equal(voters, setup.Voters) {
+		setup.Number, setup.Voters = setup.Number+1, voters
+	}
+	k.draft.Force, k.draft.Doubts = false, sites.GetDoubts()
+	k.site = ticket.NewSite(ticket.Key(sites.GetVoter()), recordOf(k.draft.Record), k.wish(), k)
+	if k.draft.Newer != nil || !k.site.Insist() {
+		_ = k.site.Force() // it fails only if the group has lost its list since
+	}
+}
+
+// tend tells the ticket's core what the cluster has done and wants.
+func (k *keeper) tend() {
+	s := k.c.s
+	if newest := k.site.Newest(); newest.NewerThan(valueOf(state.ValueOf(k.draft)).Version) {
+		k.draft.Newer = valueMessage(newest)
+	}
+	k.site.SetWish(k.wish())
+	if doubts := s.GetSites().GetDoubts(); k.draft.Doubts != doubts {
+		k.draft.Doubts = doubts
+		k.site.Doubt()
+	}
+	committed := s.GetSites().GetTickets()[k.group].GetRecord()
+	grant := committed.GetGrant()
+	here, isGlobal := k.c.globals[k.group]
+	stopped := isGlobal && here.NotClear == "" || s.GetGroups()[k.group] == nil
+	if grant.GetBasis() != statepb.TicketGrant_BASIS_NONE || stopped { // G3
+		k.site.Settle(grant.GetSerial())
+	}
+	g := s.GetGroups()[k.group]
+	voters := k.c.votersFor(g)
+	allJoined := state.IsGlobal(g) && len(voters) == len(g.GetClusterList())
+	if allJoined && !slices.Equal(voters, k.draft.Record.GetAccepted().GetSetup().GetVoters()) {
+		setup := setupOf(&statepb.TicketSetup{Voters: voters})
+		_ = k.site.ChangeSetup(setup.Voters, setup.Lease, setup.Wait) // only the holder can
+	}
+}
+
+func (k *keeper) wish() ticket.Wish { return ticket.Wish{Hold: k.wantsTicket(), Pin: true} }
+
+func (k *keeper) wantsTicket() bool {
+	s, value := k.c.s, state.ValueOf(k.draft)
+	g := s.GetGroups()[k.group]
+	move := state.MoveOf(s, k.group)
+	switch {
+	case g == nil, move != nil && move.GetId() == k.draft.OfferOperation:
+		return false
+	case s.GetSites().GetTickets()[k.group].GetForce():
+		return true
+	case value.GetState() != released:
+		return value.GetBallot().GetVoter() == s.GetSites().GetVoter()
+	case !state.IsGlobal(g) || state.WhyNoTicket(s, g) != "":
+		return false
+	}
+	starts := lastOperation(s, k.group, func(op *v1.Operation) bool {
+		return op.GetKind() == online && op.GetState() == running
+	})
+	startsByItself := g.GetClusterList()[0] == s.GetCluster().GetName() && len(g.GetAutoStartList()) > 0
+	return starts != nil || value.GetTerm() == 0 && (k.c.globals[k.group].Active || startsByItself)
+}
+
+// Now implements ticket.SiteMachine.
+func (k *keeper) Now() time.Duration { return k.c.now }
+
+// Save implements ticket.SiteMachine.
+func (k *keeper) Save(r ticket.Record) {
+	k.draft.Record = recordMessage(r)
+	if !valueOf(k.draft.Newer).NewerThan(r.Accepted.Version) {
+		k.draft.Newer = nil
+	}
+}
+
+// Acknowledge implements ticket.SiteMachine. No node renews a pinned ticket.
+func (k *keeper) Acknowledge(string, ticket.Renewal) {}
+
+// Poll implements ticket.SiteMachine.
+func (k *keeper) Poll(to ticket.Key, p ticket.Poll) {
+	out := k.outbox(to)
+	out.Polls = append(out.Polls,
+		&sitespb.Poll{Group: k.group, Value: valueMessage(p.Value), Prepare: ballotMessage(p.Prepare)})
+}
+
+// Vote implements ticket.SiteMachine.
+func (k *keeper) Vote(to ticket.Key, v ticket.Vote) {
+	out := k.outbox(to)
+	out.Votes = append(out.Votes, &sitespb.Vote{
+		Group: k.group, Promised: ballotMessage(v.Promised), Accepted: valueMessage(v.Accepted), Willing: v.Willing,
+	})
+}
+
+// outbox goes by the voter's name. So a site with a new key learns of the ticket, although its votes do not count.
+func (k *keeper) outbox(voter ticket.Key) *sitespb.Heartbeat {
+	name, _ := state.SplitVoter(string(voter))
+	if p := k.c.peers[name]; p != nil {
+		return p.outbox
+	}
+	return &sitespb.Heartbeat{}
+}
