@@ -36,6 +36,8 @@ func (m Machine) Handler(ctx context.Context) http.Handler {
 	})
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{MaxRequestsInFlight: 8}))
+	mux.Handle("/node/{group}", m.answerBalancer(false))
+	mux.Handle("/cluster/{group}", m.answerBalancer(true))
 	return mux
 }
 
