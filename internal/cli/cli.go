@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/replicacmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/setupcmd"
+	"github.com/holdfast-ha/holdfast/internal/cli/sitecmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/topcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/upgradecmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
@@ -65,7 +66,8 @@ func rootCommand(a *kit.App, more ...*cobra.Command) *cobra.Command {
 	root := a.NewRoot(slices.Concat(
 		[]*cobra.Command{
 			a.OperationCommand(), versionCommand(a), setupcmd.Command(a), upgradecmd.Command(a), topcmd.Command(a),
-			guestcmd.Command(a), replicacmd.Command(a), fscmd.Command(a), vxvm.VxdmpadmCommand(a),
+			guestcmd.Command(a), replicacmd.Command(a), fscmd.Command(a), sitecmd.Command(a),
+			vxvm.VxdmpadmCommand(a),
 		},
 		clustercmd.Commands(a),
 		groupcmd.Commands(a),

@@ -37,7 +37,10 @@ func metricsCommand(a *kit.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "metrics", Short: "Print this machine's metrics for Prometheus, or serve them", Args: kit.Args(0, 0),
 		Long: `Print this machine's metrics in Prometheus' text format. With --listen, serve them
-at /metrics. The port has no authentication; it shows names and states.`,
+at /metrics. The port has no authentication; it shows names and states.
+
+For load balancers, /node/GROUP answers 200 while the group is online on this node, and
+/cluster/GROUP while it is online in this cluster. Otherwise they answer 503.`,
 		Example: "  holdfast metrics\n  holdfast metrics --listen 127.0.0.1:9946",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			m, err := daemons(a)

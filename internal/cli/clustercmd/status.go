@@ -12,6 +12,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/groupcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cli/sitecmd"
 )
 
 // What of a list status shows before it leaves out what is well.
@@ -114,6 +115,8 @@ func writeStatus(w io.Writer, m *v1.StatusResponse, all bool, width int) {
 	fmt.Fprintln(w)
 	kit.Fit(rows, width)
 	writeList(w, rows, hidden, "groups are online")
+
+	sitecmd.WriteStatus(w, m, width)
 
 	rows = failedRows(m, all)
 	kit.Fit(rows, width)

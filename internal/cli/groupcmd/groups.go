@@ -3,6 +3,7 @@ package groupcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cli/sitecmd"
 )
 
 func groupCommand(a *kit.App) *cobra.Command {
@@ -61,7 +63,8 @@ trigger, and overrides an aborted halt.`, true,
 	sw := groupOperation(a, "switch GROUP", "Move a group to another node", "to",
 		"to this node (default: the best other one)",
 		`Move a group to another node: offline where it is, then online there. With
---propagate all groups that it depends on, and that depend on it, move along.`, false,
+--propagate all groups that it depends on, and that depend on it, move along. With
+--to-site a global group moves to another cluster, with the role of its replicas.`, false,
 		func(ctx context.Context, c *kit.Client, group string, o *operationFlags) (*v1.Operation, error) {
 			m, err := kit.Call(ctx, c, c.Groups.Switch,
 				&v1.SwitchGroupRequest{Group: group, Node: o.node, Propagate: o.propagate})
@@ -121,7 +124,7 @@ node, even one where it failed. Otherwise the command says why it stays offline.
 
 // operationFlags of a command that starts an operation on a group.
 type operationFlags struct {
-	node                       string
+	node, site                 string
 	any, propagate, force, dry bool
 	kit.Waiting
 }
@@ -138,6 +141,11 @@ func groupOperation(a *kit.App, use, short, flag, help, long string, mayForce bo
 			switch {
 			case o.any && o.node != "":
 				return kit.Usage("--any leaves the choice to the cluster: leave out --%s %s", flag, o.node)
+			case o.site != "" && (o.node != "" || o.propagate):
+				return kit.Usage("the other site chooses the node, and gets one group: leave out --to and --propagate")
+			case o.site != "":
+				q := &v1.SwitchSiteRequest{Group: args[0], Site: o.site, DryRun: o.dry}
+				return sitecmd.Switch(ctx, a, q, &o.Waiting)
 			case o.dry:
 				return Preview(ctx, a, c,
 					step(&v1.GroupOnNodeName{Group: args[0], Node: o.node, Propagate: o.propagate}))
@@ -152,6 +160,13 @@ func groupOperation(a *kit.App, use, short, flag, help, long string, mayForce bo
 	a.NodeFlag(c, &o.node, flag, help)
 	if flag == "node" {
 		alias(c, "on", &o.node)
+	} else {
+		c.Flags().Func("to-site", "to this cluster of its clusterList", func(site string) error {
+			if o.site = site; site == "" { // a script's unset variable must not move it within this site
+				return errors.New("name a site")
+			}
+			return nil
+		})
 	}
 	if mayForce {
 		c.Flags().BoolVar(&o.force, "force", false, "do not wait for triggers, and override an aborted halt")

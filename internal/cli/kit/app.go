@@ -30,12 +30,14 @@ type App struct {
 	API       string
 	ClientDir string
 	Output    string
+	// Site is another cluster to which the daemon passes all calls; empty: it answers them.
+	Site string
 	// Root makes the tree of commands, for a command that runs other ones.
 	Root func(*App) *cobra.Command
 }
 
 // Nested returns another run of the command line, within this one.
-func (a *App) Nested(s Streams) *App { return &App{Streams: s, Root: a.Root} }
+func (a *App) Nested(s Streams) *App { return &App{Streams: s, Site: a.Site, Root: a.Root} }
 
 // Execute a command line, print its error, and return its exit status.
 func (a *App) Execute(ctx context.Context, args []string) int {

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 const (
@@ -59,6 +60,7 @@ type Client struct {
 	Operations v1.OperationServiceClient
 	ClusterFS  v1.ClusterFSServiceClient
 	Lockspaces v1.LockspaceServiceClient
+	Global     v1.GlobalServiceClient
 }
 
 // Dial makes clients for the address that was asked for. It connects with the
@@ -68,6 +70,9 @@ func (a *App) Dial() (*Client, error) {
 	h, base, err := a.Transport(address)
 	if err != nil {
 		return nil, err
+	}
+	if a.Site != "" {
+		h.Transport = toSite{a.Site, h.Transport}
 	}
 	return &Client{
 		Address:    address,
@@ -92,7 +97,20 @@ func (a *App) Dial() (*Client, error) {
 		Operations: v1.NewOperationServiceClient(h, base),
 		ClusterFS:  v1.NewClusterFSServiceClient(h, base),
 		Lockspaces: v1.NewLockspaceServiceClient(h, base),
+		Global:     v1.NewGlobalServiceClient(h, base),
 	}, nil
+}
+
+// toSite asks the daemon to pass each call on to another site.
+type toSite struct {
+	site string
+	next http.RoundTripper
+}
+
+func (t toSite) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set(api.SiteHeader, t.site)
+	return t.next.RoundTrip(r)
 }
 
 // restartPatience with a socket that is there and that nobody serves: its daemon has died a moment ago, and is started

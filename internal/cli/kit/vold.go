@@ -37,6 +37,9 @@ type VolumeClient struct {
 
 // Beside is a socket in the directory of the node's API.
 func (a *App) Beside(name string) (string, error) {
+	if a.Site != "" {
+		return "", Usage("disk and volume commands work only on the local machine, not at site %s", a.Site)
+	}
 	address := strings.TrimPrefix(cmp.Or(a.API, os.Getenv("HOLDFAST_API"), DefaultAPI), "unix:")
 	if strings.HasPrefix(address, "https:") {
 		return "", &Failure{Code: errcode.Usage, Message: "disk and volume commands work only on the local machine",

@@ -44,6 +44,8 @@ func OperationName(o *v1.Operation) string {
 		return "offline group " + o.GetGroup() + at("on")
 	case v1.OperationKind_OPERATION_KIND_GROUP_SWITCH:
 		return "switch group " + o.GetGroup() + at("to")
+	case v1.OperationKind_OPERATION_KIND_SITE_SWITCH:
+		return "switch group " + o.GetGroup() + " to site " + o.GetSite()
 	case v1.OperationKind_OPERATION_KIND_GROUP_MIGRATE:
 		return "migrate group " + o.GetGroup() + at("to")
 	case v1.OperationKind_OPERATION_KIND_RESOURCE_ONLINE:
@@ -68,7 +70,8 @@ func OperationName(o *v1.Operation) string {
 func (a *App) Finish(ctx context.Context, c *Client, op *v1.Operation, w *Waiting, gone string) error {
 	if w.No {
 		return a.Show("operation/1", op, func(out io.Writer) {
-			fmt.Fprintf(out, "operation %d: %s\n", op.GetId(), OperationName(op))
+			at := Either(a.Site == "", "", " at site "+a.Site)
+			fmt.Fprintf(out, "operation %d%s: %s\n", op.GetId(), at, OperationName(op))
 		})
 	}
 	if w.Timeout > 0 {
@@ -109,7 +112,8 @@ func (a *App) Finish(ctx context.Context, c *Client, op *v1.Operation, w *Waitin
 // changed something, even if it never showed progress.
 func OperationFailure(op *v1.Operation, progressed bool) *Failure {
 	f := &Failure{Code: errcode.Conflict, Message: OperationName(op) + " was refused: " + op.GetMessage()}
-	if progressed || strings.Contains(op.GetMessage(), op.GetGroup()+state.HeldBut) {
+	moved := op.GetKind() == v1.OperationKind_OPERATION_KIND_SITE_SWITCH // its refusals come before it begins
+	if progressed || moved || strings.Contains(op.GetMessage(), op.GetGroup()+state.HeldBut) {
 		f = &Failure{Code: errcode.Failed, Message: OperationName(op) + " failed: " + op.GetMessage()}
 	}
 	if op.GetGroup() != "" {
@@ -150,11 +154,10 @@ func (a *App) Follow(
 			e.Code() == connect.CodeDeadlineExceeded:
 			return nil, &Failure{Code: errcode.WaitedTooLong,
 				Message: fmt.Sprintf("%s has not ended yet", OperationName(op)),
-				Next:    fmt.Sprintf("it continues; follow it with: holdfast operation wait %d", op.GetId())}
+				Next:    "it continues; follow it with: " + a.waitCommand(op)}
 		case ctx.Err() != nil:
 			return nil, &Failure{Message: "interrupted",
-				Next: fmt.Sprintf("%s continues; follow it with: holdfast operation wait %d", OperationName(op),
-					op.GetId())}
+				Next: fmt.Sprintf("%s continues; follow it with: %s", OperationName(op), a.waitCommand(op))}
 		case lost > 0 && lost < catchUpTries && errors.As(err, &e) &&
 			(DetailOf(e).GetCode() == errcode.NotFound || DetailOf(e).GetCode() == errcode.Conflict):
 			// The daemon has restarted, and has not caught up with the operation yet.
@@ -176,6 +179,10 @@ func (a *App) Follow(
 		case <-time.After(Reconnect):
 		}
 	}
+}
+
+func (a *App) waitCommand(op *v1.Operation) string {
+	return fmt.Sprintf("holdfast %soperation wait %d", Either(a.Site == "", "", "site run "+a.Site+" "), op.GetId())
 }
 
 func Clipped(s string, most int) string {

@@ -132,7 +132,7 @@ var (
 		"Regroup the resources, or drop a dependency that others imply"+unfreeze)
 	ticket = severe("Tickets are left out. The group is frozen: nothing keeps it from running at two sites",
 		"It ran only in the cluster to which booth or an administrator had granted the ticket",
-		"Put a ReplicaPrimary resource below its data (docs/tasks/replica-cluster.md)"+unfreeze)
+		"Join the clusters and give it a clusterList (docs/tasks/sites.md)"+unfreeze)
 
 	staysOff = note("Holdfast switches a node off, leaves it off, and does so only for groups that share storage",
 		"Pacemaker rebooted every lost node", "Set action: reboot on the device, or takeover: power on groups")

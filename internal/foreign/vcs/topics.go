@@ -25,10 +25,10 @@ var (
 
 	remoteCluster = warning("Links to other clusters are left out",
 		"The Global Cluster Option let clusters watch each other",
-		"Replicate disk groups to the other site, and move the Primary's role (docs/tasks/replica-cluster.md)")
+		"Join the clusters with holdfast site join (docs/tasks/sites.md)")
 	globalGroup = severe("This global group is imported as a local one, and frozen: nothing keeps it from running "+
 		"in two clusters", "It ran in one cluster of ClusterList at a time, and could fail over to another",
-		"Put a ReplicaPrimary resource below its data (docs/tasks/replica-cluster.md), then run "+
+		"Join the clusters and give it a clusterList (docs/tasks/sites.md), then run "+
 			"holdfast group unfreeze")
 	noPreference = warning("No site is preferred in a split, because no site has a Preference",
 		"The site with the best preference won the fencing race", "Set preferredFencing: site and preferredSite")

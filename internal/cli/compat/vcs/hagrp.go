@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
-const haGlobal = "Holdfast has no global clusters; holdfast replica --help shows how a service moves between sites"
+const haGlobal = "use holdfast group switch GROUP --to-site CLUSTER, or holdfast site run CLUSTER COMMAND"
 
 func hagrp() tool.Command {
 	k := haGroupKind

@@ -1,0 +1,171 @@
+package sitecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/node/sitenet"
+)
+
+const addressHelp = "HOST or HOST:PORT at which other sites reach each node"
+
+// joining is one run of holdfast site join.
+type joining struct {
+	*kit.App
+	c                     *kit.Client
+	addresses, diskGroups []string
+}
+
+func joinCommand(a *kit.App) *cobra.Command {
+	j, file := &joining{App: a}, ""
+	c := a.WithOutput(&cobra.Command{
+		Use: "join [--token-file FILE]", Short: "Make two clusters trust each other", Args: kit.Args(0, 0),
+		Long: `Make two clusters trust each other. Without a token the command prints one. Give that to
+the same command in the other cluster. A token works once, for an hour; keep it secret.
+
+Each site must reach all nodes of the other on TCP port 7951. Root at one site is an
+administrator of the other. With --disk-group, the token also pairs that disk group for
+replicas; it needs the same name at both sites.`,
+		Example: `  holdfast site join --disk-group data > token
+  holdfast site join --token-file token`,
+	})
+	c.Flags().StringSliceVar(&j.addresses, "address", nil, addressHelp+" (default: the addresses of the links)")
+	c.Flags().StringSliceVar(&j.diskGroups, "disk-group", nil, "a disk group that the new token pairs too")
+	c.Flags().StringVar(&file, "token-file", "", "file with the other site's token, - for standard input")
+	c.RunE = a.WithClient(func(ctx context.Context, client *kit.Client, _ []string) error {
+		j.c = client
+		if !c.Flags().Changed("token-file") {
+			return j.invite(ctx)
+		}
+		if len(j.diskGroups) > 0 {
+			return kit.Usage("the token names its disk groups: leave out --disk-group").Hint(c)
+		}
+		token, err := a.ReadToken(file)
+		if err != nil {
+			return kit.Usage("the token can't be read: %v", err)
+		}
+		return j.join(ctx, strings.ToValidUTF8(string(token), "?"))
+	})
+	return c
+}
+
+// replicaSite is what a disk group calls itself: the cluster's name, and its hosts with the replicas' own port.
+func (j *joining) replicaSite(cluster string) *v1.SiteIdentity {
+	site := &v1.SiteIdentity{Name: cluster}
+	for _, address := range j.addresses {
+		endpoint := sitenet.Endpoint(address)
+		site.Addresses = append(site.Addresses, strings.Trim(endpoint[:strings.LastIndex(endpoint, ":")], "[]"))
+	}
+	return site
+}
+
+func (j *joining) invite(ctx context.Context) error {
+	if err := sitenet.CheckAddresses(j.addresses); err != nil {
+		return kit.Usage("%v", err)
+	}
+	cluster, err := kit.Call(ctx, j.c, j.c.Cluster.Show, &v1.ShowClusterRequest{})
+	if err != nil {
+		return err
+	}
+	q := &v1.InviteClusterRequest{Addresses: j.addresses, ReplicaTokens: map[string]string{}}
+	for _, group := range j.diskGroups {
+		v, err := j.DialVolumes()
+		if err != nil {
+			return err
+		}
+		invite := &v1.InviteSiteRequest{Group: group, Site: j.replicaSite(cluster.GetCluster().GetName())}
+		m, err := kit.Call(ctx, v.Client, v.Sites.Invite, invite)
+		if err != nil {
+			return err
+		}
+		q.ReplicaTokens[group] = m.GetToken()
+	}
+	m, err := kit.Call(ctx, j.c, j.c.Global.Invite, q)
+	if err != nil {
+		return err
+	}
+	return j.Show("cluster-token/1", m, func(w io.Writer) {
+		fmt.Fprintln(w, m.GetToken())
+		fmt.Fprintf(j.Err, "site %s at %s; the token works once, until %s\n"+
+			"in the other cluster: holdfast site join --token-file FILE\n",
+			m.GetSite().GetName(), kit.Few(m.GetSite().GetAddresses(), 4), kit.Clock(m.GetExpiresMs()))
+	})
+}
+
+func (j *joining) join(ctx context.Context, text string) error {
+	m, err := kit.Call(ctx, j.c, j.c.Global.Join, &v1.JoinClusterRequest{Token: text, Addresses: j.addresses})
+	if err != nil {
+		return err
+	}
+	token, err := sitenet.ParseToken(text)
+	if err != nil {
+		return err
+	}
+	other := m.GetRemote().GetName()
+	lines := []string{fmt.Sprintf("%s has joined %s", m.GetLocal().GetName(), other)}
+	for _, group := range slices.Sorted(maps.Keys(token.GetReplicaTokens())) {
+		q := &v1.PairSiteRequest{
+			Group: group, Site: j.replicaSite(m.GetLocal().GetName()), Token: token.GetReplicaTokens()[group],
+		}
+		if err := j.pair(ctx, q); err != nil {
+			f := kit.FailureOf(err)
+			f.Message = fmt.Sprintf("%s, but disk group %s is not paired: %s", lines[0], group, f.Message)
+			return f.Then("repair that, and repeat this command with the same token")
+		}
+		lines = append(lines, fmt.Sprintf("disk group %s is paired with %s", group, other))
+	}
+	return j.Show("cluster-join/1", m, func(w io.Writer) { fmt.Fprintln(w, strings.Join(lines, "\n")) })
+}
+
+func (j *joining) pair(ctx context.Context, q *v1.PairSiteRequest) error {
+	v, err := j.DialVolumes()
+	if err == nil {
+		_, err = kit.Call(ctx, v.Client, v.Sites.Pair, q)
+	}
+	return err
+}
+
+func setCommand(a *kit.App) *cobra.Command {
+	q := &v1.SetClusterAddressesRequest{}
+	c := a.WithOutput(&cobra.Command{
+		Use: "set [SITE] --address HOST,...", Short: "Change the addresses of a site", Args: kit.Args(0, 1),
+		ValidArgsFunction: completeSite(a),
+		Long: `Change the addresses of this site, which tells the others. With --address "" it goes back
+to those of its links. Name another site if that can no longer be reached at its old ones.`,
+	})
+	c.Flags().StringSliceVar(&q.Addresses, "address", nil, addressHelp)
+	c.RunE = a.WithClient(func(ctx context.Context, client *kit.Client, args []string) error {
+		if !c.Flags().Changed("address") {
+			return kit.Usage("nothing to change: give --address").Hint(c)
+		}
+		q.Name = kit.ArgAt(args, 0)
+		if _, err := kit.Call(ctx, client, client.Global.SetAddresses, q); err != nil {
+			return err
+		}
+		return a.Did(q.Name, "the addresses are changed")
+	})
+	return c
+}
+
+func removeCommand(a *kit.App) *cobra.Command {
+	return a.WithOutput(&cobra.Command{
+		Use: "remove SITE", Short: "End the trust in another site", Args: kit.Args(1, 1),
+		ValidArgsFunction: completeSite(a),
+		Long: `End the trust in another site. Take it off all cluster lists first. The command changes only
+this cluster, and no replica.`,
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
+			if _, err := kit.Call(ctx, c, c.Global.Remove, &v1.RemoveClusterRequest{Name: args[0]}); err != nil {
+				return err
+			}
+			return a.Did(args[0], "site "+args[0]+" is removed")
+		}),
+	})
+}

@@ -1,0 +1,176 @@
+package sitecmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+)
+
+// Switch moves a group to another site. It asks the site that has the ticket.
+func Switch(ctx context.Context, a *kit.App, q *v1.SwitchSiteRequest, w *kit.Waiting) error {
+	c, err := a.Dial()
+	if err != nil {
+		return err
+	}
+	global, err := kit.Call(ctx, c, c.Global.List, &v1.ListGlobalRequest{})
+	if err != nil {
+		return err
+	}
+	if holder := otherHolder(global, q.GetGroup()); holder != "" {
+		a.Site = holder
+		if c, err = a.Dial(); err != nil {
+			return err
+		}
+	}
+	m, err := kit.Call(ctx, c, c.Global.Switch, q)
+	if err != nil {
+		return err
+	}
+	if q.GetDryRun() {
+		return a.Did(q.GetGroup(), fmt.Sprintf("%s would move to site %s", q.GetGroup(), q.GetSite()))
+	}
+	return a.Finish(ctx, c, m.GetOperation(), w, "")
+}
+
+// otherHolder is the site that has a group's ticket, if that is another one and answers.
+func otherHolder(global *v1.ListGlobalResponse, group string) string {
+	for _, g := range global.GetGroups() {
+		for _, site := range global.GetSites() {
+			if g.GetName() == group && site.GetName() == g.GetHolder() && !site.GetLocal() && site.GetConnected() {
+				return site.GetName()
+			}
+		}
+	}
+	return ""
+}
+
+// takeover is one run of holdfast site takeover.
+type takeover struct {
+	*kit.App
+	c     *kit.Client
+	group string
+	// replicas are those of the group whose Primary is another site.
+	replicas []*v1.TakeoverReplicaRequest
+}
+
+func takeoverCommand(a *kit.App) *cobra.Command {
+	force, dry, waiting := false, false, &kit.Waiting{}
+	c := a.WithOutput(&cobra.Command{
+		Use: "takeover GROUP [--force]", Short: "Start a global group here after its site is lost", Args: kit.Args(1, 1),
+		ValidArgsFunction: a.Complete(kit.GroupNames),
+		Long: `Start a global group here after its site is lost. The command first says what is at risk,
+and what is lost. With --force this site then takes the group's ticket and its replicas,
+and brings the group online. You can repeat it after a failure.
+
+A site that is only cut off goes on serving until it hears of the takeover.`,
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
+			t := &takeover{App: a, c: c, group: args[0]}
+			risky, err := t.showRisks(ctx)
+			if err != nil {
+				return err
+			}
+			next := "holdfast group online " + t.group + " starts it, and needs no takeover"
+			if risky {
+				next = "if you accept that: holdfast site takeover " + t.group + " --force"
+			}
+			switch {
+			case dry:
+				return a.Did(t.group, "nothing was changed; "+next)
+			case !force:
+				return &kit.Failure{Code: errcode.Conflict, Message: "nothing was changed", Next: next}
+			}
+			return t.carryOut(ctx, waiting)
+		}),
+	})
+	c.Flags().BoolVar(&force, "force", false, "accept the risks, and take over")
+	c.Flags().BoolVar(&dry, "dry-run", false, "only check, and say what is at risk")
+	waiting.Flags(c)
+	return c
+}
+
+// showRisks changes nothing, and fails if any step would be refused.
+func (t *takeover) showRisks(ctx context.Context) (risky bool, _ error) {
+	m, err := kit.Call(ctx, t.c, t.c.Global.Takeover, &v1.TakeoverGroupRequest{Group: t.group, DryRun: true})
+	if err != nil {
+		return false, err
+	}
+	if m.GetRisk() != "" {
+		fmt.Fprintln(t.Err, m.GetRisk())
+	}
+	group, err := kit.Call(ctx, t.c, t.c.Groups.Show, &v1.ShowGroupRequest{Group: t.group})
+	if err != nil {
+		return false, err
+	}
+	for _, r := range group.GetConfiguration().GetResources() {
+		if r.GetType() != "ReplicaPrimary" {
+			continue
+		}
+		if err := t.showLoss(ctx, r.GetAttributes()["DiskGroup"], r.GetAttributes()["Replica"]); err != nil {
+			return false, err
+		}
+	}
+	return m.GetRisk() != "" || len(t.replicas) > 0, nil
+}
+
+func (t *takeover) showLoss(ctx context.Context, diskGroup, replica string) error {
+	v, err := t.DialVolumes()
+	if err != nil {
+		return err
+	}
+	shown, err := kit.Call(ctx, v.Client, v.Replicas.Show, &v1.ShowReplicaRequest{Group: diskGroup, Replica: replica})
+	if err != nil || !needsTakeover(shown.GetReplica()) {
+		return err
+	}
+	q := &v1.TakeoverReplicaRequest{Group: diskGroup, Replica: replica, DryRun: true}
+	m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Takeover, q)
+	if err != nil {
+		return err
+	}
+	q.DryRun = false
+	t.replicas = append(t.replicas, q)
+	fmt.Fprintf(t.Err, "Replica %s/%s becomes the Primary here", diskGroup, m.GetReplica().GetName())
+	if last := m.GetLastWrite(); last != nil {
+		fmt.Fprint(t.Err, ", with the writes up to ", last.AsTime().Local().Format(time.DateTime))
+	}
+	fmt.Fprintln(t.Err, ".")
+	for _, note := range m.GetNotes() {
+		fmt.Fprintln(t.Err, " ", note)
+	}
+	return nil
+}
+
+// needsTakeover: a Primary that answers hands its role over when the group starts, and nothing is lost.
+func needsTakeover(r *v1.ReplicaInfo) bool {
+	for _, member := range r.GetMembers() {
+		if member.GetSite() == r.GetPrimary() && member.GetConnected() {
+			return false
+		}
+	}
+	return r.GetRole() != "primary"
+}
+
+func (t *takeover) carryOut(ctx context.Context, waiting *kit.Waiting) error {
+	if _, err := kit.Call(ctx, t.c, t.c.Global.Takeover, &v1.TakeoverGroupRequest{Group: t.group}); err != nil {
+		return err
+	}
+	for _, q := range t.replicas {
+		v, err := t.DialVolumes()
+		if err != nil {
+			return err
+		}
+		if _, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Takeover, q); err != nil {
+			return err
+		}
+	}
+	m, err := kit.Call(ctx, t.c, t.c.Groups.Online, &v1.OnlineGroupRequest{Group: t.group})
+	if err != nil {
+		return err
+	}
+	return t.Finish(ctx, t.c, m.GetOperation(), waiting, "")
+}
