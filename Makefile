@@ -15,6 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
+.PHONY: demo-sites sim-sites
 .PHONY: sim-tickets test-fs-many console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
@@ -37,6 +38,9 @@ demo-day2: build ## a database works while its volume is snapshotted, relaid, mo
 
 demo-replica: build ## two sites; the link fails, the log overflows, a site loses its power and comes back
 	./bin/holdfast lab demo-replica
+
+demo-sites: build ## a database moves to another cluster; that site is lost, a person takes over, and it returns
+	./bin/holdfast lab demo-sites
 
 demo-guest: build ## a virtual machine moves while a client reads, and its target and its node die; then a container
 	./bin/holdfast lab demo-guest
@@ -151,6 +155,9 @@ sim-snapshots: ## SEEDS=N seeds of snapshots from SEED on, or from a fresh one: 
 
 sim-fs: ## SEEDS=N seeds of a cluster file system from SEED on, or from a fresh one
 	$(GO) test ./internal/dev/sim/files -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
+
+sim-sites: ## SEEDS=N storms over two and three clusters with a global group
+	$(GO) test ./internal/node/sites -timeout 0 -seeds $(SEEDS)
 
 sim-tickets: ## SEEDS=N seeds of tickets from SEED on, or from a fresh one; then a broken variant of each rule
 	$(GO) test ./internal/cluster/ticket -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)

@@ -52,7 +52,7 @@ on loopback addresses.`,
 	root.PersistentFlags().StringVar(&c.dir, "dir", "", "directory of the lab (default "+DefaultDir("NAME")+")")
 	root.AddCommand(c.up(), c.status(), c.down(), c.kill(), c.start(), c.cut(), c.heal(), c.pause(), c.resume(),
 		c.exec(), c.env(), c.logs(), c.demo(), c.demoFS(), c.demoWeb(), c.demoVolume(),
-		c.demoDay2(), c.demoReplica(), c.bench(), c.drill())
+		c.demoDay2(), c.demoReplica(), c.demoSites(), c.bench(), c.drill())
 	root.AddCommand(c.demoContainer(), c.demoGuest())
 	root.AddCommand(c.console()...)
 	root.AddCommand(

@@ -42,6 +42,7 @@ var manual = []struct {
 	{"split", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/split-disk-group"}},
 	{"replica", Options{Sample: "volumes"},
 		[]string{"tasks/replicate", "tasks/replica-messages", "tasks/replica-repair", "tasks/replica-roles"}},
+	{"sites", Options{Nodes: 4, Clusters: []string{"east", "west"}, Sample: "volumes"}, []string{"tasks/sites"}},
 }
 
 // TestManual follows the manual as a reader would. Each command must succeed and print the lines shown below it.
@@ -126,7 +127,13 @@ func newReader(t *testing.T, o Options) *reader {
 		}
 		r.must(r.Down())
 	})
-	r.await(settled(r.Nodes()))
+	r.await(func(s *v1.StatusResponse) string {
+		var nodes []string // of that node's cluster
+		for _, n := range s.Nodes {
+			nodes = append(nodes, n.Name)
+		}
+		return settled(nodes)(s)
+	})
 	return r
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -26,6 +27,8 @@ type siteLab struct {
 	databaseLab
 	// active has the database.
 	active, standby siteCluster
+	// global: the clusters have joined, and the database's group has a ticket.
+	global bool
 }
 
 // A siteCluster is one of the clusters.
@@ -34,29 +37,33 @@ type siteCluster struct{ *databaseLab }
 func (s siteCluster) name() string { return s.lab.cluster }
 
 // bringSites makes the lab and starts the client.
-func bringSites(ctx context.Context, w io.Writer, o Options, database string) (l *siteLab, err error) {
+func bringSites(ctx context.Context, w io.Writer, o Options, database string) (*siteLab, error) {
+	l := &siteLab{databaseLab: databaseLab{stage: stage{w: w}}}
+	return l, l.bring(ctx, o, database)
+}
+
+func (l *siteLab) bring(ctx context.Context, o Options, database string) error {
 	o.Nodes, o.Clusters, o.Arbiters, o.Sample = 4, []string{"east", "west"}, 1, "volumes"
-	l = &siteLab{databaseLab: databaseLab{stage: stage{w: w}}}
 	self, err := os.Executable()
 	if err != nil {
-		return l, err
+		return err
 	}
 	if l.db, err = findDatabase(database, self); err != nil {
-		return l, err
+		return err
 	}
 	if old, err := Open(o.Name, o.Dir); err == nil {
-		return l, refused("lab %s is up already: holdfast lab down --name %[1]s removes it", old.Name())
+		return refused("lab %s is up already: holdfast lab down --name %[1]s removes it", old.Name())
 	}
 	l.say("== Two sites of two nodes each: east (n1, n2) and west (n3, n4)")
 	if l.lab, err = Bring(ctx, o); err != nil {
-		return l, err
+		return err
 	}
 	l.divide()
 	if err := l.create(ctx); err != nil {
-		return l, fmt.Errorf("%w; holdfast lab down --name %s removes what has been made", err, l.lab.Name())
+		return fmt.Errorf("%w; holdfast lab down --name %s removes what has been made", err, l.lab.Name())
 	}
 	l.client = l.lab.startLedger(l.db, l.address())
-	return l, l.commits(ctx)
+	return l.commits(ctx)
 }
 
 func (l *siteLab) divide() {
@@ -95,35 +102,45 @@ func (l *siteLab) create(ctx context.Context) error {
 			"--log-size", fmt.Sprintf("%dM", siteLog), "--link-timeout", "3s"),
 		l.synchronous,
 		l.heading("The same two groups in both clusters"),
-		east.run("dg", "deport", "data"), east.applyGroups, west.run("dg", "deport", "data"), west.applyGroups,
-		l.synchronous, east.run("group", "online", databaseGroup),
+		east.run("dg", "deport", "data"), l.applyGroups(east), west.run("dg", "deport", "data"), l.applyGroups(west),
+		l.synchronous, l.agreed, east.run("group", "online", databaseGroup),
 	)
 }
 
 func (l *siteLab) pair(ctx context.Context) error {
 	east, west := l.active, l.standby
-	fmt.Fprintf(l.w, "\n%s$ holdfast replica pair data --name east >token\n", east.lab.Nodes()[0])
-	cmd, err := east.lab.cli(ctx, east.lab.Nodes()[0], "replica", "pair", "data", "--name", east.name())
+	file := filepath.Join(l.lab.Dir(), "token")
+	invite := []string{"replica", "pair", "data", "--name", east.name()}
+	accept := []string{"replica", "pair", "data", "--name", west.name(), "--token-file", file}
+	if l.global {
+		invite, accept = []string{"site", "join", "--disk-group", "data"}, []string{"site", "join", "--token-file", file}
+	}
+	fmt.Fprintf(l.w, "\n%s$ holdfast %s >token\n", east.lab.Nodes()[0], strings.Join(invite, " "))
+	cmd, err := east.lab.cli(ctx, east.lab.Nodes()[0], invite...)
 	if err != nil {
 		return err
 	}
 	token, err := cmd.Output()
 	if err != nil {
-		return fmt.Errorf("holdfast replica pair: %w", err)
+		return fmt.Errorf("holdfast %s: %w", strings.Join(invite, " "), err)
 	}
-	file := filepath.Join(l.lab.Dir(), "token")
 	if err := os.WriteFile(file, token, 0o600); err != nil {
 		return err
 	}
-	return west.run("replica", "pair", "data", "--name", west.name(), "--token-file", file)(ctx)
+	return west.run(accept...)(ctx)
 }
 
-func (s siteCluster) applyGroups(ctx context.Context) error {
-	file, err := s.groupFile("replica.yaml")
-	if err != nil {
-		return err
+func (l *siteLab) applyGroups(s siteCluster) func(context.Context) error {
+	return func(ctx context.Context) error {
+		file, err := s.groupFile("replica.yaml")
+		if err == nil && l.global {
+			err = makeGlobal(file)
+		}
+		if err != nil {
+			return err
+		}
+		return steps(ctx, s.run("apply", "-f", file), s.online(replicationGroup))
 	}
-	return steps(ctx, s.run("apply", "-f", file), s.online(replicationGroup))
 }
 
 // node is the first of the site that runs.

@@ -1,0 +1,88 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// The demo as make demo-sites runs it. Its lab then meets what the demo does not show.
+func TestSitesDemo(t *testing.T) {
+	name := testName(t)
+	defer func() {
+		if l, err := Open(name, ""); err == nil {
+			for i := 0; t.Failed() && i < len(l.Nodes()); i++ {
+				t.Logf("%s:\n%s", l.Nodes()[i], runLab(t, name, "logs", l.Nodes()[i], "-n", "60"))
+			}
+			_ = l.Down()
+		}
+	}()
+	out := runLab(t, name, "demo-sites", "--dir", filepath.Join(t.TempDir(), "lab"))
+	for _, want := range []string{"at site west", "may still run at west", "both sites have the same bytes"} {
+		if !strings.Contains(out, want) {
+			t.Fatalf("the demo does not say %q:\n%s", want, out)
+		}
+	}
+	l := resumeSites(t, name)
+	east, west := l.active, l.standby
+	try := func(what string, all ...func(context.Context) error) {
+		t.Helper()
+		if err := within(t.Context(), faultLimit, what, func(ctx context.Context) error {
+			return steps(ctx, all...)
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	refused := func(s siteCluster, saying string, args ...string) {
+		t.Helper()
+		if err := s.run(args...)(t.Context()); err == nil || !strings.Contains(err.Error(), saying) {
+			t.Fatalf("%v at %s is not refused with %q: %v", args, s.name(), saying, err)
+		}
+	}
+	refused(west, "site east has its ticket", "group", "online", databaseGroup)
+	refused(west, "the ticket answers", "site", "takeover", databaseGroup, "--force")
+	refused(east, "site east has its ticket", "site", "run", "west", "resource", "online", "role", "--node", "n3")
+	refused(east, "on its clusterList", "site", "remove", "west")
+	refused(east, "both clusters are called east", "site", "join", "--token-file", filepath.Join(l.lab.Dir(), "token"))
+
+	// With this list, east would start the database at its next boot.
+	file := filepath.Join(l.lab.Dir(), "east-replica.yaml")
+	text, err := os.ReadFile(file)
+	if err == nil {
+		text = []byte(strings.Replace(string(text), "clusterList:", "autoStartList: [n1, n2]\nclusterList:", 1))
+		err = os.WriteFile(file, text, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	try("a takeover at west", east.run("apply", "-f", file), l.commits, l.synchronous, l.powerOff, west.alone,
+		l.forceTicket)
+	try("east's return without a link", func(context.Context) error {
+		err := l.lab.change(func() error { // Split needs both sides to run
+			return errors.Join(l.lab.deafen("n3", east.lab.Nodes(), nil), l.lab.deafen("n4", east.lab.Nodes(), nil))
+		})
+		return errors.Join(err, l.lab.StartAll())
+	}, east.online(replicationGroup), east.alone, func(ctx context.Context) error {
+		_, err := east.lab.AwaitStatus(ctx, func(st *v1.StatusResponse) string {
+			if st.GetGlobalGroups()[0].GetSites()[0].GetActive() {
+				return "UNSAFE: east starts the database with its old data"
+			}
+			if !strings.Contains(st.GetVerdict(), "needs the vote of site west") {
+				return st.GetVerdict()
+			}
+			return ""
+		})
+		return err
+	})
+	refused(east, "needs the vote of site west", "group", "online", databaseGroup)
+	try("the way back", l.heal, l.synchronous, east.settled, l.ready, l.moveTo(east, west))
+	l.client.stop()
+	if _, err := l.client.check(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,139 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+func (c *commandLine) demoSites() *cobra.Command {
+	var database string
+	cmd := &cobra.Command{
+		Use:   "demo-sites",
+		Short: "Show a global group that moves between two clusters, and survives the loss of one; leaves the lab",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if os.Geteuid() != 0 {
+				return errSitesNeedRoot
+			}
+			ctx, stop := interruptible(cmd)
+			defer stop()
+			return showSites(ctx, cmd.OutOrStdout(), c.options(cmd), database)
+		},
+	}
+	databaseFlag(cmd, &database)
+	return cmd
+}
+
+func showSites(ctx context.Context, w io.Writer, o Options, database string) error {
+	o.Progress = indented(w)
+	l := &siteLab{databaseLab: databaseLab{stage: stage{w: w}}, global: true}
+	defer l.close()
+	if err := l.bring(ctx, o, database); err != nil {
+		return err
+	}
+	east, west := l.active, l.standby
+	err := steps(ctx,
+		l.heading("A client commits one row after the other, and remembers what was acknowledged"),
+		l.ready, east.run("status"), east.run("site", "ready"),
+		l.heading("A planned move: one command, at either site"), l.moveTo(west, west), l.ready,
+		l.heading("West loses its power. East waits for a person"), l.synchronous, l.powerOff, east.alone,
+		east.run("site", "list"),
+		l.heading("The person takes over"), l.forceTicket,
+		l.heading("West returns. It asks before it starts anything, and catches up"), l.powerOn, l.ready,
+		west.run("site", "list"),
+	)
+	commits := 0
+	if err == nil {
+		commits, err = l.verify(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; the lab is left as it is: holdfast lab down --name %s", err, l.lab.Name())
+	}
+	l.say("The database has all %d commits that were acknowledged, and both sites have the same bytes.", commits)
+	l.say("== It is yours now. Try")
+	move := "exec n1 -- " + l.lab.rec.Binary + " group switch database --to-site west"
+	for _, tip := range []string{move, "down"} {
+		fmt.Fprintf(w, "  %s lab --name %s %s\n", l.lab.rec.Binary, l.lab.Name(), tip)
+	}
+	return nil
+}
+
+// makeGlobal gives the database's group in a file its cluster list.
+func makeGlobal(file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	const name = "\nname: " + databaseGroup + "\n"
+	return os.WriteFile(file, []byte(strings.Replace(string(text), name, name+"clusterList: [east, west]\n", 1)), 0o644)
+}
+
+// awaitGlobal waits until this site sees the database's group as wanted at all sites.
+func (s siteCluster) awaitGlobal(ctx context.Context, objection func(*v1.GroupAtSite) string) error {
+	_, err := s.lab.AwaitStatus(ctx, func(st *v1.StatusResponse) string {
+		if len(st.GetGlobalGroups()) == 0 || !st.GetSource().GetQuorum() {
+			return s.name() + " knows no global group"
+		}
+		for _, at := range st.GetGlobalGroups()[0].GetSites() {
+			if why := objection(at); why != "" {
+				return at.GetSite() + ": " + why
+			}
+		}
+		return ""
+	})
+	return err
+}
+
+// ready waits until each site sees that the group could move.
+func (l *siteLab) ready(ctx context.Context) error {
+	for _, s := range []siteCluster{l.active, l.standby} {
+		if err := s.awaitGlobal(ctx, (*v1.GroupAtSite).GetUnready); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// agreed waits until the group can start, if it is global.
+func (l *siteLab) agreed(ctx context.Context) error {
+	if !l.global {
+		return nil
+	}
+	return l.ready(ctx)
+}
+
+// alone waits until this site has lost the other one.
+func (s siteCluster) alone(ctx context.Context) error {
+	_, err := s.lab.AwaitStatus(ctx, func(st *v1.StatusResponse) string {
+		silent := func(site *v1.GlobalSite) bool { return !site.GetConnected() }
+		if st.GetSource().GetQuorum() && slices.ContainsFunc(st.GetSites(), silent) {
+			return ""
+		}
+		return s.name() + " still counts the other site as connected"
+	})
+	if err != nil {
+		return err
+	}
+	return s.disconnected(ctx)
+}
+
+// moveTo is a step that gives a site the command to move the group.
+func (l *siteLab) moveTo(target, asked siteCluster) func(context.Context) error {
+	return func(ctx context.Context) error {
+		l.active, l.standby = l.standby, l.active
+		return steps(ctx, asked.run("group", "switch", databaseGroup, "--to-site", target.name()), l.commits)
+	}
+}
+
+func (l *siteLab) forceTicket(ctx context.Context) error {
+	l.active, l.standby = l.standby, l.active
+	return steps(ctx, l.active.run("site", "takeover", databaseGroup, "--force"), l.commits)
+}
