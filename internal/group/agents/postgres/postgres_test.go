@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -126,6 +127,47 @@ func TestPostgreSQL(t *testing.T) {
 	if !host.Missing(d.a["DataDir"] + "/postmaster.pid") {
 		t.Fatal("it was not shut down")
 	}
+}
+
+// A server that somebody has just stopped by hand may still be there. The start waits for its end, and starts another.
+func TestPostgreSQLStartsAfterOneThatIsEnding(t *testing.T) {
+	r, dir := agenttest.Alone(t, families...)
+	if r == nil {
+		return
+	}
+	d := newDatabase(t, r, dir, "app", 5432)
+	d.a["SocketDir"] = dir + "/pg"
+	d.init()
+	d.program("pg_ctl", "start", "-D", d.a["DataDir"], "-l", dir+"/pg/log", "-o", "-F -k "+d.a["SocketDir"])
+	psql := filepath.Join(filepath.Dir(agenttest.Must(locatePostgres(d.a))), "psql")
+	session := agenttest.CommandAs(t, "postgres", psql, "-h", d.a["SocketDir"])
+	input := agenttest.Must(session.StdinPipe())
+	if err := session.Start(); err != nil {
+		t.Fatal(err)
+	}
+	agenttest.Until(t, "the session is open", func() bool {
+		return d.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'psql'") == "2"
+	})
+	d.program("pg_ctl", "stop", "-D", d.a["DataDir"], "--mode=smart", "--no-wait") // it waits for the session
+	logged := func(words string) func() bool {
+		return func() bool { return strings.Contains(string(agenttest.Must(os.ReadFile(dir+"/pg/log"))), words) }
+	}
+	agenttest.Until(t, "the server is ending", logged("smart shutdown"))
+
+	started := make(chan agent.Result, 1)
+	go func() {
+		started <- r.Call(agent.Call{Resource: d.name, Type: "PostgreSQL", Entry: agent.Online, Attributes: d.a,
+			Timeout: 50 * time.Second})
+	}()
+	agenttest.Until(t, "the agent has asked it", logged("the database system is shutting down"))
+	if err := errors.Join(input.Close(), session.Wait()); err != nil {
+		t.Fatal(err)
+	}
+	if res := <-started; res.Err != "" {
+		t.Fatal(res.Err)
+	}
+	d.sql("SELECT 1")
+	d.copy(agent.Offline)
 }
 
 func TestPostgreSQLReplication(t *testing.T) {

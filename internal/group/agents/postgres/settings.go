@@ -78,11 +78,10 @@ func (p postgres) startOptions(ctx context.Context) (limits, others []string, er
 
 // online starts a standby.
 func (p postgres) online(ctx context.Context) error {
-	procs, err := p.Running()
-	if err != nil {
+	if runs, err := p.AwaitRunning(ctx); runs || err != nil {
 		return err
 	}
-	if len(procs) > 0 || p.version() == 0 {
+	if p.version() == 0 {
 		return p.Served.Online(ctx)
 	}
 	if p.unfinished() {

@@ -239,12 +239,8 @@ func (s Served) verified(ctx context.Context) error {
 
 // Online returns when the daemon answers, so that what requires it can rely on it.
 func (s Served) Online(ctx context.Context) error {
-	procs, err := s.Running()
-	switch {
-	case err != nil:
+	if runs, err := s.AwaitRunning(ctx); runs || err != nil {
 		return err
-	case len(procs) > 0:
-		return s.awaitAnswer(ctx)
 	}
 	if err := s.verified(ctx); err != nil {
 		return err
@@ -258,11 +254,25 @@ func (s Served) Online(ctx context.Context) error {
 	if err := s.Begin(ctx); err != nil {
 		return err
 	}
-	err = s.awaitAnswer(ctx)
+	err := s.awaitAnswer(ctx)
 	if err == nil || s.server.complaint == nil {
 		return err
 	}
 	return s.withComplaints(err, marks.since())
+}
+
+// AwaitRunning waits for the answer of a daemon that runs already. It returns false if there is none, or if it was
+// ending: "pg_ctl stop" and its like return before the process has gone.
+func (s Served) AwaitRunning(ctx context.Context) (runs bool, err error) {
+	procs, err := s.Running()
+	if err != nil || len(procs) == 0 {
+		return false, err
+	}
+	err = s.awaitAnswer(ctx)
+	if err != nil && !slices.ContainsFunc(procs, host.Process.Alive) {
+		return false, nil
+	}
+	return true, err
 }
 
 func (s Served) awaitAnswer(ctx context.Context) error {
