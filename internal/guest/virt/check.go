@@ -179,7 +179,7 @@ func (d *Domain) Check(ctx context.Context) []error {
 	_, err = d.l.ConnectGetDomainCapabilities(libvirt.OptString{def.Emulator}, libvirt.OptString{def.OS.Arch},
 		libvirt.OptString{def.OS.Machine}, libvirt.OptString{def.Type}, 0)
 	errs := []error{qemu.CheckRoom(def.Memory << 10), err,
-		checkFile(def.Kernel), checkFile(def.Initrd), checkFile(def.Loader)}
+		checkBootFile(def.Kernel), checkBootFile(def.Initrd), checkBootFile(def.Loader)}
 	for _, disk := range def.Disks {
 		errs = append(errs, d.checkDisk(ctx, disk))
 	}
@@ -188,6 +188,13 @@ func (d *Domain) Check(ctx context.Context) []error {
 	}
 	errs = slices.Concat(errs, def.hostDevices.check(), def.checkOutputs())
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+}
+
+func checkBootFile(path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return fmt.Errorf("%s is a directory on this node, and the domain needs a file", path)
+	}
+	return checkFile(path)
 }
 
 func checkFile(path string) error {

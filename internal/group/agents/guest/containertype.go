@@ -208,25 +208,47 @@ func drillInside(container agent.Pending, a map[string]string, d *host.Findings)
 	d.OK("its programs were looked for in %s", box["RootFS"])
 }
 
-// drillCommand looks for a program in a container's root. It finds out nothing about one that comes with a
-// mount, from the PATH, or through an absolute link.
+// drillCommand looks for a program in a container's root, and follows links as the container would. It finds out
+// nothing about one that comes with a mount or from the PATH.
 func drillCommand(what, program, dir string, config oci.Config, d *host.Findings) {
-	for _, m := range config.Mounts {
-		if strings.HasPrefix(program+"/", strings.TrimSuffix(m.Destination, "/")+"/") {
-			return
-		}
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil || !filepath.IsAbs(program) {
+	if _, err := os.Stat(dir); err != nil || !filepath.IsAbs(program) || comesWithMount(program, dir, config) {
 		return
 	}
-	defer root.Close()
-	switch info, err := root.Lstat("." + program); {
+	file := filepath.Join(dir, program)
+	switch info, err := oci.Stat(dir, program); {
 	case errors.Is(err, os.ErrNotExist):
-		d.Missing("%s: there is no %s", what, filepath.Join(dir, program))
-	case err == nil && info.Mode()&0o111 == 0:
-		d.Missing("%s: %s is not executable", what, filepath.Join(dir, program))
-	case err == nil && host.MountedNoexec(dir):
-		d.Missing("%s: %s is on a file system that is mounted with noexec", what, filepath.Join(dir, program))
+		d.Missing("%s: there is no %s", what, file)
+	case err != nil:
+		d.Missing("%s: %s can't be reached: %v", what, file, errors.Unwrap(err))
+	case !info.Mode().IsRegular() || info.Mode()&0o111 == 0:
+		d.Missing("%s: %s is not executable", what, file)
+	case host.MountedNoexec(dir):
+		d.Missing("%s: %s is on a file system that is mounted with noexec", what, file)
 	}
+}
+
+// comesWithMount says whether a path in a container's root lies in one of its mounts, or links lead there.
+func comesWithMount(path, dir string, config oci.Config) bool {
+	const mostLinks = 40 // as in Linux
+	walked, rest := "/", strings.Split(path, "/")
+	for links := 0; len(rest) > 0 && links < mostLinks; {
+		next := filepath.Join(walked, rest[0])
+		rest = rest[1:]
+		for _, m := range config.Mounts {
+			if next == filepath.Clean(m.Destination) {
+				return true
+			}
+		}
+		target, err := os.Readlink(filepath.Join(dir, next))
+		if err != nil {
+			walked = next
+			continue
+		}
+		links++
+		rest = append(strings.Split(target, "/"), rest...)
+		if filepath.IsAbs(target) {
+			walked = "/"
+		}
+	}
+	return false
 }

@@ -25,8 +25,22 @@ func TestDrillInsideOfAContainer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	box := agent.Pending{Name: "box", Type: containerType, Attributes: map[string]string{"RootFS": root}}
-	for program, want := range map[string]string{"/server": "", "/text": "is not executable", "/none": "there is no"} {
+	// The host has /bin/sh, and the root does not.
+	for link, target := range map[string]string{
+		"current": "/server", "dangling": "/bin/sh", "to-text": "text", "loop": "loop", "app": "/opt/v2",
+	} {
+		if err := os.Symlink(target, filepath.Join(root, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	box := agent.Pending{Name: "box", Type: containerType, Attributes: map[string]string{
+		"RootFS": root, "Command": "/server", "Mounts": t.TempDir() + ":/opt",
+	}}
+	for program, want := range map[string]string{
+		"/server": "", "/text": "is not executable", "/none": "there is no", "/": "is not executable",
+		"/current": "", "/dangling": "there is no", "/to-text": "is not executable", "/loop": "can't be reached",
+		"/opt/server": "", "/app/server": "",
+	} {
 		d := &host.Findings{Pending: []agent.Pending{box}}
 		drillInside(box, map[string]string{"PathName": program}, d)
 		if got := strings.Join(d.Bad, "; "); !strings.Contains(got, want) || want == "" && got != "" {

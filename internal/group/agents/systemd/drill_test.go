@@ -138,6 +138,8 @@ func TestDrillKnowsWhatKeepsAUnitFromStarting(t *testing.T) {
 		"on-mount":      {when("AssertPathIsMountPoint=/no/db"), ""},
 		"variables":     {with("EnvironmentFiles", []envFile{{"/var/lib/no/env", false}}), "no /var/lib/no/env"},
 		"directory":     {with("WorkingDirectory", "/var/lib/no"), "WorkingDirectory: there is no /var/lib/no"},
+		"home":          {with("WorkingDirectory", "~"), ""},
+		"homeless":      {&fakeUnit{own: set{"WorkingDirectory": "~", "User": "nobody"}}, "there is no /nonexistent"},
 		"root":          {with("RootDirectory", "/no/root"), "RootDirectory: there is no /no/root"},
 		"credential":    {with("LoadCredential", []pair{{"key", "/no/key"}}), "LoadCredential: there is no /no/key"},
 		"writable":      {with("ReadWritePaths", []string{"-/no/a", "/no/db/b", "/no/c"}), "there is no /no/c"},

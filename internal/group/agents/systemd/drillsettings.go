@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -100,6 +101,9 @@ func (x *drilled) settings(ctx context.Context) {
 	}
 	// A leading "!" says that the directory may be missing. Even the first command starts in it.
 	dir := word(own, "WorkingDirectory")
+	if dir == "~" {
+		dir = x.home()
+	}
 	if filepath.IsAbs(dir) && !x.madeBySystemd(dir) && x.boundBy(dir) == "" && x.needs("WorkingDirectory", dir) {
 		x.Directory(x.of+"WorkingDirectory", dir)
 	}
@@ -116,6 +120,20 @@ func (x *drilled) settings(ctx context.Context) {
 		x.earlier = append(x.earlier, c)
 	}
 	x.sandboxPaths()
+}
+
+// home is the home directory of the unit's user; empty if this node does not tell.
+func (x *drilled) home() string {
+	name := cmp.Or(word(x.state.own, "User"), "root")
+	account, err := user.Lookup(name)
+	if err != nil {
+		account, err = user.LookupId(name)
+	}
+	if err != nil {
+		x.Unchecked("the home directory of %s", name)
+		return ""
+	}
+	return account.HomeDir
 }
 
 func (x *drilled) invocation(c command, env []string) host.Invocation {
