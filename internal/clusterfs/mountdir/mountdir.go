@@ -99,6 +99,9 @@ const (
 	Lost = "lost"
 )
 
+// OnSecondary is why a server can't start on a volume that another site changes.
+const OnSecondary = "the volume is read-only, as at a replica's Secondary; see holdfast replica status"
+
 // BothDead is why a mount has ended whose kernel side nobody has any more.
 const BothDead = Keeper + " and " + Client + " have both died"
 

@@ -142,7 +142,7 @@ func (s *serverDaemon) tryStart(ctx context.Context) (*v1.MountedFS, *xfs.Disk, 
 	attaching := time.Since(began)
 	// XFS and the clients' caches rely on a volume that nobody else changes.
 	if xfs.IsReadOnly(device) && s.volume.snapshot(ctx) == nil {
-		return nil, nil, errors.New("the volume is read-only, as at a replica's Secondary; see holdfast replica status")
+		return nil, nil, errors.New(mountdir.OnSecondary)
 	}
 	if s.mayHaveCrashed() && !s.replayed && !xfs.IsReadOnly(device) {
 		s.replayLog(device)

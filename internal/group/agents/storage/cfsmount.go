@@ -260,8 +260,32 @@ func coveredBy(own mounts.Mount) string {
 	return ""
 }
 
-// offline ends the mount without losing a write.
+// offline ends the mount without losing a write, unless another site has taken the volume over. Then no server here
+// can take the writes any more, and waiting for one would only keep the mount until the time is up.
 func (m cfsMount) offline(ctx context.Context, kill bool, termWait time.Duration) error {
+	orderly, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	deposed := errors.New(mountdir.OnSecondary)
+	go func() {
+		for host.Rest(orderly, 250*time.Millisecond) {
+			if !kill || m.record(orderly).GetTrouble() != mountdir.OnSecondary {
+				continue
+			}
+			giveUp(deposed)
+			if device, known := m.kernelDevice(); known {
+				_ = fuse.Abort(device) // the unmount waits in the kernel
+			}
+		}
+	}()
+	err := m.stopInOrder(orderly, kill, termWait)
+	if err == nil || context.Cause(orderly) != deposed {
+		return err
+	}
+	m.Host.Log.Warn("a mount ends without a sync", "volume", m.volume, "because", deposed)
+	return m.clean(ctx)
+}
+
+func (m cfsMount) stopInOrder(ctx context.Context, kill bool, termWait time.Duration) error {
 	m.spare = m.daemons()
 	if _, err := m.unmountAll(ctx, kill, termWait); err != nil {
 		return err
