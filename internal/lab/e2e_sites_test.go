@@ -80,7 +80,7 @@ func TestSitesDemo(t *testing.T) {
 		return err
 	})
 	refused(east, "needs the vote of site west", "group", "online", databaseGroup)
-	try("the way back", l.heal, l.synchronous, east.settled, l.ready, l.moveTo(east, west))
+	try("the way back", l.heal, l.synchronous, east.settled, east.dropBranches, l.ready, l.moveTo(east, west))
 	l.client.stop()
 	if _, err := l.client.check(t.Context()); err != nil {
 		t.Fatal(err)

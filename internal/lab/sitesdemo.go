@@ -47,7 +47,8 @@ func showSites(ctx context.Context, w io.Writer, o Options, database string) err
 		l.heading("West loses its power. East waits for a person"), l.synchronous, l.powerOff, east.alone,
 		east.run("site", "list"),
 		l.heading("The person takes over"), l.forceTicket,
-		l.heading("West returns. It asks before it starts anything, and catches up"), l.powerOn, l.ready,
+		l.heading("West returns. It asks before it starts anything, and catches up"), l.powerOn,
+		west.dropBranches, l.ready, // a write may have been under way when the power failed
 		west.run("site", "list"),
 	)
 	commits := 0
