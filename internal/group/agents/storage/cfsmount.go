@@ -271,6 +271,7 @@ func (m cfsMount) offline(ctx context.Context, kill bool, termWait time.Duration
 			if !kill || m.record(orderly).GetTrouble() != mountdir.OnSecondary {
 				continue
 			}
+			m.Host.Log.Warn("a mount ends without a sync", "volume", m.volume, "because", deposed)
 			giveUp(deposed)
 			if device, known := m.kernelDevice(); known {
 				_ = fuse.Abort(device) // the unmount waits in the kernel
@@ -281,7 +282,6 @@ func (m cfsMount) offline(ctx context.Context, kill bool, termWait time.Duration
 	if err == nil || context.Cause(orderly) != deposed {
 		return err
 	}
-	m.Host.Log.Warn("a mount ends without a sync", "volume", m.volume, "because", deposed)
 	return m.clean(ctx)
 }
 
