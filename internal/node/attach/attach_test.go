@@ -246,8 +246,11 @@ func (n *node) stop() {
 			}
 		}
 	}
-	if used := Sweep(slog.New(slog.NewTextHandler(io.Discard, nil))); len(used) > 0 {
-		n.t.Errorf("still in use: %q", used)
+	// The sweep covers the whole machine, where an interrupted run of other tests may have left a mount.
+	for _, used := range Sweep(quietLog()) {
+		if strings.Contains(used, n.dir+"/") {
+			n.t.Errorf("still in use: %s", used)
+		}
 	}
 }
 
