@@ -79,6 +79,9 @@ func ReadSuperblock(device string) (s Superblock, _ error) {
 	if err != nil {
 		return s, err
 	}
+	if len(head) == 0 { // as a volume's device reads before it is connected
+		return s, fmt.Errorf("%s is not ready: it has no size", device)
+	}
 	sb := head[min(superblockAt, len(head)):]
 	if len(sb) < superblockSize || binary.BigEndian.Uint32(sb) != magic ||
 		binary.BigEndian.Uint32(sb[4:]) != superblockType {

@@ -32,7 +32,7 @@ var gfs2Steps = []struct {
 	{"mounts outlive clusterd, and leave and return", leaveAndReturn},
 	{"a lazy unmount is a fault, and ends its users", unmountLazily},
 	{"an unmount ends a program that waits for a flock", unmountWithWaiter},
-	{"an unmount thaws, and a read-only mount is refused", unmountFrozen},
+	{"an unmount thaws or waits, and a read-only mount is refused", unmountFrozen},
 	{"writers outlive vold, iod, a move of the master and a snapshot", disturbVolume},
 	{"both lose their power", killBoth},
 	{"n2 loses its power", killNode},
@@ -172,11 +172,18 @@ func unmountWithWaiter(n1, n2 *directed) {
 }
 
 func unmountFrozen(n1, n2 *directed) {
-	for _, d := range []*directed{n1, n2} {
-		d.run("fsfreeze --freeze " + onSAN)
-		d.run("holdfast fs unmount "+sanDisk+" --nodes "+d.name, "unmounted")
-		d.refuses("holdfast fs mount "+sanDisk+" --options ro --nodes "+d.name, "can't replay the journal")
-		d.run("holdfast fs mount " + sanDisk)
+	n2.run("fsfreeze --freeze " + onSAN)
+	n2.run("holdfast fs unmount "+sanDisk+" --nodes n2", "unmounted")
+	n2.refuses("holdfast fs mount "+sanDisk+" --options ro --nodes n2", "can't replay the journal")
+	n2.run("holdfast fs mount " + sanDisk)
+	for _, freezer := range []*directed{n1, n2} { // n1's kernel does not tell who it is
+		freezer.run("fsfreeze --freeze " + onSAN)
+		n1.await("grep 'FS Frozen: *1' /sys/fs/gfs2/*/status")
+		n1.run("holdfast fs unmount " + sanDisk + " --nodes n1 >/dev/console 2>&1 &")
+		n1.await("holdfast group list | grep stopping")
+		freezer.run("fsfreeze --unfreeze " + onSAN)
+		n1.await("! holdfast group list | grep stopping && ! grep " + onSAN + " /proc/mounts")
+		n1.run("holdfast fs mount " + sanDisk)
 	}
 	n2.run("mount -o remount,ro " + onSAN)
 	n1.await("holdfast status", "mount -o remount,rw "+onSAN)

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,8 +89,18 @@ type gfs2Mount struct {
 func gfs2MountOf(p host.Place, a map[string]string) gfs2Mount {
 	m := gfs2Mount{clusterMountOf(p, gfs2.Type, a), gfs2.DirOf(p.Host.RunDir)}
 	m.options, _ = parseMountOptions(a["MountOpt"]) // the configuration was checked
-	m.unmount = func(ctx context.Context, point string) error { return m.call(ctx, "unmount", point) }
+	m.unmount = m.unmountWhenThawed
 	return m
+}
+
+// unmountWhenThawed waits for a freeze to end. The kernel would keep a frozen GFS2, with no path to thaw it through.
+func (m gfs2Mount) unmountWhenThawed(ctx context.Context, point string) error {
+	for mounts.StaysFrozen(point) {
+		if !host.Rest(ctx, 250*time.Millisecond) {
+			return errors.New("it is frozen: run fsfreeze --unfreeze on the node that has frozen it")
+		}
+	}
+	return m.call(ctx, "unmount", point)
 }
 
 func runGFS2Mount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
@@ -102,7 +113,7 @@ func runGFS2Mount(ctx context.Context, h *host.Host, c agent.Call) agent.Result 
 
 func drillGFS2Mount(_ context.Context, a map[string]string, d *host.Findings) {
 	m := gfs2MountOf(d.Host.Place(d.Key), a)
-	if err := m.checkPermission(); err != nil {
+	if err := cmp.Or(m.checkPermission(), refuseLinks(m.point)); err != nil {
 		d.Fails("%v", err)
 		return
 	}
