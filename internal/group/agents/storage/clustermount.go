@@ -99,8 +99,8 @@ func (m clusterMount) checkPoint(f mountFinding) error {
 	if len(f.stack) > 0 {
 		return fmt.Errorf("%s is mounted at %s", f.stack[len(f.stack)-1].Source, m.point)
 	}
-	if real, err := filepath.EvalSymlinks(m.point); err == nil && real != m.point {
-		return fmt.Errorf("%s leads to %s: mount it there", m.point, real)
+	if err := refuseLinks(m.point); err != nil {
+		return err
 	}
 	dir, err := os.Open(m.point)
 	if errors.Is(err, os.ErrNotExist) {

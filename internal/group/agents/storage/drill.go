@@ -16,7 +16,9 @@ import (
 
 func drillMount(_ context.Context, a map[string]string, d *host.Findings) {
 	point, fstype := a["MountPoint"], a["FSType"]
-	if a["CreateMountPoint"] == "true" {
+	if err := refuseLinks(point); err != nil {
+		d.Fails("MountPoint: %v", err)
+	} else if a["CreateMountPoint"] == "true" {
 		if _, err := os.Stat(point); errors.Is(err, fs.ErrNotExist) {
 			d.OK("%s will be made", point)
 		} else {

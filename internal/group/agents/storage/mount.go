@@ -34,7 +34,7 @@ var mountKind = host.Kind{
 			"after an error.",
 		Attributes: []*v1.Attribute{
 			{Name: "MountPoint", Kind: attr.Path, Required: true,
-				Description: "Directory to mount it at. Nothing else may be mounted there."},
+				Description: "Directory to mount it at, without symbolic links. Nothing else may be mounted there."},
 			{Name: "BlockDevice", Kind: attr.Text, Required: true,
 				Description: "What is mounted: /dev/vg/data, UUID=…, LABEL=…, server:/export, a directory with " +
 					"FSType bind, any name with FSType tmpfs."},
@@ -474,6 +474,9 @@ func (m fileSystem) online(ctx context.Context) error {
 
 // ready checks what a file system is to be mounted at, and what is to be mounted.
 func (m fileSystem) ready(f mountFinding) error {
+	if err := refuseLinks(m.point); err != nil {
+		return err
+	}
 	st, err := os.Stat(m.point)
 	if errors.Is(err, fs.ErrNotExist) && m.a["CreateMountPoint"] == "true" {
 		if err := os.MkdirAll(m.point, 0o755); err != nil {

@@ -451,6 +451,30 @@ func TestOfflineUnmountsBindMounts(t *testing.T) {
 	}
 }
 
+func TestMountPointBehindALink(t *testing.T) {
+	if !agenttest.WithMounts(t) {
+		return
+	}
+	r := newRig(t, "sessions")
+	dir, target := t.TempDir(), t.TempDir()
+	if err := errors.Join(os.Symlink(target, dir+"/link"), os.Symlink("gone", dir+"/dangling")); err != nil {
+		t.Fatal(err)
+	}
+	for point, instead := range map[string]string{
+		dir + "/link": target, dir + "/link/new": target + "/new", dir + "/dangling": dir + "/gone",
+	} {
+		a := map[string]string{"MountPoint": point, "BlockDevice": "x", "FSType": "tmpfs", "CreateMountPoint": "true"}
+		r.WantErr(agent.Call{Type: "Mount", Entry: agent.Online, Attributes: a}, "set MountPoint to "+instead+" on")
+		if left := at(agenttest.Must(mounts.Read(mounts.Own)), instead); len(left) > 0 {
+			t.Errorf("%s has left %+v", point, left)
+		}
+		drill := &host.Findings{}
+		if drillMount(t.Context(), a, drill); len(drill.Bad) != 1 {
+			t.Errorf("the drill of %s misses %q", point, drill.Bad)
+		}
+	}
+}
+
 func TestBindMount(t *testing.T) {
 	if !agenttest.WithMounts(t) {
 		return

@@ -17,10 +17,19 @@ func TestDrillOfUnits(t *testing.T) {
 		"web.service": {program: agenttest.Script(t)}, "own.service": {restart: "always"},
 		"bare.service": {program: none}, "lone.timer": {related: map[string][]string{"Triggers": {"none.service"}}},
 		"kept.service": {more: map[string]any{"RefuseManualStop": true}},
+		"idle.service": {more: map[string]any{"StopWhenUnneeded": true}},
+		"off.service":  {load: "masked"},
+		"off.target":   {related: map[string][]string{"Wants": {"off.service", "none.service"}}},
+		"some.target":  {related: map[string][]string{"Wants": {"off.service", "web.service"}}},
 	})).Host
 	type attributes = map[string]string
 	agenttest.WantDrills(t, h, map[string]agenttest.DrillCase{
-		"a unit": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "web"}, Bad: ""},
+		"a unit that nothing needs": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "idle"},
+			Bad: "has StopWhenUnneeded=yes"},
+		"a target that starts nothing": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "off.target"},
+			Bad: "off.target would start nothing: off.service is masked"},
+		"a target that starts something": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "some.target"}},
+		"a unit":                         {Kind: "SystemdUnit", Attributes: attributes{"Unit": "web"}, Bad: ""},
 		"no unit": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "none"},
 			Bad: "there is no unit none.service"},
 		"a unit that restarts": {Kind: "SystemdUnit", Attributes: attributes{"Unit": "own"}, Bad: "has Restart=always"},

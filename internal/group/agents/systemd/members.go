@@ -97,6 +97,32 @@ func (m member) startsByItself() string {
 	return ""
 }
 
+// startsSomething fails for a target that wants only units that are masked or missing. It would be active all the same,
+// and nothing marks those units as its members.
+func (u unit) startsSomething(ctx context.Context, s unitState) (lacking error) {
+	if filepath.Ext(u.name) != ".target" {
+		return nil
+	}
+	for _, name := range slices.Sorted(slices.Values(s.related("Wants", "Requires", "BindsTo"))) {
+		wanted := unit{h: u.h, key: u.key, name: name}
+		path, err := wanted.load(ctx)
+		if err != nil {
+			return err
+		}
+		state, err := wanted.look(ctx, path, false)
+		if err != nil {
+			return err
+		}
+		load := word(state.unit, "LoadState")
+		if load != "loaded" {
+			lacking = fmt.Errorf("%s would start nothing: %w", u.name, wanted.notLoaded(load))
+		} else if filepath.Ext(name) != ".target" || slices.Contains(s.related("ConsistsOf", "BoundBy"), name) {
+			return nil // other targets, such as network-online.target, only come before it
+		}
+	}
+	return lacking
+}
+
 // membersFit says why a member can't be left to the cluster.
 func (u unit) membersFit(ctx context.Context) error {
 	members, err := u.members(ctx)

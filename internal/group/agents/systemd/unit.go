@@ -34,13 +34,15 @@ var systemdUnitKind = host.Kind{
 	},
 	Notes: "It is online while systemd calls it active or reloading. While systemd starts or stops it, or has a job " +
 		"for it, nothing is concluded. " +
-		"The agent refuses to start five kinds of units. An enabled unit would start at boot: run systemctl disable " +
+		"The agent refuses to start some units. An enabled unit would start at boot: run systemctl disable " +
 		"UNIT. With Restart= other than no, systemd would restart it after the node's lease has ended: set " +
 		"Restart=no in a drop-in, and the cluster restarts it within RestartLimit. A socket, path or timer unit " +
 		"could activate it, if that is enabled, is active or would outlive it: disable that, or make it a resource " +
 		"of the same group. Each node's monitor reports such a unit with the event resource.unguarded. A unit with " +
 		"Type=oneshot is never active without RemainAfterExit=yes. " +
 		"With RefuseManualStart= or RefuseManualStop=, systemd would refuse the cluster's orders. " +
+		"With StopWhenUnneeded=, it would stop the unit at once. " +
+		"A target would be active although all that it wants is masked or missing. " +
 		"A target or oneshot service includes the services that it starts and that have PartOf= or BindsTo= on it: " +
 		"the cluster monitors, stops and fences them with it, and refuses one that is enabled or has Restart=. " +
 		"It does not guard other units that the unit starts: make them resources of the group. " +
@@ -334,9 +336,16 @@ func (u unit) fit(ctx context.Context, s unitState) error {
 				u.name, setting)
 		}
 	}
+	if err := u.startsSomething(ctx, s); err != nil {
+		return err
+	}
 	stays, _ := s.own["RemainAfterExit"].Value().(bool)
+	unneededStops, _ := s.unit["StopWhenUnneeded"].Value().(bool)
 	restart := word(s.own, "Restart")
 	switch {
+	case unneededStops && len(s.related("WantedBy", "RequiredBy", "RequisiteOf", "BoundBy", "UpheldBy")) == 0:
+		return fmt.Errorf("%s has StopWhenUnneeded=yes, so systemd would stop it at once: set it to no in a drop-in",
+			u.name)
 	case word(s.own, "Type") == "oneshot" && !stays:
 		return fmt.Errorf("%s is oneshot and does not remain after exit, so it is never active: set "+
 			"RemainAfterExit=yes", u.name)
