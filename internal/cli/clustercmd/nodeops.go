@@ -193,6 +193,9 @@ and it is started nowhere else, until the node is started again.`,
 			if err := a.Finish(ctx, c, m.GetOperation(), w, gone); err != nil || w.No {
 				return err
 			}
+			if gone != "" {
+				awaitGuardsEnd(c.Address)
+			}
 			if detach {
 				return checkDetached(ctx, c.Address, n)
 			}

@@ -31,6 +31,8 @@ import (
 const (
 	// SocketName of guard's socket in the run directory.
 	SocketName = "guard.sock"
+	// GuardLockName is locked by guard as long as it runs.
+	GuardLockName = "guard.lock"
 	// LockName is locked (flock) by clusterd as long as it runs: guard starts no second one.
 	LockName = "clusterd.lock"
 

@@ -77,7 +77,7 @@ func Run(ctx context.Context, o Options) error {
 	if err := os.MkdirAll(o.RunDir, 0o700); err != nil {
 		return fmt.Errorf("guardd: run directory: %w", err)
 	}
-	lock, err := supervise.Lock(filepath.Join(o.RunDir, "guard.lock")) // D6
+	lock, err := supervise.Lock(filepath.Join(o.RunDir, guardclient.GuardLockName)) // D6
 	if err != nil {
 		return fmt.Errorf("guardd: %w", err)
 	}
