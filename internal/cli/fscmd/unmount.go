@@ -17,6 +17,7 @@ func unmount(a *kit.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "unmount FS", Aliases: []string{"umount"}, Short: "Unmount a file system until you mount it again",
 		Long: `Unmount a file system until you mount it again. All writes become durable first.
+If another site has taken the volume over, they can't, and the command warns of that.
 The command ends the programs that still use it. It refuses while groups that depend on it are online.`,
 		Args: kit.Args(1, 1),
 	}
@@ -30,7 +31,14 @@ The command ends the programs that still use it. It refuses while groups that de
 		if len(only) > 0 {
 			where = strings.Join(only, ", ")
 		}
+		before, err := r.unsyncedEvents(ctx, &v1.ListEventsRequest{Limit: 1})
+		if err != nil {
+			return err
+		}
 		if err := r.unmount(ctx, only); err != nil {
+			return err
+		}
+		if err := r.warnOfUnsynced(ctx, before); err != nil {
 			return err
 		}
 		if err := r.find(ctx, r.fs.GetVolume()); err != nil {
@@ -41,6 +49,29 @@ The command ends the programs that still use it. It refuses while groups that de
 		}
 		return r.Did(r.fs.GetVolume(), fmt.Sprintf("%s is unmounted on %s", r.fs.GetVolume(), where))
 	})
+}
+
+func (r run) unsyncedEvents(ctx context.Context, q *v1.ListEventsRequest) ([]*v1.Event, error) {
+	q.Codes = []string{"fs.unsynced"}
+	answer, err := kit.Call(ctx, r.cluster, r.cluster.Events.List, q)
+	return answer.GetEvents(), err
+}
+
+// warnOfUnsynced names the nodes that have dropped writes since the earlier events.
+func (r run) warnOfUnsynced(ctx context.Context, earlier []*v1.Event) error {
+	since := &v1.ListEventsRequest{}
+	for _, e := range earlier {
+		since.After = e.GetNumber()
+	}
+	events, err := r.unsyncedEvents(ctx, since)
+	for _, e := range events {
+		for _, m := range r.fs.GetMounts() {
+			if m.GetResource() == e.GetResource() && m.GetNode() == e.GetNode() {
+				fmt.Fprintln(r.Err, "warning: "+e.GetMessage())
+			}
+		}
+	}
+	return err
 }
 
 // unmount on the chosen nodes, or on none of them if the cluster would refuse one.

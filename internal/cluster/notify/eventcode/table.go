@@ -36,6 +36,8 @@ var Table = []Code{
 	{"fs.resigned", one(failure), "The server of a cluster file system has met an I/O error, and another takes over.",
 		"Check the volume with `holdfast volume show`, and the node's kernel log for XFS."},
 	{"fs.served", one(information), "A node has begun to serve a cluster file system.", ""},
+	{"fs.unsynced", one(warning), "A node unmounts a cluster file system whose volume another site has taken over.",
+		"Writes that no program had synced are lost. Check the files at the other site."},
 
 	{"group.admin-wait-cleared", one(information), "An administrator released a group or resource from admin wait.",
 		""},

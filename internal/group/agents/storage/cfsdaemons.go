@@ -41,6 +41,21 @@ func (m cfsMount) submit(ctx context.Context, q *v1.ChangeMountedFSRequest) erro
 	return m.Host.Cluster.Submit(ctx, &statepb.Command{Change: &statepb.Command_ChangeMounted{ChangeMounted: q}})
 }
 
+// reportUnsynced tells the cluster that this node drops the writes that no server can take any more.
+func (m cfsMount) reportUnsynced(ctx context.Context) {
+	event := &v1.Event{
+		Severity: v1.Severity_SEVERITY_WARNING, Code: "fs.unsynced", Node: m.Host.Node, Resource: m.Resource,
+		Message: fmt.Sprintf("%s unmounts %s without a sync, and drops writes that no program has synced: %s",
+			m.Host.Node, m.volume, mountdir.OnSecondary),
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	note := &statepb.Command_Note{Note: &statepb.Note{Events: []*v1.Event{event}}}
+	if err := m.Host.Cluster.Submit(ctx, &statepb.Command{Change: note}); err != nil {
+		m.Host.Log.Warn(event.Message, "error", err)
+	}
+}
+
 func (m cfsMount) beginSession(ctx context.Context) (uint64, error) {
 	err := m.submit(ctx, &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_MOUNT, Node: m.Host.Node})
 	if err != nil {

@@ -271,7 +271,7 @@ func (m cfsMount) offline(ctx context.Context, kill bool, termWait time.Duration
 			if !kill || m.record(orderly).GetTrouble() != mountdir.OnSecondary {
 				continue
 			}
-			m.Host.Log.Warn("a mount ends without a sync", "volume", m.volume, "because", deposed)
+			m.reportUnsynced(ctx)
 			giveUp(deposed)
 			if device, known := m.kernelDevice(); known {
 				_ = fuse.Abort(device) // the unmount waits in the kernel
