@@ -175,7 +175,7 @@ func (d *Draft) freeze() {
 
 // join gives cluster and nodes what the options say.
 func (d *Draft) join() {
-	cfg := d.Config
+	cfg, oldName := d.Config, d.Config.Cluster.Name
 	if base := d.Base.GetCluster(); base != nil {
 		cfg.Cluster.Name = base.GetName()
 		cfg.Cluster = overlay(base, cfg.Cluster)
@@ -184,6 +184,7 @@ func (d *Draft) join() {
 	if cfg.Cluster.Name = Name(cfg.Cluster.Name); cfg.Cluster.Name == "" {
 		cfg.Cluster.Name = "imported"
 	}
+	d.renameInClusterLists(oldName)
 	for _, name := range Keys(d.Addresses) {
 		if d.Node(name) == nil && !d.Lost {
 			d.Errors.Add(source.Pos{File: "--node"}, "the files have no node "+name,

@@ -31,6 +31,8 @@ type Options struct {
 	Subnets []netip.Prefix
 	// Frozen freezes all groups: the old cluster still runs them.
 	Frozen bool
+	// Sites are the clusters between which Pacemaker's tickets moved.
+	Sites []string
 	// KeepAgents keeps OCF agents that have a bundled equal.
 	KeepAgents bool
 	// Scripts is the directory, on all nodes, for the programs that the import writes. Empty: it writes none.

@@ -85,6 +85,7 @@ type importFlags struct {
 	reportFlags
 	out, root, scripts   string
 	base, nodes, subnets []string
+	sites                []string
 	frozen, keepAgents   bool
 }
 
@@ -110,6 +111,8 @@ func importCommand(a *kit.App) *cobra.Command {
 	})
 	fromPacemaker.Flags().BoolVar(&f.keepAgents, "keep-agents", false,
 		"keep the OCF agents IPaddr2 and Filesystem instead of the bundled types IP and Mount")
+	fromPacemaker.Flags().StringSliceVar(&f.sites, "sites", nil,
+		"the clusters between which tickets move, this one included; the same list at each")
 	return kit.Grouped(&cobra.Command{
 		Use: "import", Short: "Translate the configuration of another cluster product",
 		Long: `Translate the files of another cluster product into documents for apply, and report
@@ -167,6 +170,9 @@ func importOptions(ctx context.Context, a *kit.App, f *importFlags) (o foreign.O
 	}
 	o = foreign.Machine(ctx, f.root)
 	o.Frozen, o.KeepAgents, o.Addresses = f.frozen, f.keepAgents, map[string][]string{}
+	if o.Sites = f.sites; len(o.Sites) == 1 {
+		return o, kit.Usage("--sites %s: name two or more clusters, as in east,west", o.Sites[0])
+	}
 	if f.scripts != "" {
 		if o.Scripts, err = filepath.Abs(f.scripts); err != nil {
 			return o, err

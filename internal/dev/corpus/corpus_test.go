@@ -257,6 +257,7 @@ func TestCases(t *testing.T) {
 				}
 				return nil, fs.ErrNotExist
 			}}
+			d.MaybeScanArgs(t, "sites", &o.Sites)
 			if d.HasArg("scripts") {
 				o.Scripts = "/opt/packages"
 			}

@@ -255,14 +255,11 @@ func (im *importer) atLeastOne(first, then set) bool {
 }
 
 func (im *importer) tickets() {
+	var needs []ticketNeed
 	for _, e := range im.cfg.section("constraints").children {
 		switch e.name {
 		case "rsc_ticket":
-			for _, s := range im.sets(e, "role", "rsc", "rsc-role") {
-				for _, r := range s.members {
-					im.lost(e, r.inRole(s.word), r.id()+" needs ticket "+e.attrs["ticket"], ticket)
-				}
-			}
+			needs = append(needs, im.ticketNeeds(e)...)
 		case "rsc_location", "rsc_colocation", "rsc_order":
 			if len(e.all("lifetime")) > 0 {
 				im.Report.Add(e.at, constraint(e), "", lifetime)
@@ -273,4 +270,5 @@ func (im *importer) tickets() {
 				similar(e.name, []string{"rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket"}))
 		}
 	}
+	im.globalGroups(needs)
 }

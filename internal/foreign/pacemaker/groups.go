@@ -61,6 +61,9 @@ func (im *importer) group(u *unit, spread *int) {
 	if u.led != nil {
 		g.Name = foreign.Name(main.id() + "-leader")
 	}
+	if u.global {
+		g.ClusterList = slices.Clone(im.Sites)
+	}
 	u.group, im.Config.Groups = g, append(im.Config.Groups, g)
 	at := protoyaml.Object("group", g.Name)
 	im.From(at, main.at)

@@ -42,6 +42,8 @@ type unit struct {
 	banned []string
 	// checks are resources that stand for rules about the network.
 	checks []*v1.Resource
+	// global: it needs a ticket.
+	global bool
 	// held is why it is frozen.
 	held  string
 	group *v1.Group

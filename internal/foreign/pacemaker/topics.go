@@ -132,7 +132,13 @@ var (
 		"Regroup the resources, or drop a dependency that others imply"+unfreeze)
 	ticket = severe("Tickets are left out. The group is frozen: nothing keeps it from running at two sites",
 		"It ran only in the cluster to which booth or an administrator had granted the ticket",
-		"Join the clusters and give it a clusterList (docs/tasks/sites.md)"+unfreeze)
+		"Import again with --sites, and name all clusters")
+	sharedTicket = severe("This ticket is left out, because several groups or a promoted role need it. The group is "+
+		"frozen", "All that needed the ticket ran in the same cluster",
+		"Put the resources into one group with a clusterList (docs/tasks/sites.md)"+unfreeze)
+	ticketStays = warning("A site that is lost or cut off keeps the ticket, and loss-policy is left out",
+		"With booth, the ticket expired, its resources stopped, and another site got it",
+		"Remove booth's resources, and prepare for holdfast site takeover (docs/tasks/sites.md)")
 
 	staysOff = note("Holdfast switches a node off, leaves it off, and does so only for groups that share storage",
 		"Pacemaker rebooted every lost node", "Set action: reboot on the device, or takeover: power on groups")

@@ -78,6 +78,15 @@ func (e *exporter) attrs(m proto.Message, object string, except ...string) (attr
 
 func scalar(name, word string) cf.Attr { return cf.Attr{Name: name, Value: cf.Scalar(word)} }
 
+// numbered gives each name its place as its priority.
+func numbered(attribute string, names []string) cf.Attr {
+	list := cf.Attr{Name: attribute, Value: cf.Value{Braces: true}}
+	for i, name := range names {
+		list.Items = append(list.Items, cf.Item{Word: name, To: strconv.Itoa(i), Pair: true})
+	}
+	return list
+}
+
 func (e *exporter) cluster() {
 	cl := e.cfg.GetCluster()
 	// Timers and links belong to LLT, which has files of its own.
@@ -122,13 +131,11 @@ func (e *exporter) cluster() {
 func (e *exporter) group(g *v1.Group) {
 	object := "group " + g.GetName()
 	out := &cf.Group{Object: cf.Object{Kind: "group", Name: g.GetName()}}
-	list := cf.Attr{Name: "SystemList", Value: cf.Value{Braces: true}}
-	for i, n := range g.GetSystemList() {
-		list.Items = append(list.Items, cf.Item{Word: n, To: strconv.Itoa(i), Pair: true})
-	}
+	list := numbered("SystemList", g.GetSystemList())
 	out.Attrs = append([]cf.Attr{list}, e.attrs(g, object, "systemList", "resources", "dependsOn", "hybrid",
 		"disabledNodes", "frozenReason", "preOnlineVeto", "triggerArguments", "triggerPath", "externalStateChange",
-		"sysDownPolicy")...)
+		"sysDownPolicy", "clusterList", "clusterFailOverPolicy")...)
+	out.Attrs = append(out.Attrs, e.globalAttrs(g)...)
 	out.Attrs = append(out.Attrs, e.groupExtras(g)...)
 	for _, d := range g.GetDependsOn() {
 		n := cf.Need{Child: d.GetGroup(),

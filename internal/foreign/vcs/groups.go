@@ -30,6 +30,9 @@ func (im *importer) group(in *cf.Group) {
 	if in.Broken || len(im.Errors) > before {
 		im.brokenGroup(g, at)
 	}
+	if len(g.ClusterList) == 0 {
+		g.ClusterFailOverPolicy = nil
+	}
 	im.triggers(in, g)
 	im.capacities(g)
 	var gone []string
@@ -59,14 +62,18 @@ func (im *importer) brokenGroup(g *v1.Group, at protoyaml.Path) {
 	}
 }
 
-// systemList orders systems by their numbers. One without a number follows the one before it.
-func (im *importer) systemList(a cf.Attr) (names []string) {
+func (im *importer) systemList(a cf.Attr) []string {
+	return im.byPriority(a, func(name string) bool { return im.system(a.At, name) })
+}
+
+// byPriority orders the wanted names of a list by their numbers. One without a number follows the one before it.
+func (im *importer) byPriority(a cf.Attr, wanted func(string) bool) (names []string) {
 	numbers, next := map[string]int64{}, int64(0)
 	for _, item := range a.Items {
 		if item.Pair {
 			next, _ = im.number(a, item.To)
 		}
-		if im.system(a.At, item.Word) {
+		if wanted(item.Word) {
 			names, numbers[item.Word] = append(names, item.Word), next
 		}
 		next++
@@ -105,8 +112,9 @@ func (im *importer) groupAttribute(g *v1.Group, a cf.Attr) {
 		a.Name = "PreOnlineTimeout"
 		im.set(g, object, a)
 	case "ClusterList":
-		im.Report.Add(a.At, object, shown(a), globalGroup)
-		im.Hold(g.Name, "it is a global group, which may run in another cluster")
+		im.clusterList(g, a)
+	case "ClusterFailOverPolicy":
+		im.clusterPolicy(g, a)
 	case "ExternalStateChange":
 		if len(a.Items) > 1 {
 			a.Value = cf.Scalar("Both")

@@ -89,6 +89,13 @@ var mappings = map[string]mapping{
 	"RVG": {to: "Replica", same: "DiskGroup RVG=Replica", idle: "StorageDG StorageRVG StorageHostIds SRL RLinks",
 		in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, replica) }, out: nothing},
 	"RVGPrimary": {to: "ReplicaPrimary", idle: "AutoResync BunkerSyncTimeOut", in: primaryIn, out: primaryOut},
+	// It was online on all nodes. A Replica resource is online only on the master, and the replica needs none.
+	"RVGShared": {dissolves: true, idle: "DiskGroup RVG",
+		in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, replica) }},
+	"RVGSharedPri": {to: "ReplicaPrimary", idle: "AutoResync VCSResLock", in: func(c *conversion) {
+		primaryIn(c)
+		c.out["Shared"] = "true"
+	}},
 
 	"LVMVolumeGroup": {to: "LVMVolumeGroup", same: "VolumeGroup", idle: "StartVolumes EnableLVMTagging", out: nothing},
 	"NFS": {to: "NFS", same: "Nproc", idle: "Protocol NFSv4Support NFSSecurity LockFileTimeout",

@@ -107,6 +107,8 @@ func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType
 	switch {
 	case o.Kind == "NFSRestart" && !recoversLocks(o):
 		lack = noLocks
+	case isConnector(o):
+		lack = connector
 	case o.Kind == "CFSMount" && mountsThePast(o):
 		lack = cfsCheckpoint
 	case known && m.to == "":

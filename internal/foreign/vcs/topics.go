@@ -26,8 +26,15 @@ var (
 	remoteCluster = warning("Links to other clusters are left out",
 		"The Global Cluster Option let clusters watch each other",
 		"Join the clusters with holdfast site join (docs/tasks/sites.md)")
-	globalGroup = severe("This global group is imported as a local one, and frozen: nothing keeps it from running "+
-		"in two clusters", "It ran in one cluster of ClusterList at a time, and could fail over to another",
+	connector = note("The wide-area connector is left out: each cluster's leader does its work",
+		"It connected the clusters of the Global Cluster Option", "Nothing to do")
+	noAutomaticTakeover = warning("The group moves by itself only while its site answers. After the loss of a site, "+
+		"a person decides", "With Auto, another cluster took the group over when its cluster had faulted",
+		"Prepare for holdfast site takeover (docs/tasks/sites.md)")
+	noRemoteClusters = warning("The other clusters of this list are not defined in the file",
+		"Holdfast knows them from holdfast site join", "Set up the Global Cluster Option, and add them with haclus -add")
+	notOnClusterList = severe("This cluster is not on the group's ClusterList. The group is imported as a local one, "+
+		"and frozen", "It ran in one cluster of ClusterList at a time, and could fail over to another",
 		"Join the clusters and give it a clusterList (docs/tasks/sites.md), then run "+
 			"holdfast group unfreeze")
 	noPreference = warning("No site is preferred in a split, because no site has a Preference",
@@ -126,7 +133,7 @@ var groupTopics = foreign.ByName(map[string]foreign.Topic{
 		"Lower offlineMonitorInterval of its resources"),
 	"ContainerInfo": severe("The group's container is left out", "Its resources ran in a zone or partition",
 		"Add a Container resource, and set Inside (docs/tasks/containers.md)"),
-	"Authority ClusterFailOverPolicy UserStrGlobal UserIntGlobal UserStrLocal UserIntLocal UserAssoc Tag " +
+	"Authority UserStrGlobal UserIntGlobal UserStrLocal UserIntLocal UserAssoc Tag " +
 		"PrintTree MeterWeight NumRetries VCSi3Info": noEffect,
 })
 
@@ -143,6 +150,8 @@ var resourceTopics = foreign.ByName(map[string]foreign.Topic{
 var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 	"CFSfsckd": note("The daemon of the cluster file system is left out", "It replayed the logs of CFS",
 		"Nothing to do"),
+	"RVGLogowner": note("The resource is left out: the disk group's master writes a replica's log",
+		"It chose the node that wrote the log of a shared RVG", "Nothing to do"),
 	"LVMLogicalVolume": note("The resource is left out: LVMVolumeGroup activates all volumes of its group",
 		"It activated one logical volume", "Nothing to do"),
 	"HostMonitor RestServer VRTSWebApp": note("This part of VCS is left out", "It served VCS itself",
@@ -162,7 +171,7 @@ var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 	"AWSIP AWSRoute53 EBSVol AzureIP AzureDNSZone AzureDisk AzureAuth GoogleIP GoogleDisk": severe("This cloud "+
 		"resource is left out, and its group is frozen", "The agent moved an address or a disk by the provider's API",
 		"Use the provider's OCF agent (holdfast type import-ocf). Then run holdfast group unfreeze"),
-	"VolumeSet DiskGroupSnap DiskReservation Disk SFCache RVGShared RVGSharedPri RVGLogowner RVGSnapshot CSSD " +
+	"VolumeSet DiskGroupSnap DiskReservation Disk SFCache RVGSnapshot CSSD " +
 		"PrivNIC MultiPrivNIC CRSResource": severe("This storage or RAC resource is left out, and its group is frozen",
 		"It managed a feature of InfoScale that has no agent here",
 		"See docs/reference/types.md for what there is. Then run holdfast group unfreeze"),
