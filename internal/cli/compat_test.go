@@ -104,6 +104,11 @@ var scenes = map[string]func(*statepb.State, *api.Local){
 		st.GroupStatus["web"].Nodes["n1"].Resources["web-server"] = &v1.ResourceStatus{
 			State: v1.ResourceState_RESOURCE_STATE_OFFLINE, Activity: v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE}
 	},
+	"web is global, and south has it": func(st *statepb.State, _ *api.Local) { apifake.Global(st, "web", "south") },
+	"web is global, and is here":      func(st *statepb.State, _ *api.Local) { apifake.Global(st, "web", "shop") },
+	"south is silent": func(st *statepb.State, _ *api.Local) {
+		st.Sites.Peers["south"].Connected = false
+	},
 	"arbiter": func(st *statepb.State, _ *api.Local) {
 		st.Witness = &statepb.Witness{Points: []*v1.CoordinationPoint{{Name: "qs", Kind: &v1.CoordinationPoint_Arbiter{
 			Arbiter: &v1.ArbiterPoint{Address: "192.0.2.9:7947"}}}}}

@@ -50,6 +50,17 @@ func TestSitesDemo(t *testing.T) {
 	refused(east, "on its clusterList", "site", "remove", "west")
 	refused(east, "both clusters are called east", "site", "join", "--token-file", filepath.Join(l.lab.Dir(), "token"))
 
+	says := func(s siteCluster, want string, args ...string) {
+		t.Helper()
+		out, err := s.lab.Output(t.Context(), s.node(), append([]string{l.lab.rec.Binary}, args...)...)
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Fatalf("%v at %s does not say %q: %v\n%s", args, s.name(), want, err, out)
+		}
+	}
+	try("a synchronous link", l.synchronous)
+	says(west, "at west, a takeover loses nothing that was flushed", "simulate", "--fail-site", "east")
+	says(west, "|ONLINE|", "hagrp", "-state", databaseGroup, "-clus", "east")
+
 	// With this list, east would start the database at its next boot.
 	file := filepath.Join(l.lab.Dir(), "east-replica.yaml")
 	text, err := os.ReadFile(file)

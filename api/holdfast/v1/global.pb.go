@@ -764,7 +764,9 @@ type SwitchSiteRequest struct {
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Site  string                 `protobuf:"bytes,2,opt,name=site,proto3" json:"site,omitempty"`
 	// Only check.
-	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// A node of that site. Empty: the site chooses.
+	Node          string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -820,6 +822,13 @@ func (x *SwitchSiteRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *SwitchSiteRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 type SwitchSiteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset for a dry run.
@@ -869,7 +878,9 @@ type TakeoverGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	// Only check.
-	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Refuse unless this node could start the group. Empty: any node.
+	Node          string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -916,6 +927,13 @@ func (x *TakeoverGroupRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *TakeoverGroupRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
 }
 
 type TakeoverGroupResponse struct {
@@ -1017,16 +1035,18 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x1aSetClusterAddressesRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x1d\n" +
-	"\x1bSetClusterAddressesResponse\"V\n" +
+	"\x1bSetClusterAddressesResponse\"j\n" +
 	"\x11SwitchSiteRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04site\x18\x02 \x01(\tR\x04site\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"J\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\"J\n" +
 	"\x12SwitchSiteResponse\x124\n" +
-	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"E\n" +
+	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"Y\n" +
 	"\x14TakeoverGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"+\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"+\n" +
 	"\x15TakeoverGroupResponse\x12\x12\n" +
 	"\x04risk\x18\x01 \x01(\tR\x04risk2\xcb\x04\n" +
 	"\rGlobalService\x12L\n" +

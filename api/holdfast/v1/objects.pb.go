@@ -3651,7 +3651,9 @@ type Operation struct {
 	// For GROUP_MIGRATE: most bytes per second. 0: as the resource says.
 	Bandwidth uint64 `protobuf:"varint,80,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
 	// For SITE_SWITCH, and for the offline and the online that belong to one: the other site.
-	Site          string `protobuf:"bytes,81,opt,name=site,proto3" json:"site,omitempty"`
+	Site string `protobuf:"bytes,81,opt,name=site,proto3" json:"site,omitempty"`
+	// For SITE_SWITCH: the node at the other site. Empty: that site chooses.
+	SiteNode      string `protobuf:"bytes,82,opt,name=site_node,json=siteNode,proto3" json:"site_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3801,6 +3803,13 @@ func (x *Operation) GetBandwidth() uint64 {
 func (x *Operation) GetSite() string {
 	if x != nil {
 		return x.Site
+	}
+	return ""
+}
+
+func (x *Operation) GetSiteNode() string {
+	if x != nil {
+		return x.SiteNode
 	}
 	return ""
 }
@@ -4241,7 +4250,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	" \x03(\tR\vwouldChange\"7\n" +
 	"\tRejection\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xe8\x03\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x85\x04\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.holdfast.v1.OperationKindR\x04kind\x12\x14\n" +
@@ -4261,7 +4270,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06detach\x18\x0e \x01(\bR\x06detach\x12\x14\n" +
 	"\x05force\x18\x0f \x01(\bR\x05force\x12\x1c\n" +
 	"\tbandwidth\x18P \x01(\x04R\tbandwidth\x12\x12\n" +
-	"\x04site\x18Q \x01(\tR\x04site\"\x9f\x02\n" +
+	"\x04site\x18Q \x01(\tR\x04site\x12\x1b\n" +
+	"\tsite_node\x18R \x01(\tR\bsiteNode\"\x9f\x02\n" +
 	"\x0eFenceOperation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +

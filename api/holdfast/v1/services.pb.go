@@ -10424,6 +10424,7 @@ type SimulateStep struct {
 	//	*SimulateStep_EndMaintenance
 	//	*SimulateStep_Load
 	//	*SimulateStep_Migrate
+	//	*SimulateStep_FailSite
 	Step          isSimulateStep_Step `protobuf_oneof:"step"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10619,6 +10620,15 @@ func (x *SimulateStep) GetMigrate() *GroupOnNodeName {
 	return nil
 }
 
+func (x *SimulateStep) GetFailSite() string {
+	if x != nil {
+		if x, ok := x.Step.(*SimulateStep_FailSite); ok {
+			return x.FailSite
+		}
+	}
+	return ""
+}
+
 type isSimulateStep_Step interface {
 	isSimulateStep_Step()
 }
@@ -10696,6 +10706,11 @@ type SimulateStep_Migrate struct {
 	Migrate *GroupOnNodeName `protobuf:"bytes,17,opt,name=migrate,proto3,oneof"`
 }
 
+type SimulateStep_FailSite struct {
+	// A cluster that this one has joined, this cluster, or the site of some of its nodes.
+	FailSite string `protobuf:"bytes,18,opt,name=fail_site,json=failSite,proto3,oneof"`
+}
+
 func (*SimulateStep_FailNodes) isSimulateStep_Step() {}
 
 func (*SimulateStep_Online) isSimulateStep_Step() {}
@@ -10729,6 +10744,8 @@ func (*SimulateStep_EndMaintenance) isSimulateStep_Step() {}
 func (*SimulateStep_Load) isSimulateStep_Step() {}
 
 func (*SimulateStep_Migrate) isSimulateStep_Step() {}
+
+func (*SimulateStep_FailSite) isSimulateStep_Step() {}
 
 type EnableName struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11180,7 +11197,9 @@ type SimulateResponse struct {
 	// Where each group is in the end.
 	Groups []*SimulatedGroup `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
 	// One sentence.
-	Verdict       string `protobuf:"bytes,4,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	Verdict string `protobuf:"bytes,4,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// What the loss of each cluster in a step fail_site means for the global groups that list it.
+	SiteLosses    []*SiteLoss `protobuf:"bytes,5,rep,name=site_losses,json=siteLosses,proto3" json:"site_losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11243,6 +11262,102 @@ func (x *SimulateResponse) GetVerdict() string {
 	return ""
 }
 
+func (x *SimulateResponse) GetSiteLosses() []*SiteLoss {
+	if x != nil {
+		return x.SiteLosses
+	}
+	return nil
+}
+
+// SiteLoss is what happens to a global group when one of its sites is lost.
+type SiteLoss struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Site  string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Group string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	// The lost site has its ticket, so it stops until a person takes it over.
+	Stops bool `protobuf:"varint,3,opt,name=stops,proto3" json:"stops,omitempty"`
+	// If it stops: the sites that are ready to take it over.
+	ReadySites []string `protobuf:"bytes,4,rep,name=ready_sites,json=readySites,proto3" json:"ready_sites,omitempty"`
+	// For people.
+	Outcome string `protobuf:"bytes,5,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// Its replicas, whose state says what a takeover loses. Each is DISKGROUP or DISKGROUP/REPLICA.
+	Replicas      []string `protobuf:"bytes,6,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteLoss) Reset() {
+	*x = SiteLoss{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteLoss) ProtoMessage() {}
+
+func (x *SiteLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteLoss.ProtoReflect.Descriptor instead.
+func (*SiteLoss) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
+}
+
+func (x *SiteLoss) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *SiteLoss) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *SiteLoss) GetStops() bool {
+	if x != nil {
+		return x.Stops
+	}
+	return false
+}
+
+func (x *SiteLoss) GetReadySites() []string {
+	if x != nil {
+		return x.ReadySites
+	}
+	return nil
+}
+
+func (x *SiteLoss) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *SiteLoss) GetReplicas() []string {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
 type SimulatedStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "n1 fails"
@@ -11258,7 +11373,7 @@ type SimulatedStep struct {
 
 func (x *SimulatedStep) Reset() {
 	*x = SimulatedStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11270,7 +11385,7 @@ func (x *SimulatedStep) String() string {
 func (*SimulatedStep) ProtoMessage() {}
 
 func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11283,7 +11398,7 @@ func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedStep.ProtoReflect.Descriptor instead.
 func (*SimulatedStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SimulatedStep) GetStep() string {
@@ -11330,7 +11445,7 @@ type SimulatedGroup struct {
 
 func (x *SimulatedGroup) Reset() {
 	*x = SimulatedGroup{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11342,7 +11457,7 @@ func (x *SimulatedGroup) String() string {
 func (*SimulatedGroup) ProtoMessage() {}
 
 func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11355,7 +11470,7 @@ func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedGroup.ProtoReflect.Descriptor instead.
 func (*SimulatedGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SimulatedGroup) GetGroup() string {
@@ -11403,7 +11518,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11415,7 +11530,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11428,7 +11543,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListOperationsRequest) GetAll() bool {
@@ -11449,7 +11564,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11461,7 +11576,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11474,7 +11589,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ListOperationsResponse) GetSource() *Source {
@@ -11500,7 +11615,7 @@ type GetOperationRequest struct {
 
 func (x *GetOperationRequest) Reset() {
 	*x = GetOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11512,7 +11627,7 @@ func (x *GetOperationRequest) String() string {
 func (*GetOperationRequest) ProtoMessage() {}
 
 func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11525,7 +11640,7 @@ func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationRequest.ProtoReflect.Descriptor instead.
 func (*GetOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *GetOperationRequest) GetId() uint64 {
@@ -11547,7 +11662,7 @@ type GetOperationResponse struct {
 
 func (x *GetOperationResponse) Reset() {
 	*x = GetOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11559,7 +11674,7 @@ func (x *GetOperationResponse) String() string {
 func (*GetOperationResponse) ProtoMessage() {}
 
 func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11572,7 +11687,7 @@ func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationResponse.ProtoReflect.Descriptor instead.
 func (*GetOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *GetOperationResponse) GetSource() *Source {
@@ -11605,7 +11720,7 @@ type WatchOperationRequest struct {
 
 func (x *WatchOperationRequest) Reset() {
 	*x = WatchOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11617,7 +11732,7 @@ func (x *WatchOperationRequest) String() string {
 func (*WatchOperationRequest) ProtoMessage() {}
 
 func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11630,7 +11745,7 @@ func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *WatchOperationRequest) GetId() uint64 {
@@ -11650,7 +11765,7 @@ type WatchOperationResponse struct {
 
 func (x *WatchOperationResponse) Reset() {
 	*x = WatchOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11662,7 +11777,7 @@ func (x *WatchOperationResponse) String() string {
 func (*WatchOperationResponse) ProtoMessage() {}
 
 func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11675,7 +11790,7 @@ func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationResponse.ProtoReflect.Descriptor instead.
 func (*WatchOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *WatchOperationResponse) GetOperation() *Operation {
@@ -11701,7 +11816,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11713,7 +11828,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11726,7 +11841,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AddNodeRequest) GetNode() *Node {
@@ -11745,7 +11860,7 @@ type AddNodeResponse struct {
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11757,7 +11872,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11770,7 +11885,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AddNodeResponse) GetConfigRevision() uint64 {
@@ -11792,7 +11907,7 @@ type InviteNodeRequest struct {
 
 func (x *InviteNodeRequest) Reset() {
 	*x = InviteNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11804,7 +11919,7 @@ func (x *InviteNodeRequest) String() string {
 func (*InviteNodeRequest) ProtoMessage() {}
 
 func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11817,7 +11932,7 @@ func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeRequest.ProtoReflect.Descriptor instead.
 func (*InviteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *InviteNodeRequest) GetNode() *Node {
@@ -11846,7 +11961,7 @@ type InviteNodeResponse struct {
 
 func (x *InviteNodeResponse) Reset() {
 	*x = InviteNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11858,7 +11973,7 @@ func (x *InviteNodeResponse) String() string {
 func (*InviteNodeResponse) ProtoMessage() {}
 
 func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11871,7 +11986,7 @@ func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeResponse.ProtoReflect.Descriptor instead.
 func (*InviteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *InviteNodeResponse) GetToken() string {
@@ -11903,7 +12018,7 @@ type ListInvitationsRequest struct {
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11915,7 +12030,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11928,7 +12043,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
 }
 
 type ListInvitationsResponse struct {
@@ -11941,7 +12056,7 @@ type ListInvitationsResponse struct {
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11953,7 +12068,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11966,7 +12081,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListInvitationsResponse) GetSource() *Source {
@@ -11995,7 +12110,7 @@ type InvitationInfo struct {
 
 func (x *InvitationInfo) Reset() {
 	*x = InvitationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12007,7 +12122,7 @@ func (x *InvitationInfo) String() string {
 func (*InvitationInfo) ProtoMessage() {}
 
 func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12020,7 +12135,7 @@ func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitationInfo.ProtoReflect.Descriptor instead.
 func (*InvitationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *InvitationInfo) GetId() string {
@@ -12060,7 +12175,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12072,7 +12187,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12085,7 +12200,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *WithdrawInvitationRequest) GetId() string {
@@ -12103,7 +12218,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12115,7 +12230,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12128,7 +12243,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
 }
 
 type RemoveNodeRequest struct {
@@ -12142,7 +12257,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12154,7 +12269,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12167,7 +12282,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RemoveNodeRequest) GetNode() string {
@@ -12192,7 +12307,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12204,7 +12319,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12217,7 +12332,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
 }
 
 type SecurityRequest struct {
@@ -12228,7 +12343,7 @@ type SecurityRequest struct {
 
 func (x *SecurityRequest) Reset() {
 	*x = SecurityRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12240,7 +12355,7 @@ func (x *SecurityRequest) String() string {
 func (*SecurityRequest) ProtoMessage() {}
 
 func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12253,7 +12368,7 @@ func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityRequest.ProtoReflect.Descriptor instead.
 func (*SecurityRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
 }
 
 type SecurityResponse struct {
@@ -12274,7 +12389,7 @@ type SecurityResponse struct {
 
 func (x *SecurityResponse) Reset() {
 	*x = SecurityResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12286,7 +12401,7 @@ func (x *SecurityResponse) String() string {
 func (*SecurityResponse) ProtoMessage() {}
 
 func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12299,7 +12414,7 @@ func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityResponse.ProtoReflect.Descriptor instead.
 func (*SecurityResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *SecurityResponse) GetSource() *Source {
@@ -12369,7 +12484,7 @@ type RotationInfo struct {
 
 func (x *RotationInfo) Reset() {
 	*x = RotationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12381,7 +12496,7 @@ func (x *RotationInfo) String() string {
 func (*RotationInfo) ProtoMessage() {}
 
 func (x *RotationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12394,7 +12509,7 @@ func (x *RotationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationInfo.ProtoReflect.Descriptor instead.
 func (*RotationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RotationInfo) GetGeneration() uint64 {
@@ -12426,7 +12541,7 @@ type NodeSecurity struct {
 
 func (x *NodeSecurity) Reset() {
 	*x = NodeSecurity{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12438,7 +12553,7 @@ func (x *NodeSecurity) String() string {
 func (*NodeSecurity) ProtoMessage() {}
 
 func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12451,7 +12566,7 @@ func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSecurity.ProtoReflect.Descriptor instead.
 func (*NodeSecurity) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *NodeSecurity) GetNode() string {
@@ -12512,7 +12627,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12524,7 +12639,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12537,7 +12652,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *RotateRequest) GetWhat() Rotatable {
@@ -12555,7 +12670,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12567,7 +12682,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12580,7 +12695,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
 }
 
 type DestroyClusterRequest struct {
@@ -12593,7 +12708,7 @@ type DestroyClusterRequest struct {
 
 func (x *DestroyClusterRequest) Reset() {
 	*x = DestroyClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12605,7 +12720,7 @@ func (x *DestroyClusterRequest) String() string {
 func (*DestroyClusterRequest) ProtoMessage() {}
 
 func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12618,7 +12733,7 @@ func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterRequest.ProtoReflect.Descriptor instead.
 func (*DestroyClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *DestroyClusterRequest) GetName() string {
@@ -12636,7 +12751,7 @@ type DestroyClusterResponse struct {
 
 func (x *DestroyClusterResponse) Reset() {
 	*x = DestroyClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12648,7 +12763,7 @@ func (x *DestroyClusterResponse) String() string {
 func (*DestroyClusterResponse) ProtoMessage() {}
 
 func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12661,7 +12776,7 @@ func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterResponse.ProtoReflect.Descriptor instead.
 func (*DestroyClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
 }
 
 type SeedClusterRequest struct {
@@ -12672,7 +12787,7 @@ type SeedClusterRequest struct {
 
 func (x *SeedClusterRequest) Reset() {
 	*x = SeedClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12684,7 +12799,7 @@ func (x *SeedClusterRequest) String() string {
 func (*SeedClusterRequest) ProtoMessage() {}
 
 func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12697,7 +12812,7 @@ func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterRequest.ProtoReflect.Descriptor instead.
 func (*SeedClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
 }
 
 type SeedClusterResponse struct {
@@ -12708,7 +12823,7 @@ type SeedClusterResponse struct {
 
 func (x *SeedClusterResponse) Reset() {
 	*x = SeedClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12720,7 +12835,7 @@ func (x *SeedClusterResponse) String() string {
 func (*SeedClusterResponse) ProtoMessage() {}
 
 func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12733,7 +12848,7 @@ func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterResponse.ProtoReflect.Descriptor instead.
 func (*SeedClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
 }
 
 type BackupRequest struct {
@@ -12746,7 +12861,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12758,7 +12873,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12771,7 +12886,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *BackupRequest) GetAuthority() *Sealing {
@@ -12795,7 +12910,7 @@ type Sealing struct {
 
 func (x *Sealing) Reset() {
 	*x = Sealing{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12807,7 +12922,7 @@ func (x *Sealing) String() string {
 func (*Sealing) ProtoMessage() {}
 
 func (x *Sealing) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12820,7 +12935,7 @@ func (x *Sealing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealing.ProtoReflect.Descriptor instead.
 func (*Sealing) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *Sealing) GetKey() []byte {
@@ -12855,7 +12970,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12867,7 +12982,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12880,7 +12995,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *BackupResponse) GetSource() *Source {
@@ -12905,7 +13020,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12917,7 +13032,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12930,7 +13045,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
 }
 
 type SnapshotResponse struct {
@@ -12944,7 +13059,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12956,7 +13071,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12969,7 +13084,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *SnapshotResponse) GetSource() *Source {
@@ -12994,7 +13109,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13006,7 +13121,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13019,7 +13134,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
 }
 
 type ListUsersResponse struct {
@@ -13032,7 +13147,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13044,7 +13159,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13057,7 +13172,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ListUsersResponse) GetSource() *Source {
@@ -13085,7 +13200,7 @@ type SetUserRequest struct {
 
 func (x *SetUserRequest) Reset() {
 	*x = SetUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13097,7 +13212,7 @@ func (x *SetUserRequest) String() string {
 func (*SetUserRequest) ProtoMessage() {}
 
 func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13110,7 +13225,7 @@ func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserRequest.ProtoReflect.Descriptor instead.
 func (*SetUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *SetUserRequest) GetUser() *User {
@@ -13138,7 +13253,7 @@ type SetUserResponse struct {
 
 func (x *SetUserResponse) Reset() {
 	*x = SetUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13150,7 +13265,7 @@ func (x *SetUserResponse) String() string {
 func (*SetUserResponse) ProtoMessage() {}
 
 func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13163,7 +13278,7 @@ func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserResponse.ProtoReflect.Descriptor instead.
 func (*SetUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *SetUserResponse) GetUser() *User {
@@ -13189,7 +13304,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13201,7 +13316,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13214,7 +13329,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -13232,7 +13347,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13244,7 +13359,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13257,7 +13372,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
 }
 
 type UserCertificateRequest struct {
@@ -13271,7 +13386,7 @@ type UserCertificateRequest struct {
 
 func (x *UserCertificateRequest) Reset() {
 	*x = UserCertificateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13283,7 +13398,7 @@ func (x *UserCertificateRequest) String() string {
 func (*UserCertificateRequest) ProtoMessage() {}
 
 func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13296,7 +13411,7 @@ func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateRequest.ProtoReflect.Descriptor instead.
 func (*UserCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *UserCertificateRequest) GetName() string {
@@ -13324,7 +13439,7 @@ type UserCertificateResponse struct {
 
 func (x *UserCertificateResponse) Reset() {
 	*x = UserCertificateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13336,7 +13451,7 @@ func (x *UserCertificateResponse) String() string {
 func (*UserCertificateResponse) ProtoMessage() {}
 
 func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13349,7 +13464,7 @@ func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateResponse.ProtoReflect.Descriptor instead.
 func (*UserCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *UserCertificateResponse) GetCertificate() []byte {
@@ -13374,7 +13489,7 @@ type WhoamiRequest struct {
 
 func (x *WhoamiRequest) Reset() {
 	*x = WhoamiRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13386,7 +13501,7 @@ func (x *WhoamiRequest) String() string {
 func (*WhoamiRequest) ProtoMessage() {}
 
 func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13399,7 +13514,7 @@ func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiRequest.ProtoReflect.Descriptor instead.
 func (*WhoamiRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
 }
 
 type WhoamiResponse struct {
@@ -13414,7 +13529,7 @@ type WhoamiResponse struct {
 
 func (x *WhoamiResponse) Reset() {
 	*x = WhoamiResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13426,7 +13541,7 @@ func (x *WhoamiResponse) String() string {
 func (*WhoamiResponse) ProtoMessage() {}
 
 func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13439,7 +13554,7 @@ func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiResponse.ProtoReflect.Descriptor instead.
 func (*WhoamiResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *WhoamiResponse) GetSource() *Source {
@@ -14191,7 +14306,7 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\fwould_change\x18\a \x03(\tR\vwouldChange\x12(\n" +
 	"\x05after\x18\b \x03(\v2\x12.holdfast.v1.EventR\x05after\"B\n" +
 	"\x0fSimulateRequest\x12/\n" +
-	"\x05steps\x18\x01 \x03(\v2\x19.holdfast.v1.SimulateStepR\x05steps\"\xb3\a\n" +
+	"\x05steps\x18\x01 \x03(\v2\x19.holdfast.v1.SimulateStepR\x05steps\"\xd2\a\n" +
 	"\fSimulateStep\x127\n" +
 	"\n" +
 	"fail_nodes\x18\x01 \x01(\v2\x16.holdfast.v1.NodeNamesH\x00R\tfailNodes\x126\n" +
@@ -14211,7 +14326,8 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\vmaintenance\x18\x0e \x01(\v2\x1c.holdfast.v1.GroupOnNodeNameH\x00R\vmaintenance\x12A\n" +
 	"\x0fend_maintenance\x18\x0f \x01(\v2\x16.holdfast.v1.GroupNameH\x00R\x0eendMaintenance\x125\n" +
 	"\x04load\x18\x10 \x01(\v2\x1f.holdfast.v1.SetNodeLoadRequestH\x00R\x04load\x128\n" +
-	"\amigrate\x18\x11 \x01(\v2\x1c.holdfast.v1.GroupOnNodeNameH\x00R\amigrateB\x06\n" +
+	"\amigrate\x18\x11 \x01(\v2\x1c.holdfast.v1.GroupOnNodeNameH\x00R\amigrate\x12\x1d\n" +
+	"\tfail_site\x18\x12 \x01(\tH\x00R\bfailSiteB\x06\n" +
 	"\x04step\"P\n" +
 	"\n" +
 	"EnableName\x12\x14\n" +
@@ -14241,12 +14357,22 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x12ResourceOnNodeName\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"\xc0\x01\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"\xf8\x01\n" +
 	"\x10SimulateResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x120\n" +
 	"\x05steps\x18\x02 \x03(\v2\x1a.holdfast.v1.SimulatedStepR\x05steps\x123\n" +
 	"\x06groups\x18\x03 \x03(\v2\x1b.holdfast.v1.SimulatedGroupR\x06groups\x12\x18\n" +
-	"\averdict\x18\x04 \x01(\tR\averdict\"\x9f\x01\n" +
+	"\averdict\x18\x04 \x01(\tR\averdict\x126\n" +
+	"\vsite_losses\x18\x05 \x03(\v2\x15.holdfast.v1.SiteLossR\n" +
+	"siteLosses\"\xa1\x01\n" +
+	"\bSiteLoss\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x14\n" +
+	"\x05stops\x18\x03 \x01(\bR\x05stops\x12\x1f\n" +
+	"\vready_sites\x18\x04 \x03(\tR\n" +
+	"readySites\x12\x18\n" +
+	"\aoutcome\x18\x05 \x01(\tR\aoutcome\x12\x1a\n" +
+	"\breplicas\x18\x06 \x03(\tR\breplicas\"\x9f\x01\n" +
 	"\rSimulatedStep\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x123\n" +
 	"\tdecisions\x18\x02 \x03(\v2\x15.holdfast.v1.DecisionR\tdecisions\x12\x12\n" +
@@ -14575,7 +14701,7 @@ func file_api_holdfast_v1_services_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_services_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 207)
+var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 208)
 var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Health)(0),                         // 0: holdfast.v1.Health
 	(NodePhase)(0),                      // 1: holdfast.v1.NodePhase
@@ -14746,105 +14872,106 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(*GroupOnNodeName)(nil),             // 166: holdfast.v1.GroupOnNodeName
 	(*ResourceOnNodeName)(nil),          // 167: holdfast.v1.ResourceOnNodeName
 	(*SimulateResponse)(nil),            // 168: holdfast.v1.SimulateResponse
-	(*SimulatedStep)(nil),               // 169: holdfast.v1.SimulatedStep
-	(*SimulatedGroup)(nil),              // 170: holdfast.v1.SimulatedGroup
-	(*ListOperationsRequest)(nil),       // 171: holdfast.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),      // 172: holdfast.v1.ListOperationsResponse
-	(*GetOperationRequest)(nil),         // 173: holdfast.v1.GetOperationRequest
-	(*GetOperationResponse)(nil),        // 174: holdfast.v1.GetOperationResponse
-	(*WatchOperationRequest)(nil),       // 175: holdfast.v1.WatchOperationRequest
-	(*WatchOperationResponse)(nil),      // 176: holdfast.v1.WatchOperationResponse
-	(*AddNodeRequest)(nil),              // 177: holdfast.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),             // 178: holdfast.v1.AddNodeResponse
-	(*InviteNodeRequest)(nil),           // 179: holdfast.v1.InviteNodeRequest
-	(*InviteNodeResponse)(nil),          // 180: holdfast.v1.InviteNodeResponse
-	(*ListInvitationsRequest)(nil),      // 181: holdfast.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),     // 182: holdfast.v1.ListInvitationsResponse
-	(*InvitationInfo)(nil),              // 183: holdfast.v1.InvitationInfo
-	(*WithdrawInvitationRequest)(nil),   // 184: holdfast.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),  // 185: holdfast.v1.WithdrawInvitationResponse
-	(*RemoveNodeRequest)(nil),           // 186: holdfast.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),          // 187: holdfast.v1.RemoveNodeResponse
-	(*SecurityRequest)(nil),             // 188: holdfast.v1.SecurityRequest
-	(*SecurityResponse)(nil),            // 189: holdfast.v1.SecurityResponse
-	(*RotationInfo)(nil),                // 190: holdfast.v1.RotationInfo
-	(*NodeSecurity)(nil),                // 191: holdfast.v1.NodeSecurity
-	(*RotateRequest)(nil),               // 192: holdfast.v1.RotateRequest
-	(*RotateResponse)(nil),              // 193: holdfast.v1.RotateResponse
-	(*DestroyClusterRequest)(nil),       // 194: holdfast.v1.DestroyClusterRequest
-	(*DestroyClusterResponse)(nil),      // 195: holdfast.v1.DestroyClusterResponse
-	(*SeedClusterRequest)(nil),          // 196: holdfast.v1.SeedClusterRequest
-	(*SeedClusterResponse)(nil),         // 197: holdfast.v1.SeedClusterResponse
-	(*BackupRequest)(nil),               // 198: holdfast.v1.BackupRequest
-	(*Sealing)(nil),                     // 199: holdfast.v1.Sealing
-	(*BackupResponse)(nil),              // 200: holdfast.v1.BackupResponse
-	(*SnapshotRequest)(nil),             // 201: holdfast.v1.SnapshotRequest
-	(*SnapshotResponse)(nil),            // 202: holdfast.v1.SnapshotResponse
-	(*ListUsersRequest)(nil),            // 203: holdfast.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),           // 204: holdfast.v1.ListUsersResponse
-	(*SetUserRequest)(nil),              // 205: holdfast.v1.SetUserRequest
-	(*SetUserResponse)(nil),             // 206: holdfast.v1.SetUserResponse
-	(*DeleteUserRequest)(nil),           // 207: holdfast.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),          // 208: holdfast.v1.DeleteUserResponse
-	(*UserCertificateRequest)(nil),      // 209: holdfast.v1.UserCertificateRequest
-	(*UserCertificateResponse)(nil),     // 210: holdfast.v1.UserCertificateResponse
-	(*WhoamiRequest)(nil),               // 211: holdfast.v1.WhoamiRequest
-	(*WhoamiResponse)(nil),              // 212: holdfast.v1.WhoamiResponse
-	nil,                                 // 213: holdfast.v1.SetNodeLoadRequest.LoadEntry
-	nil,                                 // 214: holdfast.v1.PointInfo.ElsewhereEntry
-	nil,                                 // 215: holdfast.v1.LockDiskSpec.PathsEntry
-	nil,                                 // 216: holdfast.v1.SetPointPathsRequest.PathsEntry
-	(*Operation)(nil),                   // 217: holdfast.v1.Operation
-	(*Link)(nil),                        // 218: holdfast.v1.Link
-	(*durationpb.Duration)(nil),         // 219: google.protobuf.Duration
-	(*ResourceStatus)(nil),              // 220: holdfast.v1.ResourceStatus
-	(Want)(0),                           // 221: holdfast.v1.Want
-	(*Resource)(nil),                    // 222: holdfast.v1.Resource
-	(Operations)(0),                     // 223: holdfast.v1.Operations
-	(Replication)(0),                    // 224: holdfast.v1.Replication
-	(*Follower)(nil),                    // 225: holdfast.v1.Follower
-	(Severity)(0),                       // 226: holdfast.v1.Severity
-	(*GlobalSite)(nil),                  // 227: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 228: holdfast.v1.GlobalGroup
-	(*Cluster)(nil),                     // 229: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 230: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 231: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 232: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 233: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 234: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 235: holdfast.v1.Limits
-	(SignalState)(0),                    // 236: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 237: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 238: holdfast.v1.Configuration
-	(*Event)(nil),                       // 239: holdfast.v1.Event
-	(*Rejection)(nil),                   // 240: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 241: holdfast.v1.Decision
-	(*Node)(nil),                        // 242: holdfast.v1.Node
-	(*User)(nil),                        // 243: holdfast.v1.User
+	(*SiteLoss)(nil),                    // 169: holdfast.v1.SiteLoss
+	(*SimulatedStep)(nil),               // 170: holdfast.v1.SimulatedStep
+	(*SimulatedGroup)(nil),              // 171: holdfast.v1.SimulatedGroup
+	(*ListOperationsRequest)(nil),       // 172: holdfast.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),      // 173: holdfast.v1.ListOperationsResponse
+	(*GetOperationRequest)(nil),         // 174: holdfast.v1.GetOperationRequest
+	(*GetOperationResponse)(nil),        // 175: holdfast.v1.GetOperationResponse
+	(*WatchOperationRequest)(nil),       // 176: holdfast.v1.WatchOperationRequest
+	(*WatchOperationResponse)(nil),      // 177: holdfast.v1.WatchOperationResponse
+	(*AddNodeRequest)(nil),              // 178: holdfast.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),             // 179: holdfast.v1.AddNodeResponse
+	(*InviteNodeRequest)(nil),           // 180: holdfast.v1.InviteNodeRequest
+	(*InviteNodeResponse)(nil),          // 181: holdfast.v1.InviteNodeResponse
+	(*ListInvitationsRequest)(nil),      // 182: holdfast.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),     // 183: holdfast.v1.ListInvitationsResponse
+	(*InvitationInfo)(nil),              // 184: holdfast.v1.InvitationInfo
+	(*WithdrawInvitationRequest)(nil),   // 185: holdfast.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),  // 186: holdfast.v1.WithdrawInvitationResponse
+	(*RemoveNodeRequest)(nil),           // 187: holdfast.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),          // 188: holdfast.v1.RemoveNodeResponse
+	(*SecurityRequest)(nil),             // 189: holdfast.v1.SecurityRequest
+	(*SecurityResponse)(nil),            // 190: holdfast.v1.SecurityResponse
+	(*RotationInfo)(nil),                // 191: holdfast.v1.RotationInfo
+	(*NodeSecurity)(nil),                // 192: holdfast.v1.NodeSecurity
+	(*RotateRequest)(nil),               // 193: holdfast.v1.RotateRequest
+	(*RotateResponse)(nil),              // 194: holdfast.v1.RotateResponse
+	(*DestroyClusterRequest)(nil),       // 195: holdfast.v1.DestroyClusterRequest
+	(*DestroyClusterResponse)(nil),      // 196: holdfast.v1.DestroyClusterResponse
+	(*SeedClusterRequest)(nil),          // 197: holdfast.v1.SeedClusterRequest
+	(*SeedClusterResponse)(nil),         // 198: holdfast.v1.SeedClusterResponse
+	(*BackupRequest)(nil),               // 199: holdfast.v1.BackupRequest
+	(*Sealing)(nil),                     // 200: holdfast.v1.Sealing
+	(*BackupResponse)(nil),              // 201: holdfast.v1.BackupResponse
+	(*SnapshotRequest)(nil),             // 202: holdfast.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),            // 203: holdfast.v1.SnapshotResponse
+	(*ListUsersRequest)(nil),            // 204: holdfast.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),           // 205: holdfast.v1.ListUsersResponse
+	(*SetUserRequest)(nil),              // 206: holdfast.v1.SetUserRequest
+	(*SetUserResponse)(nil),             // 207: holdfast.v1.SetUserResponse
+	(*DeleteUserRequest)(nil),           // 208: holdfast.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),          // 209: holdfast.v1.DeleteUserResponse
+	(*UserCertificateRequest)(nil),      // 210: holdfast.v1.UserCertificateRequest
+	(*UserCertificateResponse)(nil),     // 211: holdfast.v1.UserCertificateResponse
+	(*WhoamiRequest)(nil),               // 212: holdfast.v1.WhoamiRequest
+	(*WhoamiResponse)(nil),              // 213: holdfast.v1.WhoamiResponse
+	nil,                                 // 214: holdfast.v1.SetNodeLoadRequest.LoadEntry
+	nil,                                 // 215: holdfast.v1.PointInfo.ElsewhereEntry
+	nil,                                 // 216: holdfast.v1.LockDiskSpec.PathsEntry
+	nil,                                 // 217: holdfast.v1.SetPointPathsRequest.PathsEntry
+	(*Operation)(nil),                   // 218: holdfast.v1.Operation
+	(*Link)(nil),                        // 219: holdfast.v1.Link
+	(*durationpb.Duration)(nil),         // 220: google.protobuf.Duration
+	(*ResourceStatus)(nil),              // 221: holdfast.v1.ResourceStatus
+	(Want)(0),                           // 222: holdfast.v1.Want
+	(*Resource)(nil),                    // 223: holdfast.v1.Resource
+	(Operations)(0),                     // 224: holdfast.v1.Operations
+	(Replication)(0),                    // 225: holdfast.v1.Replication
+	(*Follower)(nil),                    // 226: holdfast.v1.Follower
+	(Severity)(0),                       // 227: holdfast.v1.Severity
+	(*GlobalSite)(nil),                  // 228: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 229: holdfast.v1.GlobalGroup
+	(*Cluster)(nil),                     // 230: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 231: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 232: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 233: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 234: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 235: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 236: holdfast.v1.Limits
+	(SignalState)(0),                    // 237: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 238: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 239: holdfast.v1.Configuration
+	(*Event)(nil),                       // 240: holdfast.v1.Event
+	(*Rejection)(nil),                   // 241: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 242: holdfast.v1.Decision
+	(*Node)(nil),                        // 243: holdfast.v1.Node
+	(*User)(nil),                        // 244: holdfast.v1.User
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
-	217, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
+	218, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
 	13,  // 1: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
 	4,   // 2: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
 	1,   // 3: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
 	2,   // 4: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
-	218, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
+	219, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
 	2,   // 6: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
 	15,  // 7: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
 	16,  // 8: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
 	2,   // 9: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
-	219, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
-	219, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
-	219, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
-	219, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
-	219, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
-	220, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
-	221, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
-	222, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
-	223, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
+	220, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
+	220, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
+	220, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
+	220, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
+	220, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
+	221, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
+	222, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
+	223, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
+	224, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
 	19,  // 19: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
 	3,   // 20: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
-	221, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
+	222, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
 	15,  // 22: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 23: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
 	3,   // 24: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
@@ -14856,34 +14983,34 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	15,  // 30: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 31: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
 	24,  // 32: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
-	224, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
-	225, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
-	220, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
-	226, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
+	225, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
+	226, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
+	221, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
+	227, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
 	14,  // 37: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
 	0,   // 38: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
 	17,  // 39: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
 	23,  // 40: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
 	25,  // 41: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
 	26,  // 42: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
-	217, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
-	227, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
-	228, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
+	218, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
+	228, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
+	229, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
 	14,  // 46: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	229, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	230, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	219, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	219, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	219, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	219, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	230, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	231, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	220, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	220, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	220, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	220, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
 	31,  // 53: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	219, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	219, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	219, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	219, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	219, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	231, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	219, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	220, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	220, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	220, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	220, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	220, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	232, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	220, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
 	136, // 61: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
 	13,  // 62: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
 	14,  // 63: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
@@ -14893,54 +15020,54 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	18,  // 67: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
 	38,  // 68: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
 	21,  // 69: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	219, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	217, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	213, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	219, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	219, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	220, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	218, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	218, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	218, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	214, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	220, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	220, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
 	14,  // 77: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
 	18,  // 78: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
 	53,  // 79: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
 	2,   // 80: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	232, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	219, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	219, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	214, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	233, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	220, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	220, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	215, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
 	14,  // 85: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
 	54,  // 86: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	232, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	231, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	233, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	232, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
 	26,  // 89: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
 	58,  // 90: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	215, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	216, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
 	57,  // 92: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	232, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	216, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	232, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	232, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	232, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	219, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	233, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	217, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	233, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	233, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	233, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	220, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
 	14,  // 99: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
 	23,  // 100: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
 	14,  // 101: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
 	23,  // 102: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	233, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	234, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
 	20,  // 104: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	217, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	219, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	218, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	218, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	218, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	218, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
 	14,  // 110: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
 	101, // 111: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
 	16,  // 112: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
 	14,  // 113: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
 	104, // 114: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
 	23,  // 115: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	234, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	219, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	235, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	220, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
 	14,  // 118: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
 	107, // 119: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
 	7,   // 120: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
@@ -14948,49 +15075,49 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	20,  // 122: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
 	14,  // 123: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
 	20,  // 124: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	235, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	217, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	236, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	218, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	218, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	218, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
 	14,  // 129: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
 	126, // 130: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
 	127, // 131: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	236, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	219, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	236, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	219, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	237, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	220, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	237, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	220, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
 	14,  // 136: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	237, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	238, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
 	14,  // 138: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	237, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	235, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	238, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	236, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
 	8,   // 141: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	238, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	239, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
 	136, // 143: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
 	13,  // 144: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
 	14,  // 145: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	238, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
-	238, // 147: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	239, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	239, // 147: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
 	14,  // 148: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
 	136, // 149: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
 	13,  // 150: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	226, // 151: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	227, // 151: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
 	14,  // 152: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	239, // 153: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	240, // 153: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
 	145, // 154: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
 	143, // 155: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	239, // 156: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	240, // 156: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
 	145, // 157: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
 	14,  // 158: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	240, // 159: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	241, // 160: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	241, // 159: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	242, // 160: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
 	15,  // 161: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
 	14,  // 162: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
 	152, // 163: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	239, // 164: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	241, // 165: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	220, // 166: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	221, // 167: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	240, // 164: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	242, // 165: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	221, // 166: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	222, // 167: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
 	15,  // 168: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
 	14,  // 169: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
 	155, // 170: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
@@ -14998,12 +15125,12 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	155, // 172: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
 	15,  // 173: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
 	16,  // 174: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	239, // 175: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	240, // 175: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
 	14,  // 176: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	239, // 177: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	241, // 178: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	239, // 179: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	239, // 180: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	240, // 177: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	242, // 178: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	240, // 179: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	240, // 180: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
 	159, // 181: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
 	165, // 182: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
 	166, // 183: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
@@ -15021,197 +15148,198 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	47,  // 195: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
 	166, // 196: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
 	14,  // 197: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
-	169, // 198: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
-	170, // 199: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
-	241, // 200: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
-	170, // 201: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
-	14,  // 202: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	217, // 203: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
-	14,  // 204: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	217, // 205: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	217, // 206: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	242, // 207: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	242, // 208: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	219, // 209: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
-	14,  // 210: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
-	183, // 211: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
-	14,  // 212: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
-	190, // 213: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
-	190, // 214: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
-	191, // 215: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
-	9,   // 216: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	199, // 217: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
-	14,  // 218: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
-	14,  // 219: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
-	14,  // 220: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	243, // 221: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	243, // 222: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	243, // 223: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
-	14,  // 224: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	243, // 225: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
-	27,  // 226: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
-	29,  // 227: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
-	32,  // 228: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	188, // 229: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	192, // 230: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	196, // 231: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	194, // 232: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	198, // 233: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	201, // 234: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	203, // 235: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	205, // 236: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	207, // 237: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	209, // 238: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	211, // 239: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
-	34,  // 240: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
-	36,  // 241: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
-	39,  // 242: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
-	41,  // 243: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
-	43,  // 244: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
-	45,  // 245: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
-	47,  // 246: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
-	49,  // 247: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	177, // 248: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	179, // 249: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	181, // 250: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	184, // 251: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	186, // 252: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
-	51,  // 253: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
-	55,  // 254: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
-	59,  // 255: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
-	63,  // 256: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
-	61,  // 257: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
-	65,  // 258: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
-	67,  // 259: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
-	69,  // 260: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
-	71,  // 261: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
-	73,  // 262: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
-	75,  // 263: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
-	77,  // 264: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	79,  // 265: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
-	81,  // 266: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	83,  // 267: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	85,  // 268: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	87,  // 269: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	89,  // 270: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	91,  // 271: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	93,  // 272: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	95,  // 273: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	97,  // 274: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	99,  // 275: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	102, // 276: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	105, // 277: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	108, // 278: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	110, // 279: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	112, // 280: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	114, // 281: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	116, // 282: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	118, // 283: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	120, // 284: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	122, // 285: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	124, // 286: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	128, // 287: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	130, // 288: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	132, // 289: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	134, // 290: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	137, // 291: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	139, // 292: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	141, // 293: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	143, // 294: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	146, // 295: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	148, // 296: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	150, // 297: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	153, // 298: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	156, // 299: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	158, // 300: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	171, // 301: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	173, // 302: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	175, // 303: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	10,  // 304: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
-	28,  // 305: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	30,  // 306: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	33,  // 307: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	189, // 308: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	193, // 309: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	197, // 310: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	195, // 311: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	200, // 312: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	202, // 313: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	204, // 314: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	206, // 315: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	208, // 316: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	210, // 317: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	212, // 318: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	35,  // 319: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	37,  // 320: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	40,  // 321: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	42,  // 322: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	44,  // 323: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	46,  // 324: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	48,  // 325: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	50,  // 326: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	178, // 327: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	180, // 328: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	182, // 329: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	185, // 330: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	187, // 331: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	52,  // 332: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	56,  // 333: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	60,  // 334: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	64,  // 335: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	62,  // 336: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	66,  // 337: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	68,  // 338: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	70,  // 339: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	72,  // 340: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	74,  // 341: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	76,  // 342: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	78,  // 343: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	80,  // 344: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
-	82,  // 345: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	84,  // 346: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	86,  // 347: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	88,  // 348: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	90,  // 349: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	92,  // 350: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	94,  // 351: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	96,  // 352: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	98,  // 353: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	100, // 354: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	103, // 355: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	106, // 356: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	109, // 357: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	111, // 358: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	113, // 359: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	115, // 360: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	117, // 361: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	119, // 362: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	121, // 363: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	123, // 364: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	125, // 365: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	129, // 366: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	131, // 367: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	133, // 368: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	135, // 369: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	138, // 370: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	140, // 371: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	142, // 372: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	144, // 373: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	147, // 374: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	149, // 375: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	151, // 376: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	154, // 377: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	157, // 378: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	168, // 379: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	172, // 380: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	174, // 381: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	176, // 382: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	11,  // 383: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
-	305, // [305:384] is the sub-list for method output_type
-	226, // [226:305] is the sub-list for method input_type
-	226, // [226:226] is the sub-list for extension type_name
-	226, // [226:226] is the sub-list for extension extendee
-	0,   // [0:226] is the sub-list for field type_name
+	170, // 198: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
+	171, // 199: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
+	169, // 200: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
+	242, // 201: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	171, // 202: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
+	14,  // 203: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
+	218, // 204: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	14,  // 205: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
+	218, // 206: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	218, // 207: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	243, // 208: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	243, // 209: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	220, // 210: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	14,  // 211: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
+	184, // 212: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
+	14,  // 213: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
+	191, // 214: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
+	191, // 215: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
+	192, // 216: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
+	9,   // 217: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
+	200, // 218: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	14,  // 219: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
+	14,  // 220: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
+	14,  // 221: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
+	244, // 222: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	244, // 223: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	244, // 224: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	14,  // 225: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
+	244, // 226: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	27,  // 227: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
+	29,  // 228: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
+	32,  // 229: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
+	189, // 230: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	193, // 231: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	197, // 232: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	195, // 233: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	199, // 234: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	202, // 235: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	204, // 236: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	206, // 237: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	208, // 238: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	210, // 239: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	212, // 240: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	34,  // 241: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
+	36,  // 242: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
+	39,  // 243: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
+	41,  // 244: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
+	43,  // 245: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
+	45,  // 246: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
+	47,  // 247: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
+	49,  // 248: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
+	178, // 249: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	180, // 250: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	182, // 251: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	185, // 252: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	187, // 253: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	51,  // 254: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
+	55,  // 255: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
+	59,  // 256: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
+	63,  // 257: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
+	61,  // 258: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
+	65,  // 259: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
+	67,  // 260: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
+	69,  // 261: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
+	71,  // 262: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
+	73,  // 263: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
+	75,  // 264: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
+	77,  // 265: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
+	79,  // 266: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	81,  // 267: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	83,  // 268: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	85,  // 269: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	87,  // 270: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	89,  // 271: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	91,  // 272: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	93,  // 273: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	95,  // 274: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	97,  // 275: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	99,  // 276: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	102, // 277: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	105, // 278: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	108, // 279: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	110, // 280: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	112, // 281: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	114, // 282: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	116, // 283: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	118, // 284: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	120, // 285: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	122, // 286: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	124, // 287: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	128, // 288: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	130, // 289: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	132, // 290: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	134, // 291: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	137, // 292: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	139, // 293: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	141, // 294: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	143, // 295: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	146, // 296: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	148, // 297: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	150, // 298: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	153, // 299: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	156, // 300: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	158, // 301: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	172, // 302: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	174, // 303: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	176, // 304: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	10,  // 305: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
+	28,  // 306: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	30,  // 307: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	33,  // 308: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	190, // 309: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	194, // 310: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	198, // 311: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	196, // 312: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	201, // 313: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	203, // 314: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	205, // 315: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	207, // 316: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	209, // 317: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	211, // 318: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	213, // 319: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	35,  // 320: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	37,  // 321: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	40,  // 322: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	42,  // 323: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	44,  // 324: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	46,  // 325: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	48,  // 326: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	50,  // 327: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	179, // 328: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	181, // 329: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	183, // 330: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	186, // 331: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	188, // 332: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	52,  // 333: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	56,  // 334: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	60,  // 335: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	64,  // 336: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	62,  // 337: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	66,  // 338: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	68,  // 339: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	70,  // 340: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	72,  // 341: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	74,  // 342: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	76,  // 343: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	78,  // 344: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	80,  // 345: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	82,  // 346: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	84,  // 347: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	86,  // 348: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	88,  // 349: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	90,  // 350: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	92,  // 351: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	94,  // 352: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	96,  // 353: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	98,  // 354: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	100, // 355: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	103, // 356: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	106, // 357: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	109, // 358: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	111, // 359: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	113, // 360: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	115, // 361: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	117, // 362: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	119, // 363: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	121, // 364: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	123, // 365: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	125, // 366: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	129, // 367: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	131, // 368: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	133, // 369: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	135, // 370: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	138, // 371: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	140, // 372: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	142, // 373: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	144, // 374: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	147, // 375: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	149, // 376: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	151, // 377: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	154, // 378: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	157, // 379: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	168, // 380: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	173, // 381: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	175, // 382: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	177, // 383: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	11,  // 384: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
+	306, // [306:385] is the sub-list for method output_type
+	227, // [227:306] is the sub-list for method input_type
+	227, // [227:227] is the sub-list for extension type_name
+	227, // [227:227] is the sub-list for extension extendee
+	0,   // [0:227] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_services_proto_init() }
@@ -15247,6 +15375,7 @@ func file_api_holdfast_v1_services_proto_init() {
 		(*SimulateStep_EndMaintenance)(nil),
 		(*SimulateStep_Load)(nil),
 		(*SimulateStep_Migrate)(nil),
+		(*SimulateStep_FailSite)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -15254,7 +15383,7 @@ func file_api_holdfast_v1_services_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_services_proto_rawDesc), len(file_api_holdfast_v1_services_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   207,
+			NumMessages:   208,
 			NumExtensions: 0,
 			NumServices:   14,
 		},

@@ -141,10 +141,10 @@ func groupOperation(a *kit.App, use, short, flag, help, long string, mayForce bo
 			switch {
 			case o.any && o.node != "":
 				return kit.Usage("--any leaves the choice to the cluster: leave out --%s %s", flag, o.node)
-			case o.site != "" && (o.node != "" || o.propagate):
-				return kit.Usage("the other site chooses the node, and gets one group: leave out --to and --propagate")
+			case o.site != "" && o.propagate:
+				return kit.Usage("the other site gets one group: leave out --propagate")
 			case o.site != "":
-				q := &v1.SwitchSiteRequest{Group: args[0], Site: o.site, DryRun: o.dry}
+				q := &v1.SwitchSiteRequest{Group: args[0], Site: o.site, Node: o.node, DryRun: o.dry}
 				return sitecmd.Switch(ctx, a, q, &o.Waiting)
 			case o.dry:
 				return Preview(ctx, a, c,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cli/sitecmd"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
@@ -79,7 +81,11 @@ GROUP@NODE names a group on a node.`,
 			if err != nil {
 				return err
 			}
-			return a.Show("simulation/1", m, func(w io.Writer) { writeSimulation(w, m) })
+			return a.Show("simulation/1", m, func(w io.Writer) {
+				writeSimulation(w, m)
+				live := s.snapshot == "" && len(s.files) == 0
+				sitecmd.WriteLosses(cmd.Context(), a, w, m.GetSiteLosses(), live)
+			})
 		},
 	})
 	c.Flags().SortFlags = false
@@ -108,6 +114,10 @@ func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
 		func(n, _ string) *v1.SimulateStep {
 			return &v1.SimulateStep{Step: &v1.SimulateStep_FailNodes{FailNodes: &v1.NodeNames{Nodes: strings.Split(n,
 				",")}}}
+		})
+	step("fail-site", "SITE", "a cluster that is lost, or a building with all its nodes", siteNames,
+		func(site, _ string) *v1.SimulateStep {
+			return &v1.SimulateStep{Step: &v1.SimulateStep_FailSite{FailSite: site}}
 		})
 	step("join", "NODE", "a node that comes back", kit.NodeNames, func(n, _ string) *v1.SimulateStep {
 		return &v1.SimulateStep{Step: &v1.SimulateStep_JoinNode{JoinNode: n}}
@@ -180,6 +190,19 @@ func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
 	}
 	c.Flags().Var(&stepFlag{&s.steps, s.apply, "FILE"}, "apply", "a file with documents that are applied")
 	kit.Must(c.MarkFlagFilename("apply", "yaml", "yml"))
+}
+
+func siteNames(c *v1.Configuration) (names []string) {
+	for _, g := range c.GetGroups() {
+		names = append(names, g.GetClusterList()...)
+	}
+	for _, n := range c.GetNodes() {
+		if n.GetSite() != "" {
+			names = append(names, n.GetSite())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // apply is the step of a file; it is read before anything is asked.

@@ -237,6 +237,23 @@ func explainReplica(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 	}
 }
 
+// IfSiteIsLost says what the loss of a site means for a replica, with a line for each link that it concerns.
+func IfSiteIsLost(r *v1.ReplicaInfo, lost string) (lines []string) {
+	for _, m := range LinksOf(r) {
+		secondary := kit.Either(r.GetRole() == "primary", m.GetSite(), r.GetSite())
+		switch lost {
+		case r.GetPrimary():
+			lines = append(lines, "at "+secondary+", "+explainLoss(r, m))
+		case secondary:
+			lines = append(lines, "at "+r.GetPrimary()+", "+explainCut(m))
+		}
+	}
+	if len(lines) == 0 {
+		return []string{"this site knows no link to " + lost + "; ask the replica's Primary"}
+	}
+	return lines
+}
+
 // explainLoss words the judgement of a link's Secondary.
 func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 	f := secondaryFitness(r, m)

@@ -55,12 +55,14 @@ type takeover struct {
 	*kit.App
 	c     *kit.Client
 	group string
+	// node is to start the group; empty: any.
+	node string
 	// replicas are those of the group whose Primary is another site.
 	replicas []*v1.TakeoverReplicaRequest
 }
 
 func takeoverCommand(a *kit.App) *cobra.Command {
-	force, dry, waiting := false, false, &kit.Waiting{}
+	force, dry, node, waiting := false, false, "", &kit.Waiting{}
 	c := a.WithOutput(&cobra.Command{
 		Use: "takeover GROUP [--force]", Short: "Start a global group here after its site is lost", Args: kit.Args(1, 1),
 		ValidArgsFunction: a.Complete(kit.GroupNames),
@@ -70,7 +72,7 @@ and brings the group online. You can repeat it after a failure.
 
 A site that is only cut off goes on serving until it hears of the takeover.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
-			t := &takeover{App: a, c: c, group: args[0]}
+			t := &takeover{App: a, c: c, group: args[0], node: node}
 			risky, err := t.showRisks(ctx)
 			if err != nil {
 				return err
@@ -90,13 +92,15 @@ A site that is only cut off goes on serving until it hears of the takeover.`,
 	})
 	c.Flags().BoolVar(&force, "force", false, "accept the risks, and take over")
 	c.Flags().BoolVar(&dry, "dry-run", false, "only check, and say what is at risk")
+	a.NodeFlag(c, &node, "node", "start it on this node")
 	waiting.Flags(c)
 	return c
 }
 
 // showRisks changes nothing, and fails if any step would be refused.
 func (t *takeover) showRisks(ctx context.Context) (risky bool, _ error) {
-	m, err := kit.Call(ctx, t.c, t.c.Global.Takeover, &v1.TakeoverGroupRequest{Group: t.group, DryRun: true})
+	check := &v1.TakeoverGroupRequest{Group: t.group, Node: t.node, DryRun: true}
+	m, err := kit.Call(ctx, t.c, t.c.Global.Takeover, check)
 	if err != nil {
 		return false, err
 	}
@@ -156,7 +160,8 @@ func needsTakeover(r *v1.ReplicaInfo) bool {
 }
 
 func (t *takeover) carryOut(ctx context.Context, waiting *kit.Waiting) error {
-	if _, err := kit.Call(ctx, t.c, t.c.Global.Takeover, &v1.TakeoverGroupRequest{Group: t.group}); err != nil {
+	take := &v1.TakeoverGroupRequest{Group: t.group, Node: t.node}
+	if _, err := kit.Call(ctx, t.c, t.c.Global.Takeover, take); err != nil {
 		return err
 	}
 	for _, q := range t.replicas {
@@ -168,7 +173,7 @@ func (t *takeover) carryOut(ctx context.Context, waiting *kit.Waiting) error {
 			return err
 		}
 	}
-	m, err := kit.Call(ctx, t.c, t.c.Groups.Online, &v1.OnlineGroupRequest{Group: t.group})
+	m, err := kit.Call(ctx, t.c, t.c.Groups.Online, &v1.OnlineGroupRequest{Group: t.group, Node: t.node})
 	if err != nil {
 		return err
 	}

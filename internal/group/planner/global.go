@@ -61,6 +61,8 @@ type Global struct {
 	Failed bool
 	// Nodes on which it is online.
 	Nodes []string
+	// ReadyNodes would start it if an online named them.
+	ReadyNodes []string
 	// Refusal is the answer that an online would get. CannotStart also has what would keep it waiting, or make it fail.
 	Refusal, CannotStart string
 	// CannotStop says why an offline would be refused, or would not make all nodes clear of it.
@@ -102,10 +104,21 @@ func (gr *group) global() Global {
 		if w.home() == nil {
 			g.Refusal = or(g.Refusal, w.refuse(online))
 			g.CannotStart = or(g.CannotStart, or(w.blocked(nil), w.unreadyTarget(online)))
+			g.ReadyNodes = append(g.ReadyNodes, w.readyNodes()...)
 		}
 	}
 	g.CannotStart = or(g.Refusal, g.CannotStart)
 	return g
+}
+
+func (w *work) readyNodes() (nodes []string) {
+	for _, sp := range w.spots {
+		online := &v1.Operation{Kind: opOnline, Group: w.g.GetName(), Node: sp.node}
+		if sp.member && w.refuse(online) == "" && w.unreadyTarget(online) == "" {
+			nodes = append(nodes, sp.node)
+		}
+	}
+	return nodes
 }
 
 // unreadyTarget goes by the last drill of the node that an operation would choose.

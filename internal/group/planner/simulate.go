@@ -199,6 +199,8 @@ func title(st *v1.SimulateStep) (string, string) {
 			return strings.Join(n[:len(n)-1], ", ") + " and " + n[len(n)-1] + " fail at once", ""
 		}
 		return strings.Join(x.FailNodes.GetNodes(), "") + " fails", ""
+	case *v1.SimulateStep_FailSite:
+		return "site " + x.FailSite + " is lost", ""
 	case *v1.SimulateStep_Online:
 		return "online " + x.Online.GetGroup() + at(x.Online.GetNode()), x.Online.GetNode()
 	case *v1.SimulateStep_Offline:
@@ -237,6 +239,8 @@ func (m *simulation) happen(st *v1.SimulateStep, node string) string {
 	switch x := st.GetStep().(type) {
 	case *v1.SimulateStep_FailNodes:
 		return m.fail(x.FailNodes.GetNodes())
+	case *v1.SimulateStep_FailSite:
+		return m.loseSite(x.FailSite)
 	case *v1.SimulateStep_JoinNode:
 		return m.join(node)
 	case *v1.SimulateStep_Fault:
@@ -295,6 +299,20 @@ func (m *simulation) fail(nodes []string) string {
 		return m.over
 	}
 	m.remove(lost, statepb.NodePhase_NODE_PHASE_FAULTED)
+	return ""
+}
+
+// loseSite loses a whole cluster. The caller has steps of their own for the nodes of a site within this one.
+func (m *simulation) loseSite(site string) string {
+	if site == m.s.GetCluster().GetName() {
+		m.over = "all nodes of this cluster are lost"
+		return m.over
+	}
+	peer := m.s.GetSites().GetPeers()[site]
+	if peer == nil {
+		return "no node of site " + site + " is in the cluster"
+	}
+	peer.Connected = false
 	return ""
 }
 

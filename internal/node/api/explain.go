@@ -45,6 +45,7 @@ func (s *explainServer) Group(ctx context.Context, req *connect.Request[v1.Expla
 	}
 	resp.Holds = l.groupInfo(g).GetHolds()
 	l.explainFSOfGroup(resp)
+	l.explainSitesOfGroup(resp)
 	return connect.NewResponse(resp), nil
 }
 

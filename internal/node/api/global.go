@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -33,17 +34,19 @@ func (s *globalServer) List(
 func (s *globalServer) Switch(
 	ctx context.Context, req *connect.Request[v1.SwitchSiteRequest],
 ) (*connect.Response[v1.SwitchSiteResponse], error) {
-	group, site := req.Msg.GetGroup(), req.Msg.GetSite()
+	group, site, node := req.Msg.GetGroup(), req.Msg.GetSite(), req.Msg.GetNode()
 	l, err := s.lookAtGroup(ctx, group)
 	if err != nil {
 		return nil, err
 	}
-	if why := sites.RefuseMove(l.State, group, site); why != "" {
+	if why := cmp.Or(sites.RefuseMove(l.State, group, site), sites.RefuseNode(l.State, group, site, node)); why != "" {
 		return nil, fail(CodeConflict, "", "%s does not move: %s", group, why)
 	}
 	resp := &v1.SwitchSiteResponse{}
 	if !req.Msg.GetDryRun() {
-		move := &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_SITE_SWITCH, Group: group, Site: site}
+		move := &v1.Operation{
+			Kind: v1.OperationKind_OPERATION_KIND_SITE_SWITCH, Group: group, Site: site, SiteNode: node,
+		}
 		if resp.Operation, err = s.operate(ctx, move); err != nil {
 			return nil, err
 		}
@@ -74,15 +77,18 @@ func (s *globalServer) Takeover(
 	if refused := state.MayForce(l.State, group); refused != nil {
 		return nil, fail(refused.Code, "", "%v", refused)
 	}
-	if why := sites.RefuseStart(l.State, group); why != "" { // the old site would stop it for nothing
+	// The old site would stop it for nothing.
+	if why := sites.RefuseStart(l.State, group, req.Msg.GetNode()); why != "" {
 		return nil, fail(CodeConflict, "", "%s could not start here: %s", group, why)
 	}
 	resp := &v1.TakeoverGroupResponse{Risk: sites.RiskOfForce(l.State, group)}
 	if req.Msg.GetDryRun() || resp.Risk == "" {
 		return connect.NewResponse(resp), nil
 	}
-	if _, err := s.becomeSite(ctx, nil); err != nil { // a cluster that was restored has no key
-		return nil, err
+	if l.GetSites() == nil { // a cluster that was restored has no key
+		if _, err := s.becomeSite(ctx, nil); err != nil {
+			return nil, err
+		}
 	}
 	force := &statepb.ChangeSites_Force{Force: group}
 	if err := s.submit(ctx, sitesCommand(&statepb.ChangeSites{What: force})); err != nil {

@@ -65,6 +65,7 @@ func simulate(ctx context.Context, l *look, env planner.Env, storage StorageBack
 				return nil, err
 			}
 			names = &look{State: namesOf(cfg), local: l.local, now: l.now}
+			names.Sites = l.GetSites()
 		}
 	}
 	merge := func(have, documents *v1.Configuration, prune bool) (*v1.Configuration, error) {
@@ -75,11 +76,13 @@ func simulate(ctx context.Context, l *look, env planner.Env, storage StorageBack
 		}
 		return cfg, err
 	}
-	resp := planner.SimulateWith(ctx, l.State, env, req, merge)
+	steps = l.withNodesOfSites(steps)
+	resp := planner.SimulateWith(ctx, l.State, env, &v1.SimulateRequest{Steps: steps}, merge)
 	if resp == nil {
 		return nil, ctx.Err()
 	}
 	resp.Verdict += l.fsForecast(resp.GetGroups(), l.volumesLostWith(ctx, storage, l.goneAfter(steps)))
+	l.forecastSites(resp, steps)
 	sourcesLive := !slices.ContainsFunc(steps, func(st *v1.SimulateStep) bool { return st.GetFailNodes() != nil })
 	for _, why := range l.doubts(resp.GetGroups(), sourcesLive) {
 		resp.Verdict += "; but " + why
@@ -140,6 +143,8 @@ func (l *look) checkStep(st *v1.SimulateStep) error {
 			}
 		}
 		return nil
+	case *v1.SimulateStep_FailSite:
+		return l.checkSite(x.FailSite)
 	case *v1.SimulateStep_Online:
 		return onGroup(x.Online.GetGroup(), x.Online.GetNode())
 	case *v1.SimulateStep_Offline:

@@ -237,7 +237,7 @@ func (c *Connector) news() *statepb.SiteNews {
 		n := groupNews(c.s, group, g)
 		t := c.s.GetSites().GetTickets()[group]
 		if move := state.MoveOf(c.s, group); move != nil && move.GetId() == t.GetOfferOperation() {
-			n.OfferedTo, n.OfferedTerm = move.GetSite(), t.GetOfferedTerm()
+			n.OfferedTo, n.OfferedNode, n.OfferedTerm = move.GetSite(), move.GetSiteNode(), t.GetOfferedTerm()
 		}
 		cameFromSite := func(op *v1.Operation) bool { return op.GetKind() == online && op.GetSite() != "" }
 		if start := lastOperation(c.s, group, cameFromSite); start != nil {

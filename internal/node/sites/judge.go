@@ -37,6 +37,7 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		EverHeld:    state.TicketValue(s, group).GetTerm() > 0,
 		Active:      g.Active,
 		Nodes:       g.Nodes,
+		ReadyNodes:  g.ReadyNodes,
 		Stays:       g.CannotStop,
 		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group])),
 	}
@@ -120,6 +121,19 @@ func RefuseMove(s *statepb.State, group, site string) string {
 		return fmt.Sprintf("site %s has the ticket of %s already", site, group)
 	}
 	return refuseMove(s, group, site, globalsOf(s)[group])
+}
+
+// RefuseNode says why a move could not name a node of the other site; empty: it could, or it names none.
+func RefuseNode(s *statepb.State, group, site, node string) string {
+	ready := s.GetSites().GetPeers()[site].GetNews().GetGroups()[group].GetReadyNodes()
+	switch {
+	case node == "" || slices.Contains(ready, node):
+		return ""
+	case len(ready) == 0:
+		return fmt.Sprintf("no node of site %s is ready for it", site)
+	}
+	return fmt.Sprintf("%s is not among the nodes of site %s that are ready for it: %s", node, site,
+		strings.Join(ready, ", "))
 }
 
 // refuseMove is for the site that has the ticket.
@@ -211,8 +225,14 @@ func whyHolderKeeps(s *statepb.State, group string, here planner.Global) string 
 	return ""
 }
 
-// RefuseStart says why the planner would not start a global group here even with its ticket; empty: it would.
-func RefuseStart(s *statepb.State, group string) string { return globalsOf(s)[group].Refusal }
+// RefuseStart says why a global group would not start here even with its ticket; empty: it would. node may be empty.
+func RefuseStart(s *statepb.State, group, node string) string {
+	here := globalsOf(s)[group]
+	if here.Refusal != "" || node == "" || slices.Contains(here.ReadyNodes, node) || slices.Contains(here.Nodes, node) {
+		return here.Refusal
+	}
+	return node + " is not ready for it: name another node, or none"
+}
 
 // RiskOfForce says what a person must make sure of before this site takes a ticket over; empty: it needs no force.
 func RiskOfForce(s *statepb.State, group string) string {

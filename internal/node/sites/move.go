@@ -141,7 +141,12 @@ func (k *keeper) receive(progress *statepb.SitesProgress) {
 		isFree := value.GetTerm() == term && value.GetState() == released
 		if isFree || value.GetTerm() > term && state.HoldsTicket(s, k.group) {
 			k.draft.AcceptedTerm = term
-			progress.Begin = append(progress.Begin, &v1.Operation{Kind: online, Group: k.group, Site: source})
+			start := &v1.Operation{Kind: online, Group: k.group, Site: source}
+			// The group has stopped at the source. If its node has failed since, another one is better than none.
+			if slices.Contains(k.c.globals[k.group].ReadyNodes, news.GetOfferedNode()) {
+				start.Node = news.GetOfferedNode()
+			}
+			progress.Begin = append(progress.Begin, start)
 		}
 	}
 }

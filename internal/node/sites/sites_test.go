@@ -51,6 +51,63 @@ func TestMove(t *testing.T) {
 	ended(t, move, done, "at site east")
 }
 
+func TestMoveToANode(t *testing.T) {
+	w, east, west := twoSites(t)
+	toNode := func(from, to *site, node string) *v1.Operation {
+		return from.begin(&v1.Operation{
+			Kind: v1.OperationKind_OPERATION_KIND_SITE_SWITCH, Group: group, Site: to.name, SiteNode: node,
+		})
+	}
+	if why := sites.RefuseNode(east.s, group, "west", "n9"); !strings.HasSuffix(why, "ready for it: n1, n2") {
+		t.Fatalf("a move to an unknown node: %q", why)
+	}
+	move := toNode(east, west, "n2")
+	w.run(2 * time.Second)
+	ended(t, move, done, "db is online on n2 at site west")
+
+	west.stuck = true
+	move = toNode(west, east, "n2")
+	w.run(time.Second)
+	east.apply(&statepb.Command{Change: &statepb.Command_SetFrozen{
+		SetFrozen: &statepb.SetFrozen{Node: "n2", Frozen: true},
+	}})
+	west.stuck = false
+	w.run(2 * time.Second)
+	ended(t, move, done, "db is online on n1 at site east")
+	if why := sites.RefuseNode(east.s, group, "west", "n2"); why != "" {
+		t.Fatal(why)
+	}
+}
+
+func TestLossOfASite(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.run(long)
+	east, west, north := w.sites[0], w.sites[1], w.sites[2]
+	expect := func(at *site, lost, saying string, ready ...string) {
+		t.Helper()
+		loss := sites.Losses(at.s, lost)[0]
+		if !strings.HasSuffix(loss.GetOutcome(), saying) || !slices.Equal(loss.GetReadySites(), ready) {
+			t.Fatalf("if %s is lost, %s expects: %v", lost, at.name, loss)
+		}
+	}
+	for _, at := range w.sites {
+		expect(at, "east", "holdfast site takeover db at west or north", "west", "north")
+		expect(at, "west", "stays at site east")
+	}
+	north.powerOff()
+	w.run(long)
+	expect(west, "east", "holdfast site takeover db at west", "west")
+	expect(east, "west", "it starts only if a person takes it over")
+
+	// The forecast comes true.
+	w.split(east, west, true)
+	east.powerOff()
+	east.powerOn()
+	w.run(long)
+	w.expect("east is alone")
+	expect(east, "east", "no other site is ready: west does not answer; north does not answer")
+}
+
 func TestMoveWaitsForTheStop(t *testing.T) {
 	w, east, west := twoSites(t)
 	east.stuck = true

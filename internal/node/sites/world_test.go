@@ -279,7 +279,10 @@ func (x *site) powerOn() {
 
 // operate returns the operation as the state has it.
 func (x *site) operate(kind v1.OperationKind, to string) *v1.Operation {
-	op := &v1.Operation{Kind: kind, Group: group, Site: to}
+	return x.begin(&v1.Operation{Kind: kind, Group: group, Site: to})
+}
+
+func (x *site) begin(op *v1.Operation) *v1.Operation {
 	if x.apply(&statepb.Command{Change: &statepb.Command_Operate{Operate: &statepb.Operate{Operation: op}}}) != nil {
 		return nil
 	}

@@ -10,45 +10,46 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
-const haGlobal = "use holdfast group switch GROUP --to-site CLUSTER, or holdfast site run CLUSTER COMMAND"
+const haGlobal = "holdfast site run CLUSTER COMMAND gives a command to another cluster"
 
 func hagrp() tool.Command {
 	k := haGroupKind
 	return tool.Command{Name: "hagrp", Short: "Show, move and change service groups", Native: "group",
 		Forms: []tool.Form{
-			tool.NewForm("-state [GROUP...] [-sys SYSTEM...]", "group list", tool.Shows(k.state)),
-			tool.NewForm("-list [CONDITION...]", "group list", tool.Shows(k.list)),
-			tool.NewForm("-display [GROUP...] [-attribute ATTRIBUTE...] [-sys SYSTEM...]", "group show",
-				tool.Shows(k.display)),
-			tool.NewForm("-value GROUP ATTRIBUTE [SYSTEM] [-sys SYSTEM]", "group show", tool.Shows(k.value)),
-			tool.NewForm("-wait GROUP ATTRIBUTE VALUE [-sys SYSTEM] [-time SECONDS]", "operation wait", k.wait),
+			atAnyCluster(tool.NewForm("-state [GROUP...] [-sys SYSTEM...]", "group list", tool.Shows(k.state))),
+			atAnyCluster(tool.NewForm("-list [CONDITION...]", "group list", tool.Shows(k.list))),
+			atAnyCluster(tool.NewForm("-display [GROUP...] [-attribute ATTRIBUTE...] [-sys SYSTEM...]", "group show",
+				tool.Shows(k.display))),
+			atAnyCluster(tool.NewForm("-value GROUP ATTRIBUTE [SYSTEM] [-sys SYSTEM]", "group show",
+				tool.Shows(k.value))),
+			atAnyCluster(tool.NewForm("-wait GROUP ATTRIBUTE VALUE [-sys SYSTEM] [-time SECONDS]", "operation wait",
+				k.wait)),
 			tool.NewForm("-resources GROUP", "resource list --group", tool.Shows(haGroupResources)),
 			tool.NewForm("-dep [GROUP...]", "group dependencies", tool.Shows(haGroupDependencies)),
 			tool.NewForm("-forecast GROUP", "group show --forecast", func(x *tool.Call) error {
 				return x.Aloud("group show --forecast", nil, x.Operands...)
 			}),
-			tool.Begins("-online GROUP -sys SYSTEM [-propagate]", "group online", "-sys", "--node=", "-propagate",
-				"--propagate"),
-			tool.Begins("-online GROUP -any", "group online"),
-			tool.Begins("-offline [-force] GROUP -sys SYSTEM [-propagate]", "group offline", "-sys", "--node=",
-				"-force",
-				"--force", "-propagate", "--propagate"),
-			tool.Begins("-offline [-force] GROUP -any", "group offline", "-force", "--force"),
-			tool.Begins("-switch GROUP -to SYSTEM", "group switch", "-to", "--to="),
-			tool.Begins("-switch GROUP -any", "group switch"),
+			atAnyCluster(tool.NewForm("-online [-force] GROUP -sys SYSTEM [-propagate]", "group online", haOnline)),
+			atAnyCluster(tool.NewForm("-online [-force] GROUP -any", "group online", haOnline)),
+			atAnyCluster(tool.Begins("-offline [-force] GROUP -sys SYSTEM [-propagate]", "group offline",
+				"-sys", "--node=", "-force", "--force", "-propagate", "--propagate")),
+			atAnyCluster(tool.Begins("-offline [-force] GROUP -any", "group offline", "-force", "--force")),
+			tool.NewForm("-switch GROUP -to SYSTEM [-clus CLUSTER] [-localclus]", "group switch", haSwitch),
+			tool.NewForm("-switch GROUP -any [-clus CLUSTER] [-localclus]", "group switch", haSwitch),
 			tool.Begins("-migrate GROUP -to SYSTEM", "group migrate", "-to", "--to="),
-			tool.NewForm("-freeze GROUP [-persistent]", "group freeze", func(x *tool.Call) error {
+			atAnyCluster(tool.NewForm("-freeze GROUP [-persistent]", "group freeze", func(x *tool.Call) error {
 				return x.Native("group freeze", temporary(x), x.Operands...)
-			}),
-			tool.Runs("-unfreeze GROUP [-persistent]", "group unfreeze"),
+			})),
+			atAnyCluster(tool.Runs("-unfreeze GROUP [-persistent]", "group unfreeze")),
 			tool.Runs("-enable GROUP [-sys SYSTEM]", "group enable", "-sys", "--node="),
 			tool.Runs("-disable GROUP [-sys SYSTEM]", "group disable", "-sys", "--node="),
 			tool.Runs("-autoenable GROUP -sys SYSTEM", "group autoenable", "-sys", "--node="),
-			tool.Runs("-clear GROUP [-sys SYSTEM]", "group clear", "-sys", "--node="),
+			atAnyCluster(tool.Runs("-clear GROUP [-sys SYSTEM]", "group clear", "-sys", "--node=")),
 			tool.Runs("-clearadminwait [-fault] GROUP -sys SYSTEM", "group clear-admin-wait", "-sys", "--node=",
 				"-fault",
 				"--fault"),
-			tool.Runs("-flush [-force] GROUP -sys SYSTEM", "group flush", "-sys", "--node=", "-force", "--force"),
+			atAnyCluster(tool.Runs("-flush [-force] GROUP -sys SYSTEM", "group flush", "-sys", "--node=",
+				"-force", "--force")),
 			tool.NewForm("-add GROUP", "apply", edits((*haEdit).addGroup)),
 			tool.NewForm("-delete GROUP", "apply --prune", edits((*haEdit).deleteGroup)),
 			tool.NewForm("-modify GROUP"+haModify, "apply", editsGroup((*haEdit).modifyGroup)),

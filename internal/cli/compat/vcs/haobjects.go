@@ -58,6 +58,9 @@ func haGroups(v *tool.View) (all []*haObject) {
 		o.global["Frozen"], o.global["TFrozen"] = haBool(cfg.GetFrozen()), haBool(g.GetFrozen() && !cfg.GetFrozen())
 		o.global["Parallel"] = kit.Either(cfg.GetHybrid(), "2", haBool(cfg.GetParallel()))
 		o.global["CurrentCount"] = strconv.Itoa(len(g.GetActiveOn()))
+		if global := kit.ByName(v.GetGlobalGroups(), g.GetName()); global != nil {
+			o.global["Authority"] = haBool(global.GetHolder() == v.GetCluster())
+		}
 		for _, on := range g.GetNodes() {
 			held := func(kind v1.HoldKind) bool { return tool.Hold(g.GetHolds(), kind, on.GetNode()) != nil }
 			o.systems = append(o.systems, on.GetNode())

@@ -22,13 +22,14 @@ func hares() tool.Command {
 	k := haResourceKind
 	return tool.Command{Name: "hares", Short: "Show, start and change resources", Native: "resource",
 		Forms: []tool.Form{
-			tool.NewForm("-state [RESOURCE...] [-sys SYSTEM...]", "resource list", tool.Shows(k.state)),
-			tool.NewForm("-list [CONDITION...]", "resource list", tool.Shows(k.list)),
-			tool.NewForm("-display [RESOURCE...] [-attribute ATTRIBUTE...] [-group GROUP...] [-type TYPE...] [-sys "+
-				"SYSTEM...]",
-				"resource show", tool.Shows(k.display)),
-			tool.NewForm("-value RESOURCE ATTRIBUTE [SYSTEM] [-sys SYSTEM]", "resource show", tool.Shows(k.value)),
-			tool.NewForm("-wait RESOURCE ATTRIBUTE VALUE [-sys SYSTEM] [-time SECONDS]", "operation wait", k.wait),
+			atAnyCluster(tool.NewForm("-state [RESOURCE...] [-sys SYSTEM...]", "resource list", tool.Shows(k.state))),
+			atAnyCluster(tool.NewForm("-list [CONDITION...]", "resource list", tool.Shows(k.list))),
+			atAnyCluster(tool.NewForm("-display [RESOURCE...] [-attribute ATTRIBUTE...] [-group GROUP...] "+
+				"[-type TYPE...] [-sys SYSTEM...]", "resource show", tool.Shows(k.display))),
+			atAnyCluster(tool.NewForm("-value RESOURCE ATTRIBUTE [SYSTEM] [-sys SYSTEM]", "resource show",
+				tool.Shows(k.value))),
+			atAnyCluster(tool.NewForm("-wait RESOURCE ATTRIBUTE VALUE [-sys SYSTEM] [-time SECONDS]",
+				"operation wait", k.wait)),
 			tool.NewForm("-dep [RESOURCE...]", "map", tool.Shows(haResourceDependencies)),
 			tool.Begins("-online RESOURCE -sys SYSTEM", "resource online", "-sys", "--node="),
 			tool.Begins("-offline RESOURCE -sys SYSTEM", "resource offline", "-sys", "--node="),

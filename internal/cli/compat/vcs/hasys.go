@@ -13,11 +13,12 @@ func hasys() tool.Command {
 	k := haSystemKind
 	return tool.Command{Name: "hasys", Short: "Show and freeze systems", Native: "node",
 		Forms: []tool.Form{
-			tool.NewForm("-state [SYSTEM...]", "node list", tool.Shows(k.state)),
-			tool.NewForm("-list [CONDITION...]", "node list", tool.Shows(k.list)),
-			tool.NewForm("-display [SYSTEM...] [-attribute ATTRIBUTE...]", "node show", tool.Shows(k.display)),
-			tool.NewForm("-value SYSTEM ATTRIBUTE", "node show", tool.Shows(k.value)),
-			tool.NewForm("-wait SYSTEM ATTRIBUTE VALUE [-time SECONDS]", "node show", k.wait),
+			atAnyCluster(tool.NewForm("-state [SYSTEM...]", "node list", tool.Shows(k.state))),
+			atAnyCluster(tool.NewForm("-list [CONDITION...]", "node list", tool.Shows(k.list))),
+			atAnyCluster(tool.NewForm("-display [SYSTEM...] [-attribute ATTRIBUTE...]", "node show",
+				tool.Shows(k.display))),
+			atAnyCluster(tool.NewForm("-value SYSTEM ATTRIBUTE", "node show", tool.Shows(k.value))),
+			atAnyCluster(tool.NewForm("-wait SYSTEM ATTRIBUTE VALUE [-time SECONDS]", "node show", k.wait)),
 			tool.NewForm("-nodeid [ID]", "node list", tool.WithView(haNodeID)),
 			tool.NewForm("-freeze [-persistent] [-evacuate] SYSTEM", "node freeze", func(x *tool.Call) error {
 				if x.Has("-evacuate") {
@@ -106,16 +107,17 @@ func editsType(change func(*haEdit, *v1.ResourceType) error) func(*tool.Call) er
 }
 
 func haclus() tool.Command {
-	k := haClusterKind
+	k, all := haClusterKind, haKind{"Cluster", "cluster", haClusters, false}
+	states := tool.Shows(func(x *tool.Call, v *tool.View) error { return all.table(x, v, []string{"ClusState"}) })
 	return tool.Command{Name: "haclus", Short: "Show and change the cluster", Native: "cluster",
 		Forms: []tool.Form{
 			tool.NewForm("-display [-attribute ATTRIBUTE...]", "cluster show", tool.Shows(k.display)),
-			tool.NewForm("-value ATTRIBUTE", "cluster show", tool.Shows(k.value)),
+			atAnyCluster(tool.NewForm("-value ATTRIBUTE", "cluster show", tool.Shows(k.value))),
 			tool.NewForm("-wait ATTRIBUTE VALUE [-time SECONDS]", "status", k.wait),
-			tool.NewForm("-list", "cluster show", tool.Shows(k.list)),
-			tool.NewForm("-state", "status", tool.Shows(func(x *tool.Call, v *tool.View) error {
-				return haKind{"Cluster", k.noun, k.objects, false}.table(x, v, []string{"ClusState"})
-			})),
+			tool.NewForm("-list", "cluster show", tool.Shows(all.list)),
+			tool.NewForm("-state [CLUSTER...]", "status", states),
+			tool.NewForm("-status", "site list", states),
+			tool.Runs("-delete CLUSTER", "site remove"),
 			tool.NewForm("-modify"+haModify, "cluster set", edits(func(e *haEdit) error {
 				if err := haSetNamed(e.Call, e.Operand(0), given(e.Call, 1), nil, e.cfg.Cluster); err != nil {
 					return err
@@ -123,7 +125,10 @@ func haclus() tool.Command {
 				return e.apply(&v1.Configuration{Cluster: e.cfg.Cluster}, false)
 			})),
 		},
-		Instead: map[string]string{"-add": haGlobal, "-delete": haGlobal, "-declare": haGlobal, "-status": haGlobal}}
+		Instead: map[string]string{
+			"-add":     "holdfast site join pairs two clusters with a token",
+			"-declare": "take each group over with hagrp -online -force, or with holdfast site takeover",
+		}}
 }
 
 func hastart() tool.Command {

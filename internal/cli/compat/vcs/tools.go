@@ -6,6 +6,6 @@ import "github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 func Tools() []tool.Command {
 	return []tool.Command{
 		hastatus(), hagrp(), hares(), hasys(), hatype(), haclus(), hauser(), haconf(), hacf(), halog(), hastart(),
-		hastop(), lltstat(), lltconfig(), gabconfig(), vxfenadm(), cpsadm(),
+		hastop(), lltstat(), lltconfig(), gabconfig(), vxfenadm(), cpsadm(), hahb(),
 	}
 }

@@ -419,7 +419,11 @@ type GroupNews struct {
 	Start        v1.OperationState `protobuf:"varint,9,opt,name=start,proto3,enum=holdfast.v1.OperationState" json:"start,omitempty"`
 	StartMessage string            `protobuf:"bytes,10,opt,name=start_message,json=startMessage,proto3" json:"start_message,omitempty"`
 	// Why it could not be stopped for a move.
-	Stays         string `protobuf:"bytes,11,opt,name=stays,proto3" json:"stays,omitempty"`
+	Stays string `protobuf:"bytes,11,opt,name=stays,proto3" json:"stays,omitempty"`
+	// The nodes that are ready to start it, while it runs on none.
+	ReadyNodes []string `protobuf:"bytes,12,rep,name=ready_nodes,json=readyNodes,proto3" json:"ready_nodes,omitempty"`
+	// The node that is to start it at offered_to. Empty: any.
+	OfferedNode   string `protobuf:"bytes,13,opt,name=offered_node,json=offeredNode,proto3" json:"offered_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -527,6 +531,20 @@ func (x *GroupNews) GetStartMessage() string {
 func (x *GroupNews) GetStays() string {
 	if x != nil {
 		return x.Stays
+	}
+	return ""
+}
+
+func (x *GroupNews) GetReadyNodes() []string {
+	if x != nil {
+		return x.ReadyNodes
+	}
+	return nil
+}
+
+func (x *GroupNews) GetOfferedNode() string {
+	if x != nil {
+		return x.OfferedNode
 	}
 	return ""
 }
@@ -1475,7 +1493,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2'.holdfast.state.v1.SiteNews.GroupsEntryR\x06groups\x1aW\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xe8\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xac\x03\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -1489,7 +1507,10 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x05start\x18\t \x01(\x0e2\x1b.holdfast.v1.OperationStateR\x05start\x12#\n" +
 	"\rstart_message\x18\n" +
 	" \x01(\tR\fstartMessage\x12\x14\n" +
-	"\x05stays\x18\v \x01(\tR\x05stays\"\x96\x02\n" +
+	"\x05stays\x18\v \x01(\tR\x05stays\x12\x1f\n" +
+	"\vready_nodes\x18\f \x03(\tR\n" +
+	"readyNodes\x12!\n" +
+	"\foffered_node\x18\r \x01(\tR\vofferedNode\"\x96\x02\n" +
 	"\x06Ticket\x127\n" +
 	"\x06record\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketRecordR\x06record\x12\x16\n" +
 	"\x06doubts\x18\x02 \x01(\x04R\x06doubts\x12\x14\n" +

@@ -1,0 +1,96 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/node/sites"
+)
+
+// This file predicts the loss of a site. That word names a cluster, or a building with some of this cluster's nodes.
+
+func (l *look) isCluster(site string) bool {
+	return site == l.GetCluster().GetName() || l.GetSites().GetPeers()[site] != nil
+}
+
+// siteNames are all that can fail.
+func (l *look) siteNames() []string {
+	names := append(state.SortedKeys(l.GetSites().GetPeers()), l.GetCluster().GetName())
+	for _, n := range l.GetNodes() {
+		if n.GetSite() != "" {
+			names = append(names, n.GetSite())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (l *look) checkSite(site string) error {
+	if names := l.siteNames(); !slices.Contains(names, site) {
+		return fail(CodeNotFound, "", "there is no site %q; the sites are %s", site, strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// withNodesOfSites adds the failure of a site's members to each step in which that site fails.
+func (l *look) withNodesOfSites(steps []*v1.SimulateStep) (all []*v1.SimulateStep) {
+	for _, st := range steps {
+		site, nodes := st.GetFailSite(), &v1.NodeNames{}
+		gone := l.goneAfter(all)
+		for _, member := range l.GetView().GetMembers() {
+			node := member.GetNode()
+			if site != "" && l.GetNodes()[node].GetSite() == site && !slices.Contains(gone, node) {
+				nodes.Nodes = append(nodes.Nodes, node)
+			}
+		}
+		if len(nodes.Nodes) == 0 || l.isCluster(site) {
+			all = append(all, st)
+		}
+		if len(nodes.Nodes) > 0 {
+			all = append(all, &v1.SimulateStep{Step: &v1.SimulateStep_FailNodes{FailNodes: nodes}})
+		}
+	}
+	return all
+}
+
+// forecastSites adds what the lost clusters of some steps mean for global groups.
+func (l *look) forecastSites(resp *v1.SimulateResponse, steps []*v1.SimulateStep) {
+	var lost, stopped []string
+	for _, st := range steps {
+		if site := st.GetFailSite(); l.isCluster(site) && !slices.Contains(lost, site) {
+			lost = append(lost, site)
+		}
+	}
+	if len(lost) == 0 {
+		return
+	}
+	resp.SiteLosses = sites.Losses(l.State, lost...)
+	for _, loss := range resp.SiteLosses {
+		if loss.GetStops() && !slices.Contains(stopped, loss.GetGroup()) {
+			stopped = append(stopped, loss.GetGroup())
+		}
+	}
+	if len(stopped) > 0 {
+		resp.Verdict += "; no other site starts " + human.ShortList(stopped, mostNamed) + " by itself"
+	}
+}
+
+// explainSitesOfGroup adds what the loss of each of its sites would mean.
+func (l *look) explainSitesOfGroup(resp *v1.ExplainGroupResponse) {
+	for _, site := range l.GetGroups()[resp.GetGroup()].GetClusterList() {
+		for _, loss := range sites.Losses(l.State, site) {
+			if loss.GetGroup() != resp.GetGroup() {
+				continue
+			}
+			line := fmt.Sprintf("if site %s is lost: %s", site, loss.GetOutcome())
+			if loss.GetStops() && len(loss.GetReplicas()) > 0 {
+				line += "; holdfast simulate --fail-site " + site + " says what that loses"
+			}
+			resp.WhatIf = append(resp.WhatIf, line)
+		}
+	}
+}
