@@ -11,10 +11,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
+	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 )
 
 // fsBench measures the cluster file system beside XFS on a volume like its own, and beside GlusterFS. All three have a
@@ -43,6 +45,7 @@ func (c *commandLine) benchFS() *cobra.Command {
 			}
 			ctx, stop := interruptible(cmd)
 			defer stop()
+			thread.SlowMonitor(time.Millisecond) // a job is one thread, and the other core is the daemons'
 			o := c.benchOptions(cmd).Options
 			o.Nodes, o.Sample, o.Attached, b.w = 3, "volumes", true, io.Discard
 			if b.lab, err = Bring(ctx, o); err != nil {

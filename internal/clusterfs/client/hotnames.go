@@ -52,7 +52,9 @@ func (c *Client) countLookup(dir *file, name string, found fs.Handle) {
 		clear(c.hot.lookups)
 		c.hot.countedUntil = now + nameLifetime
 	}
-	if c.hot.lookups[key]++; c.hot.lookups[key] < c.Limits.HotLookups {
+	// The kernel forgets a name a little before its promise ends. One that is asked for in that moment is still hot.
+	stillHot := slices.ContainsFunc(dir.promises, func(p *promise) bool { return p.file == found && now < p.until })
+	if c.hot.lookups[key]++; c.hot.lookups[key] < c.Limits.HotLookups && !stillHot {
 		return
 	}
 	delete(c.hot.lookups, key)
