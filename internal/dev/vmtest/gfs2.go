@@ -172,19 +172,20 @@ func unmountWithWaiter(n1, n2 *directed) {
 }
 
 func unmountFrozen(n1, n2 *directed) {
-	n2.run("fsfreeze --freeze " + onSAN)
-	n2.run("holdfast fs unmount "+sanDisk+" --nodes n2", "unmounted")
-	n2.refuses("holdfast fs mount "+sanDisk+" --options ro --nodes n2", "can't replay the journal")
-	n2.run("holdfast fs mount " + sanDisk)
-	for _, freezer := range []*directed{n1, n2} { // n1's kernel does not tell who it is
-		freezer.run("fsfreeze --freeze " + onSAN)
-		n1.await("grep 'FS Frozen: *1' /sys/fs/gfs2/*/status")
-		n1.run("holdfast fs unmount " + sanDisk + " --nodes n1 >/dev/console 2>&1 &")
-		n1.await("holdfast group list | grep stopping")
-		freezer.run("fsfreeze --unfreeze " + onSAN)
-		n1.await("! holdfast group list | grep stopping && ! grep " + onSAN + " /proc/mounts")
-		n1.run("holdfast fs mount " + sanDisk)
+	for _, d := range []*directed{n1, n2} {
+		d.run("fsfreeze --freeze " + onSAN)
+		d.run("holdfast fs unmount "+sanDisk+" --nodes "+d.name, "unmounted")
+		d.refuses("holdfast fs mount "+sanDisk+" --options ro --nodes "+d.name, "can't replay the journal")
+		d.run("holdfast fs mount " + sanDisk)
 	}
+	// n1 must not thaw what n2 has frozen.
+	n2.run("fsfreeze --freeze " + onSAN)
+	n1.run("holdfast fs unmount " + sanDisk + " --nodes n1 >/dev/console 2>&1 &")
+	n1.await("ps | grep 'gfs2-call [u]nmount' || ! grep " + onSAN + " /proc/mounts")
+	n2.run("fsfreeze --unfreeze " + onSAN)
+	n1.await("! holdfast group list | grep stopping && ! grep " + onSAN + " /proc/mounts")
+	n1.run("! dmesg | grep 'still in use'")
+	n1.run("holdfast fs mount " + sanDisk)
 	n2.run("mount -o remount,ro " + onSAN)
 	n1.await("holdfast status", "mount -o remount,rw "+onSAN)
 	n2.run("mount -o remount,rw " + onSAN)

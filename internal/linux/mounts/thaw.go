@@ -21,7 +21,7 @@ const (
 // its device, and with no path through which to thaw it.
 func Thaw(point string) (wasFrozen bool) {
 	// On Linux 6.1, the thaw of a GFS2 that this node has not frozen destroys its superblock while it is mounted.
-	if status, isGFS2 := gfs2Status(point); isGFS2 && !gfs2FrozenHere.Match(status) {
+	if status, isGFS2 := gfs2Status(point); isGFS2 && !frozenHere(status) {
 		return false
 	}
 	fd, err := unix.Open(point, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
@@ -32,16 +32,17 @@ func Thaw(point string) (wasFrozen bool) {
 	return unix.IoctlSetInt(fd, IoctlThaw, 0) == nil
 }
 
-// Lines of a GFS2's status. Linux 6.1 does not tell which node has frozen it.
 var (
-	gfs2Frozen     = regexp.MustCompile(`(?m)^FS Frozen: +1$`)
-	gfs2FrozenHere = regexp.MustCompile(`(?m)^FS Freeze Initiator: +1$`)
+	gfs2Initiator = regexp.MustCompile(`(?m)^FS Freeze Initiator: +([01])$`)
+	gfs2Frozen    = regexp.MustCompile(`(?m)^FS Frozen: +1$`)
 )
 
-// StaysFrozen says whether a GFS2 is frozen, and [Thaw] can't end that.
-func StaysFrozen(point string) bool {
-	status, _ := gfs2Status(point)
-	return gfs2Frozen.Match(status) && !gfs2FrozenHere.Match(status)
+// frozenHere reads from a GFS2's status whether this node has frozen it.
+func frozenHere(status []byte) bool {
+	if initiator := gfs2Initiator.FindSubmatch(status); initiator != nil {
+		return string(initiator[1]) == "1"
+	}
+	return gfs2Frozen.Match(status) // Linux 6.1 has only this line, and sets it only on that node
 }
 
 // gfs2Status returns what the kernel says of the newest mount at a point, if that is a GFS2.

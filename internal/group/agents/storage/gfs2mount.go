@@ -89,18 +89,8 @@ type gfs2Mount struct {
 func gfs2MountOf(p host.Place, a map[string]string) gfs2Mount {
 	m := gfs2Mount{clusterMountOf(p, gfs2.Type, a), gfs2.DirOf(p.Host.RunDir)}
 	m.options, _ = parseMountOptions(a["MountOpt"]) // the configuration was checked
-	m.unmount = m.unmountWhenThawed
+	m.unmount = func(ctx context.Context, point string) error { return m.call(ctx, "unmount", point) }
 	return m
-}
-
-// unmountWhenThawed waits for a freeze to end. The kernel would keep a frozen GFS2, with no path to thaw it through.
-func (m gfs2Mount) unmountWhenThawed(ctx context.Context, point string) error {
-	for mounts.StaysFrozen(point) {
-		if !host.Rest(ctx, 250*time.Millisecond) {
-			return errors.New("it is frozen: run fsfreeze --unfreeze on the node that has frozen it")
-		}
-	}
-	return m.call(ctx, "unmount", point)
 }
 
 func runGFS2Mount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
