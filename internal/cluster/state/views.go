@@ -222,6 +222,7 @@ func (a *applier) evict(c *pb.Evict) *Refused {
 			a.stopped(v.Node, v.Proof)
 		}
 	}
+	a.tellOfLostSites(gone)
 	return nil
 }
 
@@ -427,6 +428,7 @@ func (a *applier) promote(c *pb.Promote) *Refused {
 		a.lookAgain(c.GetNode())
 	}
 	a.nodeEvent(v1.Severity_SEVERITY_INFORMATION, "node.joined", c.GetNode(), "%s has joined", c.GetNode())
+	a.tellOfReturnedSite(c.GetNode())
 	a.nodeTrigger("sysjoin", c.GetNode(), "RUNNING")
 	return nil
 }

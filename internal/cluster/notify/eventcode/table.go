@@ -266,6 +266,8 @@ var Table = []Code{
 	{"rotation.switching", one(information), "All nodes have the next generation and begin to use it.", ""},
 
 	{"site.connected", one(information), "Heartbeats pass between this cluster and another site.", ""},
+	{"site.down", one(failure), "A cluster with nodes at several sites has lost the last node of one.",
+		"Check the power and the links of that site. Its groups fail over as after the loss of a node."},
 	{"site.failover", one(warning), "A global group has failed on all nodes of its site, and moves to another.",
 		"Repair it, and run `holdfast group clear GROUP`. Until then it can't move back."},
 	{"site.joined", one(information), "This cluster and another one trust each other from now on.", ""},
@@ -275,6 +277,7 @@ var Table = []Code{
 	{"site.takeover", one(warning), "An administrator has taken a global group's ticket without the other sites.",
 		"Make sure that the group no longer runs at its old site."},
 	{"site.ticket", one(information), "A site has got the ticket of a global group.", ""},
+	{"site.up", one(information), "The first node of a site that was down has joined again.", ""},
 
 	{"snapshot.broken", one(warning), "A snapshot has lost its content, so that its source could go on.",
 		"Delete or refresh it. `holdfast snapshot cache list` shows whether its cache needs more room."},
