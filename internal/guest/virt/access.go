@@ -11,7 +11,6 @@ import (
 
 // outputs are the files that QEMU makes at a start.
 type outputs struct {
-	NVRAM    string       `xml:"os>nvram"`
 	Serials  []charDevice `xml:"devices>serial"`
 	Consoles []charDevice `xml:"devices>console"`
 	Channels []charDevice `xml:"devices>channel"`
@@ -29,7 +28,7 @@ type charDevice struct {
 
 // checkOutputs returns the directories that this node lacks for them.
 func (o outputs) checkOutputs() (errs []error) {
-	paths := []string{o.NVRAM}
+	var paths []string
 	for _, device := range slices.Concat(o.Serials, o.Consoles, o.Channels) {
 		paths = append(paths, device.Log.File)
 		if device.Type == "file" {
@@ -64,7 +63,7 @@ func (d *Domain) Opened() (paths []string, uid int) {
 		if _, err := fmt.Sscanf(model.Labels[0], "+%d:", &uid); err != nil {
 			return nil, 0
 		}
-		paths = []string{def.Kernel, def.Initrd, def.Loader, def.NVRAM}
+		paths = []string{def.Kernel, def.Initrd, def.Loader, def.NVRAM.Path}
 		for _, disk := range def.Disks {
 			paths = append(paths, disk.Source.File)
 		}

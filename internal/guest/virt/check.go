@@ -34,6 +34,7 @@ type definition struct {
 	Labels []string `xml:"seclabel>label"`
 	hostDevices
 	outputs
+	firmware
 }
 
 type disk struct {
@@ -186,7 +187,7 @@ func (d *Domain) Check(ctx context.Context) []error {
 	for _, card := range def.Cards {
 		errs = append(errs, d.checkCard(card))
 	}
-	errs = slices.Concat(errs, def.hostDevices.check(), def.checkOutputs())
+	errs = slices.Concat(errs, def.hostDevices.check(), def.checkOutputs(), def.checkFirmware())
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 

@@ -156,6 +156,7 @@ func (l *look) countOn(g *v1.Group, node string) *v1.GroupOnNodeInfo {
 	info := &v1.GroupOnNodeInfo{Node: node, Want: on.GetWant(), Faulted: on.GetFaulted(), Probed: on.GetProbed(), Detached: on.GetDetached()}
 	var problems []string
 	starting := false // something is about to come online
+	underWay := false // a start has begun, so something may run that is not online yet
 	for _, r := range g.GetResources() {
 		st := on.GetResources()[r.GetName()]
 		if problem := problemOf(st); problem != "" && state.Enabled(r) {
@@ -169,6 +170,7 @@ func (l *look) countOn(g *v1.Group, node string) *v1.GroupOnNodeInfo {
 			continue
 		}
 		info.Total++
+		underWay = underWay || beingStarted(st)
 		switch {
 		case online(st):
 			info.Online++
@@ -199,10 +201,22 @@ func (l *look) countOn(g *v1.Group, node string) *v1.GroupOnNodeInfo {
 		return info
 	}
 	info.State = groupState(on, info, starting, len(problems) > 0)
+	if underWay && info.State == v1.GroupState_GROUP_STATE_OFFLINE && !l.stoppedHere(node) {
+		info.State = v1.GroupState_GROUP_STATE_STARTING
+		if on.GetWant() == v1.Want_WANT_OFFLINE {
+			info.State = v1.GroupState_GROUP_STATE_STOPPING
+			info.Message = cmp.Or(info.Message, "a start that has begun must end first")
+		}
+	}
 	if info.Online > 0 && l.stoppedHere(node) {
 		info.State, info.Online, info.Message = v1.GroupState_GROUP_STATE_OFFLINE, 0, node+" has stopped it: no quorum"
 	}
 	return info
+}
+
+func beingStarted(st *v1.ResourceStatus) bool {
+	return st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE ||
+		st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_RESTARTING
 }
 
 // stoppedHere: the node that is asked has stopped everything, which the state can't know without a quorum.

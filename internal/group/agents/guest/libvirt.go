@@ -254,7 +254,7 @@ func (d domain) migrate(ctx context.Context, call agent.Call) error {
 }
 
 func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
-	var state string
+	var state, leftBehind string
 	var autostarts, transient bool
 	var attached []string
 	var p host.Process
@@ -269,6 +269,7 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 				media, _ := c.Media()
 				written, _ := c.WrittenNow()
 				attached = slices.Concat(live, []string{c.Tie()}, media, written)
+				leftBehind = c.LeftBehind()
 			}
 			return err
 		})
@@ -291,6 +292,9 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 		links.Of(d.Host).of(d.Key()).follow(d.Host.Context(), d.open, func() { d.Host.Notice(d.Key(), "") })
 	}
 	r.Attached = strings.Join(attached, "\n")
+	if leftBehind != "" && d.a["OwnDisks"] != "true" && r.Warning == "" {
+		r.Warning = "a failover or switch would lose " + leftBehind + ": move that to shared storage"
+	}
 	if transient && state == "running" {
 		r.Warning = "the domain is not defined on this node, so it could not start here again: run virsh define"
 	}

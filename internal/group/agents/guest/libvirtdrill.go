@@ -33,6 +33,9 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 			f.Fails("%s", autostartAdvice(a))
 		}
 		drillAccess(c, f)
+		if own := c.LeftBehind(); own != "" {
+			f.Unchecked("%s, which may differ between the nodes", own)
+		}
 		paths, err := c.Written()
 		if err != nil {
 			return err
