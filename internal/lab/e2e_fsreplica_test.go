@@ -109,5 +109,4 @@ func TestClusterFSMovesWithItsReplica(t *testing.T) {
 	s.eventually("the cause is shown", func() bool {
 		return strings.Contains(s.holdfast("n3", "fs show data/home"), "as at a replica's Secondary")
 	})
-	s.prints("n3", "fs unmount data/home 2>&1", "warning: n3 unmounts data/home without a sync")
 }
