@@ -155,3 +155,35 @@ func (s Standby) OwnDisk(resource string) string {
 	}
 	return ""
 }
+
+// OrderedOn returns the first member on which a group is wanted online; empty: none.
+func OrderedOn(s *pb.State, group string) string {
+	nodes := s.GetGroupStatus()[group].GetNodes()
+	for _, node := range SortedKeys(nodes) {
+		if nodes[node].GetWant() == v1.Want_WANT_ONLINE && MemberOf(s, node) != nil {
+			return node
+		}
+	}
+	return ""
+}
+
+// DiffersOn returns the resources of a group for which a node's drill has found another user, disk or medium than a
+// node that it is compared with. Each drill has passed by itself, and a person may repair either node.
+func DiffersOn(s *pb.State, g *v1.Group, node string) (resources []string) {
+	active := OrderedOn(s, g.GetName())
+	if active == "" {
+		return nil
+	}
+	for _, r := range g.GetResources() {
+		differs := func(other string) bool {
+			standby := Standby{Group: g, Status: s.GetGroupStatus()[g.GetName()], Node: other, Active: active}
+			theirs, ours := standby.statusOn(other, r).GetDisks(), standby.statusOn(active, r).GetDisks()
+			return (node == active || node == other) &&
+				cmp.Or(standby.OtherAccount(r), standby.OtherDisk(r), missing(MediaKey, ours, theirs)) != ""
+		}
+		if slices.ContainsFunc(g.GetSystemList(), differs) {
+			resources = append(resources, r.GetName())
+		}
+	}
+	return resources
+}

@@ -39,3 +39,20 @@ func TestFilesOnlyOnTheActiveNode(t *testing.T) {
 		t.Errorf("after an external snapshot: %q", why)
 	}
 }
+
+func TestBothEndsOfADifferenceDrillAgain(t *testing.T) {
+	s := three(t)
+	g := &v1.Group{Name: "db", SystemList: []string{"n1", "n2", "n3"},
+		Resources: []*v1.Resource{{Name: "files", Type: "Mount"}, {Name: "server"}}}
+	nodes := map[string]*pb.GroupOnNode{}
+	for node, account := range map[string]string{"n1": "has uid 1", "n2": "has uid 2", "n3": "has uid 1"} {
+		nodes[node] = &pb.GroupOnNode{Resources: map[string]*v1.ResourceStatus{"server": {Account: account}}}
+	}
+	nodes["n1"].Want = v1.Want_WANT_ONLINE
+	s.GroupStatus["db"] = &pb.GroupStatus{Nodes: nodes}
+	for node, want := range map[string]string{"n1": "server", "n2": "server", "n3": ""} {
+		if got := strings.Join(DiffersOn(s, g, node), " "); got != want {
+			t.Errorf("%s: %q", node, got)
+		}
+	}
+}

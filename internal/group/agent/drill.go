@@ -80,6 +80,16 @@ func (r *Runtime) LinksChanged(now time.Duration) {
 	r.settle(now)
 }
 
+// RepeatDrill runs a resource's drill now. Its last result counts until then.
+func (r *Runtime) RepeatDrill(now time.Duration, group, resource string) {
+	if g := r.groups[group]; g != nil && g.byName[resource] != nil {
+		x := g.byName[resource]
+		x.drill.due = min(x.drill.due, now)
+		r.mark(x)
+	}
+	r.settle(now)
+}
+
 // noteAttached repeats the drill of a running guest that has gained or lost a device, which other nodes may lack.
 func (r *Runtime) noteAttached(x *resource, now time.Duration, attached string) {
 	if attached != x.attached && x.state == online {

@@ -154,6 +154,9 @@ func (w *world) do(t *testing.T, d *datadriven.TestData) {
 	case "links":
 		w.r.LinksChanged(w.now)
 		w.act()
+	case "redrill":
+		w.r.RepeatDrill(w.now, arg(0), arg(1))
+		w.act()
 	case "probe":
 		w.r.Probe(w.now, arg(0), arg(1))
 		w.act()

@@ -49,15 +49,7 @@ func (s *groupServer) CancelMigration(
 }
 
 // orderedOn is a member that has the order to run a group; empty: none has.
-func (l *look) orderedOn(group string) string {
-	nodes := l.GetGroupStatus()[group].GetNodes()
-	for _, node := range state.SortedKeys(nodes) {
-		if nodes[node].GetWant() == v1.Want_WANT_ONLINE && state.MemberOf(l.State, node) != nil {
-			return node
-		}
-	}
-	return ""
-}
+func (l *look) orderedOn(group string) string { return state.OrderedOn(l.State, group) }
 
 // movesLive: the group migrates between members, or is just being taken over. That is no trouble.
 func (l *look) movesLive(group string) bool {

@@ -50,6 +50,8 @@ type groupsInfo struct {
 	planWake time.Duration
 	// When this leader goes on without the nodes that are missing since a cold start; 0: it may not.
 	seedAt time.Duration
+	// When the results of drills are next compared with those of other nodes.
+	compareDrillsAt time.Duration
 	// Guard has held a lease as this incarnation.
 	leased  bool
 	desired desiredFrom
@@ -125,6 +127,7 @@ func (e *Engine) groupsOn() {
 	}
 	e.desire()
 	e.actionsOn()
+	e.repeatDifferingDrills()
 	g.runtime.Tick(e.now)
 	for range 10 { // calls that are answered at once lead to others
 		g.wake = e.takeActions()
