@@ -391,7 +391,7 @@ func TestClaimRace(t *testing.T) {
 	got := make([]int, 4)
 	for i := range got {
 		wg.Go(func() {
-			_, slot, err := claim(t.Context(), path, lockdisk.ID{0: 1, 15: byte(i)}, 300*time.Millisecond)
+			_, slot, err := claim(t.Context(), path, lockdisk.ID{0: 1, 15: byte(i)}, settleTime)
 			if err != nil {
 				t.Error(err)
 			}
