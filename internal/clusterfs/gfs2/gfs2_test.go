@@ -25,7 +25,8 @@ func TestLockspace(t *testing.T) {
 		"has no UUID":                      image("lock_dlm", ""),
 		"not a usable GFS2":                image("lock_dlm", uuid)[:0x10100],
 		"XFS":                              append([]byte("XFSB"), make([]byte, 1<<20)...),
-		"holds no GFS2":                    nil,
+		"holds no GFS2":                    make([]byte, 1<<20),
+		"is not ready":                     nil,
 	} {
 		device := filepath.Join(t.TempDir(), "disk")
 		if err := os.WriteFile(device, content, 0o600); err != nil {
