@@ -8,7 +8,8 @@ import (
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// A stretched cluster has nodes at several sites. The loss of a whole site is one event, and so is its return.
+// A stretched cluster has nodes at several sites. The loss of a whole site is one event, and so is its return. A site
+// of one node gets neither: the node's own events say as much.
 
 // nodesAt a site; none for an empty name.
 func nodesAt(s *pb.State, site string) []string {
@@ -28,7 +29,7 @@ func (a *applier) tellOfLostSites(evicted []string) {
 	for _, node := range evicted {
 		site := a.s.Nodes[node].GetSite()
 		nodes := nodesAt(a.s, site)
-		if site == "" || slices.Contains(told, site) || slices.ContainsFunc(nodes, a.isMember) {
+		if len(nodes) < 2 || slices.Contains(told, site) || slices.ContainsFunc(nodes, a.isMember) {
 			continue
 		}
 		told = append(told, site)
@@ -43,7 +44,7 @@ func (a *applier) tellOfReturnedSite(joined string) {
 	nodes := nodesAt(a.s, site)
 	wasEvicted := func(node string) bool { return a.s.NodeStatus[node].GetEvictions() > 0 }
 	otherMember := func(node string) bool { return node != joined && a.isMember(node) }
-	returns := slices.ContainsFunc(nodes, wasEvicted) && !slices.ContainsFunc(nodes, otherMember)
+	returns := len(nodes) > 1 && slices.ContainsFunc(nodes, wasEvicted) && !slices.ContainsFunc(nodes, otherMember)
 	if returns && a.s.GetProtocol() >= SitesProtocol {
 		a.siteEvent(v1.Severity_SEVERITY_INFORMATION, "site.up", "", "site %s is back, with %s", site, joined)
 	}
