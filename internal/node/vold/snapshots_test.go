@@ -264,6 +264,7 @@ func TestSnapshotReattach(t *testing.T) {
 	refuses(h, "snapshot reattach g/v.a first", h.volumes.RemoveMirror, &v1.RemoveMirrorRequest{Volume: "v", Plex: 1})
 	s.crash()
 	s.reaches("v.a", "ready")
+	s.expect("v", "read -P 2 0 1M") // the snapshot has its own disks, so it may be ready before its source's log is read
 	do(h, s.Reattach, &v1.ReattachSnapshotsRequest{Group: "g", Snapshots: []string{"v.a"}})
 	h.until("the mirror is back", func() bool { return h.volume("v").Plexes[1].State == "active" })
 	do(h, h.volumes.SetPlex, &v1.SetPlexRequest{Volume: "v"})
