@@ -77,10 +77,7 @@ A site that is only cut off goes on serving until it hears of the takeover.`,
 			if err != nil {
 				return err
 			}
-			next := "holdfast group online " + t.group + " starts it, and needs no takeover"
-			if risky {
-				next = "if you accept that: holdfast site takeover " + t.group + " --force"
-			}
+			next := t.nextCommand(risky)
 			switch {
 			case dry:
 				return a.Did(t.group, "nothing was changed; "+next)
@@ -95,6 +92,17 @@ A site that is only cut off goes on serving until it hears of the takeover.`,
 	a.NodeFlag(c, &node, "node", "start it on this node")
 	waiting.Flags(c)
 	return c
+}
+
+func (t *takeover) nextCommand(risky bool) string {
+	arguments := t.group
+	if t.node != "" {
+		arguments += " --node " + t.node
+	}
+	if risky {
+		return "if you accept that: holdfast site takeover " + arguments + " --force"
+	}
+	return "holdfast group online " + arguments + " starts it, and needs no takeover"
 }
 
 // showRisks changes nothing, and fails if any step would be refused.
