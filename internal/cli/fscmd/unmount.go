@@ -31,15 +31,15 @@ The command ends the programs that still use it. It refuses while groups that de
 		if len(only) > 0 {
 			where = strings.Join(only, ", ")
 		}
-		before, err := r.unsyncedEvents(ctx, &v1.ListEventsRequest{Limit: 1})
-		if err != nil {
-			return err
-		}
+		before, eventsErr := r.unsyncedEvents(ctx, &v1.ListEventsRequest{Limit: 1})
 		if err := r.unmount(ctx, only); err != nil {
 			return err
 		}
-		if err := r.warnOfUnsynced(ctx, before); err != nil {
-			return err
+		if eventsErr == nil {
+			eventsErr = r.warnOfUnsynced(ctx, before)
+		}
+		if eventsErr != nil {
+			fmt.Fprintf(r.Err, "warning: the events can't be read, so dropped writes are not shown: %v\n", eventsErr)
 		}
 		if err := r.find(ctx, r.fs.GetVolume()); err != nil {
 			return err
