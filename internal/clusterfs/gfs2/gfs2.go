@@ -80,7 +80,7 @@ func ReadSuperblock(device string) (s Superblock, _ error) {
 		return s, err
 	}
 	if len(head) == 0 { // as a volume's device reads before it is connected
-		return s, fmt.Errorf("%s is not ready: it has no size", device)
+		return s, fmt.Errorf("%s is not ready: it has no size; connect its disk or start its volume", device)
 	}
 	sb := head[min(superblockAt, len(head)):]
 	if len(sb) < superblockSize || binary.BigEndian.Uint32(sb) != magic ||
