@@ -52,12 +52,21 @@ func gfs2Status(point string) (status []byte, isGFS2 bool) {
 	if len(all) == 0 || all[len(all)-1].FSType != "gfs2" {
 		return nil, false
 	}
-	device := fmt.Sprintf("%d:%d", all[len(all)-1].Major, all[len(all)-1].Minor)
-	ids, _ := filepath.Glob("/sys/fs/gfs2/*/id") // the pattern is valid
-	for _, path := range ids {
-		if id, _ := os.ReadFile(path); strings.TrimSpace(string(id)) == device {
-			status, _ = os.ReadFile(filepath.Join(filepath.Dir(path), "status")) // without it, nothing is thawed
-		}
+	newest := all[len(all)-1]
+	if dir := GFS2Directory(fmt.Sprintf("%d:%d", newest.Major, newest.Minor)); dir != "" {
+		status, _ = os.ReadFile(filepath.Join(dir, "status")) // without it, nothing is thawed
 	}
 	return status, true
+}
+
+// GFS2Directory is the directory in sysfs of the GFS2 that is mounted from a device, given as MAJOR:MINOR, or "".
+func GFS2Directory(device string) string {
+	ids, _ := filepath.Glob("/sys/fs/gfs2/*/id") // the pattern is valid
+	for _, path := range ids {
+		id, _ := os.ReadFile(path) // it may just have been unmounted
+		if strings.TrimSpace(string(id)) == device {
+			return filepath.Dir(path)
+		}
+	}
+	return ""
 }
