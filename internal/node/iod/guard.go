@@ -61,9 +61,13 @@ func (d *daemon) lapse(ctx context.Context, over bool) {
 			d.lapsed = false
 			return nil
 		}
-		if d.Lapse(d.withdrawing(ctx, true), func() { d.log.Info("the volumes of the cluster have ended here") }) {
-			d.log.Error("the lease of this node is over: the volumes of its cluster end here, " +
-				"and what was not flushed is lost")
+		withdraw := d.withdrawing(ctx, true)
+		lose := func(v *datapath.Volume, done func(error)) {
+			d.log.Error("the lease of this node is over: a volume ends here, and what was not flushed is lost",
+				"volume", v.Name())
+			withdraw(v, done)
+		}
+		if d.Lapse(lose, func() { d.log.Info("the lease is over: this node uses no disk of its cluster any more") }) {
 			d.lapsed = true
 		}
 		d.left = slices.DeleteFunc(d.left, func(i keeper.Item) bool {
